@@ -30,13 +30,15 @@ FAST_GOSSIP = 0.1  # s, so that rounds fall within an exchange
 
 
 @SIZES
-@pytest.mark.parametrize("recovery", RECOVERIES)
+@pytest.mark.parametrize("recovery", sorted(RECOVERIES))
+@pytest.mark.extended_after(1)
 def test_recovery_does_not_disturb_an_exchange_or_its_order(recovery, histories):
     assert sweep(range(histories), recovery=recovery, gossip_interval=FAST_GOSSIP)["done"] > histories
 
 
 @SIZES
-@pytest.mark.parametrize("recovery", RECOVERIES)
+@pytest.mark.parametrize("recovery", sorted(RECOVERIES))
+@pytest.mark.extended_after(1)
 def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, histories):
     """Backfill is off, except for subscriber pull, which cannot help a pattern's only subscriber."""
     window = 10 if recovery == "subscriber_pull" else 0
@@ -50,6 +52,7 @@ def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, hist
     ("reconcile", "evidence"),
     [("notified", "unsubscriptions_processed"), ("informed", "link_activated"), ("path", "path_done")],
 )
+@pytest.mark.extended_after(1)
 def test_exchanges_and_repairs_overlap_without_loss(reconcile, evidence, flush, histories):
     counts = sweep(range(histories), "repairs", reconcile=reconcile, flush=flush)
     assert counts["done"] > histories and counts[evidence]

@@ -56,19 +56,19 @@ def StrawmanThatForgetsLostLinks(routing, remove_link, link):
     remove_link(link, keep=True)
 
 
-@on_routing(Timed, "let_go")
-def TimedThatPurgesALiveLink(routing, let_go, lost):
+@on_routing(Timed, "withdraw_deferred")
+def TimedThatPurgesALiveLink(routing, withdraw_deferred, lost):
     """Figure 7 to the letter: the timer processes <n, p>, though n has come back and subscribed again."""
     deferred = routing.deferred_filters(lost)
-    let_go(lost)
+    withdraw_deferred(lost)
     for link in routing.links:
         if link[:2] == lost[:2]:
             routing.remove_entries(link, [one.hash for one in deferred])
     routing.flush()
 
 
-@on_routing(Timed, "let_go")
-def TimedThatLosesItsTimers(routing, let_go, lost):
+@on_routing(Timed, "withdraw_deferred")
+def TimedThatLosesItsTimers(routing, withdraw_deferred, lost):
     pass
 
 
@@ -120,17 +120,17 @@ def InformedThatOpensTheLinkAtActivate(informed, routing):
     informed.new_end.activate = late
 
 
-@on_routing(ReconfigurationPath, "assume")
-def PathThatLosesTheIgnoreTable(routing, assume, link, filters, reconfiguration_id):
-    assume(link, filters, reconfiguration_id)
+@on_routing(ReconfigurationPath, "assume_subscribed")
+def PathThatLosesTheIgnoreTable(routing, assume_subscribed, link, filters, reconfiguration_id):
+    assume_subscribed(link, filters, reconfiguration_id)
     routing.overrides.assumed.pop(link, None)
 
 
 for name, method in {
-    "PathThatAssumesNothing": "assume",
+    "PathThatAssumesNothing": "assume_subscribed",
     "PathWhoseReceiverWasNotAssumed": "assume_announced",
     "PathThatNeverCorrects": "prune",
-    "PathThatIgnoresRecAck": "assured",
+    "PathThatIgnoresRecAck": "confirm_assumed",
 }.items():
 
     def nothing(routing, original, *args):
@@ -180,6 +180,7 @@ RARE = {"PathThatLosesTheIgnoreTable": (histories.races, 3000)}
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=pytest.mark.slow) if name in RARE else name for name in MUTANTS]
 )
+@pytest.mark.extended_after(6)
 def test_oracle_detects_the_mutant(name):
     strategy, examples = RARE.get(name, (histories.histories, 400))
 

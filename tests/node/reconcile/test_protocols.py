@@ -51,6 +51,7 @@ def test_figure_6_ends_with_the_right_tables(reconciler, flush):
 
 
 @pytest.mark.parametrize("reconciler", [Timed, Notified, Informed, ReconfigurationPath])
+@pytest.mark.extended
 def test_protocol_sends_less_than_the_strawman(reconciler):
     """Figures 14 and 27 in small: a random tree of 60, identity; the same exchanges for all."""
     cost, involved = {}, {}

@@ -35,6 +35,7 @@ def digest_of(count: int, head: tuple = (9, 1)) -> tuple:
 
 
 @pytest.mark.parametrize("name", ["PushGossip", "SubscriberPull", "GossipRequest", "PublisherPull"])
+@pytest.mark.extended_after(1)
 def test_wire_rejects_a_million_identifiers(name):
     digest = digest_of(MILLION, (A,)) if name == "PublisherPull" else digest_of(MILLION)
     fields = {
@@ -183,6 +184,7 @@ def test_rate_limit_is_per_neighbor():
     assert core.take_sent() == [((LOCAL, 2), wire.GossipRequest(((8, 1, (2,)),)))]
 
 
+@pytest.mark.extended
 def test_counters_and_losses_are_bounded():
     core = RecoveryHarness(Combined).subscribe("c", "a").subscribe(3, "a")
     for k in range(300):
@@ -219,6 +221,7 @@ FLOODS = {
 
 @pytest.mark.parametrize("recovery", ["push", "combined"])
 @pytest.mark.parametrize("flood", FLOODS)
+@pytest.mark.extended
 def test_flood_leaves_memory_bounded_and_delivery_intact(flood, recovery):
     world = RecoveryWorld(4, recovery, seed=1, retransmission=False)
     world.link(0, 1, 2, 3)

@@ -13,6 +13,7 @@ from roamcast.node.recovery import digest
 from roamcast.node.recovery.counters import (
     MAX_TAGS,
 )
+from roamcast.node.types import Peer
 from tests.node.support.mac import MAC_CONTEXT
 from tests.node.support.recovery_harness import Clock, tagged_event
 
@@ -38,9 +39,9 @@ def test_the_largest_messages_of_recovery_fit_a_datagram():
     event = tagged_event(1, [(A, 2**32 - 1)] * MAX_TAGS, payload=bytes(FRAGMENT_BYTES))
     fragments = list(Fragmenter(Clock()).split(wire.GossipAnswer(0, event)))
     for message in (wire.GossipRequest(widest), wire.PublisherPull(route, 2**32 - 1, keyed), *fragments):
-        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], MAC_CONTEXT)
+        wire.encode(Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], MAC_CONTEXT)
     for message in (wire.GossipRequest(widest), *fragments):
-        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route, message))], MAC_CONTEXT)
+        wire.encode(Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route, message))], MAC_CONTEXT)
 
 
 def test_size_and_groups_are_bounded():

@@ -87,12 +87,14 @@ def partitioned(recovery: str, exclusive: int = 0, make=Broker, **config) -> Rec
 
 
 @pytest.mark.parametrize("recovery", ALGORITHMS)
+@pytest.mark.extended_after(2)
 def test_partitions_exchange_their_missed_events(recovery):
     assert len(partitioned("none").missing()) == 60
     assert partitioned(recovery).missing() == []
 
 
 @pytest.mark.parametrize("recovery", ALGORITHMS)
+@pytest.mark.extended
 def test_recovery_is_limited_by_the_cache(recovery):
     world = partitioned(recovery, cache_bytes=4000)
     assert 5 < len(world.missing()) < 55
@@ -101,6 +103,7 @@ def test_recovery_is_limited_by_the_cache(recovery):
     assert all(broker.recovery.cache.bytes <= 4000 for broker in world.brokers.values())
 
 
+@pytest.mark.extended
 def test_pull_needs_counters_for_withdrawn_patterns():
     """Why the design has publishers count a withdrawn filter for one cache lifetime."""
 
@@ -199,6 +202,7 @@ MUTANTS = [
 
 
 @pytest.mark.parametrize(("mutant", "recovery"), MUTANTS, ids=lambda one: getattr(one, "__name__", one))
+@pytest.mark.extended
 def test_oracle_detects_the_mutant(mutant, recovery):
     @settings(max_examples=12, **QUICK)
     @given(HISTORIES, st.integers(0, 2**16))
