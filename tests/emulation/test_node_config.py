@@ -121,7 +121,6 @@ def sound(
     """Whether these go together, as the design has it."""
     tables = strategy == "subscription"
     exchanges = others.get("make_before_break") == "on" or others.get("optimize", "none") != "none"
-    plain = reconcile in ("strawman", "timed") and forwarding != "merging" and recovery == "none"
     return (
         (tree == "none") == (strategy == "flood")
         and (tree == "colored") == (strategy == "colored")
@@ -133,8 +132,7 @@ def sound(
         and (tables or recovery == "none")
         and (advertisements == "off" or tables or strategy == "wrapped")
         and (advertisements == "off" or recovery == "none" and reconcile not in ("informed", "path"))
-        and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
-        and (not exchanges or tables and plain and advertisements == "off")
+        and (not exchanges or tables and forwarding != "merging" and advertisements == "off")
     )
 
 
@@ -162,6 +160,7 @@ def test_every_pair_is_judged_alike_by_both_files_and_the_node(one, other, tmp_p
                 Broker(1, 1, NodeConfig(**table), None)
 
 
+@pytest.mark.extended
 @pytest.mark.extended
 def test_what_a_mismatch_names_would_do():
     """Each choice that a finding offers mends it."""

@@ -42,6 +42,7 @@ __all__ = ["hosts", "three"]  # fixtures
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_three_hosts_publish_subscribe_and_restart(three):
     for host in three:
         host.start()
@@ -79,6 +80,7 @@ def test_three_hosts_publish_subscribe_and_restart(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_pub_advertises_and_its_only_event_arrives(three, tmp_path):
     (tmp_path / "quick.toml").write_text(QUICK + "advertisements = 'on'\n")
     a, b, _ = three
@@ -104,6 +106,7 @@ def test_pub_advertises_and_its_only_event_arrives(three, tmp_path):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_the_commands_pub_and_sub(three):
     a, b, _ = three
     for host in (a, b):
@@ -141,6 +144,7 @@ def test_the_commands_pub_and_sub(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_an_interface_that_goes_down_and_comes_back(three):
     a, b, _ = three
     for host in (a, b):
@@ -160,6 +164,7 @@ def test_an_interface_that_goes_down_and_comes_back(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_garbage_on_both_sockets_changes_nothing(three):
     a, b, c = three
     for host in (a, b):
@@ -216,6 +221,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_the_journal_of_a_real_node_replays(three):
     a, b, _ = three
     a.start("--journal", str(a.folder / "1.journal"))
@@ -241,6 +247,7 @@ def test_the_journal_of_a_real_node_replays(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_a_slow_reader_loses_events_and_gets_their_count(three):
     a = three[0]
     a.start()
@@ -262,6 +269,7 @@ def test_a_slow_reader_loses_events_and_gets_their_count(three):
 
 @pytest.mark.needs("ip")
 @as_root
+@pytest.mark.extended
 def test_startup_errors(three, tmp_path):
     a, b, _ = three
     a.start()

@@ -39,6 +39,7 @@ def plug_in(host, number: int, address: str) -> None:
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_a_replugged_interface_is_used_again(three):
     a, b, _ = three
     for host in (a, b):
@@ -68,6 +69,7 @@ def test_a_replugged_interface_is_used_again(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_an_address_that_changes_is_followed(three):
     a, b, _ = three
     for host in (a, b):
@@ -93,6 +95,7 @@ def test_an_address_that_changes_is_followed(three):
 @pytest.mark.real_time
 @as_root
 @pytest.mark.parametrize("copied", [False, True], ids=["other-epoch", "copied-card"])
+@pytest.mark.extended
 def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
     a, b, _ = three
     b.node = a.node
@@ -116,6 +119,7 @@ def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_nodes_talk_over_ipv6_without_an_address_given(three):
     a, b, _ = three
     for host in (a, b):
@@ -138,6 +142,7 @@ def test_nodes_talk_over_ipv6_without_an_address_given(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
+@pytest.mark.extended
 def test_flags_override_the_node_file(three, tmp_path):
     a, _, _ = three
     config = tmp_path / "node.toml"
@@ -239,6 +244,7 @@ def _parsed(*arguments: str):
     return parser.parse_args(arguments)
 
 
+@pytest.mark.extended
 def test_a_missing_file_and_invalid_flags(tmp_path):
     code, said = command("node", "--config", str(tmp_path / "gone.toml"))
     assert code == 2 and "gone.toml: No such file or directory" in said
@@ -257,6 +263,7 @@ def test_a_missing_file_and_invalid_flags(tmp_path):
     ('tree = "none"\nstrategy = "flood"\nmerge_wait = 60',
          'node.merge_wait: has no effect without node.tree = "maodv"'),
 ])  # fmt: skip
+@pytest.mark.extended_after(1)
 def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "wlan9"\n[node]\n{line}\n')
     code, said = command("node", "--config", str(tmp_path / "node.toml"))
@@ -280,6 +287,7 @@ def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
         ("", ["--began", "0"], "--began 0: it takes a Unix time within three years"),
     ],
 )
+@pytest.mark.extended_after(1)
 def test_conflicting_settings_are_refused(tmp_path, text, flags, expected):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "lo"\n{text}')
     done = subprocess.run(

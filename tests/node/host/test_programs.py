@@ -127,6 +127,7 @@ def test_confirmed_publications_survive_a_kill(node, synced):
     assert set(reported) <= set(recorded) and len(recorded) == len(set(recorded)) <= len(reported) + 4
 
 
+@pytest.mark.extended
 def test_delivery_records_survive_a_kill(node):
     node.start()
     node.ready()
@@ -140,6 +141,7 @@ def test_delivery_records_survive_a_kill(node):
     assert [record["event"] for record in node.kinds("delivered")][:200] == got
 
 
+@pytest.mark.extended
 def test_synced_publications_share_an_fsync(node, tmp_path):
     (tmp_path / "site").mkdir()
     (tmp_path / "site" / "sitecustomize.py").write_text(
@@ -172,6 +174,7 @@ def test_synced_publications_share_an_fsync(node, tmp_path):
     assert log.read_text().count("\n") - began < 200  # publications
 
 
+@pytest.mark.extended
 def test_unrecorded_publications_are_reported(node):
     node.start(records=False)
     node.ready()
@@ -191,6 +194,7 @@ def test_unrecorded_publications_are_reported(node):
     assert done.returncode == 0 and "the node could not record it" in done.stderr
 
 
+@pytest.mark.extended
 def test_pub_synced(node):
     node.start()
     node.ready()
@@ -198,6 +202,7 @@ def test_pub_synced(node):
     assert done.returncode == 0 and node.kinds("published")[0]["event"] == done.stdout.strip()
 
 
+@pytest.mark.extended
 def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
     node.start()
     node.ready()
@@ -250,6 +255,7 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
 # ---- slow readers
 
 
+@pytest.mark.extended
 def test_lost_events_are_reported_in_order(node):
     node.start()
     node.ready()
@@ -297,6 +303,7 @@ with Client(sys.argv[1]) as client:
     ("name", "wait"),
     [("SIGTERM", "client.receive()"), ("SIGINT", "client.receive(1e6)"), ("SIGINT", "for _ in client: pass")],
 )
+@pytest.mark.extended_after(1)
 def test_a_signal_interrupts_receive(node, name, wait):
     node.start()
     node.ready()
@@ -310,6 +317,7 @@ def test_a_signal_interrupts_receive(node, name, wait):
     assert (waiting.returncode, waiting.stdout) == (0, "heeded\n")
 
 
+@pytest.mark.extended
 def test_programs_that_start_together_are_all_served(node):
     node.start()
     node.ready()
@@ -348,6 +356,7 @@ def many_files():
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
+@pytest.mark.extended
 def test_a_node_that_is_busy_is_waited_for(node, many_files):
     """It is stopped, and more knock than its queue takes."""
     node.start()
@@ -371,6 +380,7 @@ def test_a_node_that_is_busy_is_waited_for(node, many_files):
         assert client.publish({"kind": "a"}).startswith("1.")
 
 
+@pytest.mark.extended
 def test_the_connection_limit(node):
     node.start()
     node.ready()
@@ -385,6 +395,7 @@ def test_the_connection_limit(node):
     assert [record["name"] for record in node.kinds("limit_reached")] == ["control_connections"]
 
 
+@pytest.mark.extended
 def test_filters_are_bounded_and_withdrawn_in_batches(node):
     node.start()
     node.ready()
@@ -416,6 +427,7 @@ def test_filters_are_bounded_and_withdrawn_in_batches(node):
     assert limits == {capacity.FILTERS_PER_CLIENT, capacity.CLIENT_FILTERS.entries}
 
 
+@pytest.mark.extended
 def test_only_one_node_takes_over_a_stale_socket(nodes, tmp_path):
     for turn in range(3):
         where = tmp_path / f"{turn}.sock"
@@ -441,6 +453,7 @@ def test_only_one_node_takes_over_a_stale_socket(nodes, tmp_path):
 
 
 @pytest.mark.parametrize("option", ["--records", "--journal", "--state"])
+@pytest.mark.extended
 def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
     one, other = nodes("1", 1), nodes("2", 2)
     shared = str(tmp_path / "shared")
@@ -461,6 +474,7 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
     assert one.end() == 0 and not list(tmp_path.glob("*.lock"))
 
 
+@pytest.mark.extended
 def test_settle_without_neighbors(node):
     node.start()
     node.ready()
@@ -470,6 +484,7 @@ def test_settle_without_neighbors(node):
         assert client.unsubscribe("*") is True and client.unsubscribe("*") is False
 
 
+@pytest.mark.extended
 def test_a_log_on_a_full_disk_stops_no_node(node):
     with open("/dev/full", "wb") as full:
         node.process = subprocess.Popen(
@@ -481,6 +496,7 @@ def test_a_log_on_a_full_disk_stops_no_node(node):
     assert node.end() == 0
 
 
+@pytest.mark.extended
 def test_sub_warns_of_an_unsatisfiable_filter(node):
     node.start()
     node.ready()

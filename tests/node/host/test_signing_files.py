@@ -128,6 +128,7 @@ def test_without_the_library_signatures_are_refused_in_a_sentence(tmp_path, monk
         assert done.returncode == 2 and "extra `sign`" in done.stderr and done.stderr.count("\n") == 1, done.stderr
 
 
+@pytest.mark.extended
 def test_a_node_without_signatures_does_not_import_the_library():
     program = (
         "import sys, roamcast.node.host.daemon, roamcast.node.roaming.client; "
@@ -165,6 +166,7 @@ def test_the_readers_of_captures_take_events_with_and_without_a_signature(signat
 
 @as_root
 @pytest.mark.real_time
+@pytest.mark.extended
 def test_real_nodes_take_a_new_roster_and_a_new_key_and_their_journals_replay(three, tmp_path):  # noqa: F811
     path, late = tmp_path / "roster", tmp_path / "late"
     for host in three[:2]:

@@ -21,6 +21,7 @@ def node(tmp_path):
     made.end()
 
 
+@pytest.mark.extended
 def test_events_that_still_wait_when_the_time_is_over_are_counted(node, monkeypatch):
     class Busy(io.StringIO):
         """While `sub` says that it has subscribed, more events come than it can keep."""

@@ -38,6 +38,7 @@ def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
 
 
 @pytest.mark.needs("systemd-analyze")
+@pytest.mark.extended
 def test_systemd_finds_the_unit_hardened(tmp_path):
     path = tmp_path / "roamcast.service"
     path.write_text(unit(tmp_path))
@@ -48,6 +49,7 @@ def test_systemd_finds_the_unit_hardened(tmp_path):
 
 
 @pytest.mark.needs("systemd-analyze")
+@pytest.mark.extended
 def test_systemd_reads_paths_with_blanks_and_percent_signs_as_they_are(tmp_path):
     folder = tmp_path / "100%h my walk"
     folder.mkdir()
@@ -59,6 +61,7 @@ def test_systemd_reads_paths_with_blanks_and_percent_signs_as_they_are(tmp_path)
 
 
 @pytest.mark.needs("systemd-analyze")
+@pytest.mark.extended
 def test_systemd_takes_the_unit(tmp_path):
     path = tmp_path / "roamcast.service"
     path.write_text(unit(tmp_path))

@@ -312,6 +312,7 @@ def test_joining_times_out(radio_command, tmp_path):
     assert [line for line in done.asked if "join" in line] == ["iw dev wlan0 ibss join manet 2412 fixed-freq"]
 
 
+@pytest.mark.extended
 def test_missing_arguments_and_tools(radio_command, tmp_path):
     for arguments, expected in (
         (("up",), "which interface?"),

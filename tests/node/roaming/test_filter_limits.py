@@ -15,6 +15,7 @@ MANY = [f"x = {number}" for number in range(2100)]
 @pytest.mark.parametrize(
     ("filters", "queue"), [(LONG, 262144), (LONG[:40], 4096), (MANY, 262144)], ids=["long", "short queue", "many"]
 )
+@pytest.mark.extended_after(1)
 def test_each_filter_is_admitted_or_denied_without_detaching(filters, queue, attached):
     world = World(1, delay=0.002, channel_queue=queue)
     broker, device, denied = world.sim.brokers[0], world.sim.brokers[DEVICE], []

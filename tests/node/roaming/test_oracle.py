@@ -194,6 +194,7 @@ ROUTINGS = [
 
 
 @pytest.mark.parametrize("config", ROUTINGS[:3], ids=str)
+@pytest.mark.extended_after(1)
 def test_handoffs_lose_nothing_with_other_routing(config):
     """The pauses are out of step with the lease, so the handoffs meet the wrapper in different phases."""
     world = play([(3.7, ("hear", {broker})) for broker in (3, 0, 2, 1)], **config)
@@ -270,6 +271,7 @@ TO_AND_FRO = [
 
 
 @pytest.mark.parametrize("mutate", MUTANTS)
+@pytest.mark.extended_after(1)
 def test_the_oracle_finds_a_seeded_bug(mutate, monkeypatch):
     """By one of a dozen walks that differ in their pauses; none of them finds anything without the mistake."""
 

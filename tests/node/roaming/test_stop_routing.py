@@ -47,6 +47,7 @@ TERNARY = [((n - 1) // 3, n) for n in range(1, 40)]
     ("count", "links", "start", "goal", "way"),
     [(4, None, 0, 2, 2), (14, None, 0, 2, 2), (14, None, 12, 9, 3), (40, TERNARY, 37, 39, 2), (40, TERNARY, 13, 39, 6)],
 )
+@pytest.mark.extended_after(2)
 def test_stop_follows_the_tree_path(count, links, start, goal, way):
     world, stops = moved(count, links, start, goal)
     assert len(stops) == way and one(world, "handoff", holder=start)["asked"] == 1

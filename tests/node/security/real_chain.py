@@ -175,12 +175,12 @@ class Chain:
         def note(seconds: float) -> None:
             self.timer_delays[node] = max(self.timer_delays[node], seconds)
 
-        class MeasuredPort(daemon.HostEnvironment):
+        class MeasuredEnvironment(daemon.HostEnvironment):
             def __init__(self, *arguments) -> None:
                 super().__init__(*arguments)
-                self.late = note
+                self.on_timer = note
 
-        daemon.HostEnvironment = MeasuredPort
+        daemon.HostEnvironment = MeasuredEnvironment
         sys.exit(command.main(["node", f"--config={config}", f"--began={self._began}"]))
 
     def start_all(self, settings: str = "") -> None:

@@ -87,5 +87,6 @@ def _changes_after_an_advertisement() -> set[str]:
 
 @pytest.mark.needs("sysctl")
 @pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="this kernel has no IPv6")
+@pytest.mark.extended
 def test_radio_up_ignores_router_advertisements():
     assert in_namespace(_changes_after_an_advertisement) == set()
