@@ -90,9 +90,7 @@ def test_largest_sub_during_an_exchange():
     world = tree_of((0, 1), (1, 2), (2, 3), make_before_break="on")
     world.link(0, 3)
     world.run(4)
-    world.brokers[2].exchange.received = lambda link, message, honest=world.brokers[2].exchange.received: (
-        type(message) is wire.Begin or honest(link, message)
-    )
+    world.brokers[2]._link_hooks.insert(0, lambda link, message: type(message) is wire.Begin)  # discards BEGIN
     world.brokers[0].exchange.exchange((0, 1, 2, 3), 1)
     world.run(0.1)
     assert world.brokers[1].exchange.participant.phase is Phase.RELAYED
