@@ -1,8 +1,7 @@
-"""What the group key costs in `sim`: park-30 without and with it, as it is and with fast hosts.
+"""The cost of the group key in `sim`: each scenario runs without and with a key, on the same seeds.
 
 Run by name: python -m tests.bench.security.bench_key [--write]
---write puts the tables into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes about
-four processor minutes.
+--write puts the table into docs/security.md. Time is virtual, so the machine's load changes nothing.
 """
 
 from __future__ import annotations
@@ -11,114 +10,64 @@ import argparse
 import statistics
 import sys
 import tomllib
-from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
 from typing import Any
 
 from roamcast.emulation.reproduction import simulators
-from roamcast.node import wire
-from roamcast.node.link.endpoint import Endpoint
 from tests.bench import measured
 
-ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/security/bench_key.py --write"
-SEEDS = range(1, 7)
-ROWS: dict[str, dict[str, object]] = {
-    "park-30": {},
-    "at 5 to 15 m/s, 90 s": {"mobility.speed": [5, 15], "mobility.pause": [0, 0], "run.duration": 90},
+PAGE, COMMAND = measured.ROOT / "docs" / "security.md", "tests/bench/security/bench_key.py --write"
+HEAVY_LOAD = {
+    "hosts.count": 20,
+    "mobility.area": [490, 490],
+    "node.make_before_break": "off",
+    "workload.publish_interval": 0.1,
+    "workload.payload": 900,
+    "run.duration": 14,
+    "run.warm_up": 6,
+    "run.deadline": 3,
 }
-HEAD = (
-    "| scenario | seeds | bytes per host and second | more bytes, by seed | delivered, of the bound "
-    "| change by seed, points | 95 % latency, ms |\n|---|---|---|---|---|---|---|"
+ROWS = {  # label: scenario, overrides, number of seeds
+    "park-30, 90 s": ("park-30", {"run.duration": 90}, 3),
+    "fading-links, 20 hosts, 200 events/s of 900 bytes": ("fading-links", HEAVY_LOAD, 10),
+}
+HEADER = (
+    "| scenario | seeds | bytes per host and second | delivered, of the bound | change by seed, points |\n"
+    "|---|---|---|---|---|\n"
 )
-BYTES = "paid_bytes_per_host_second"
-TAGS, CALLS, HANDSHAKES = CAUSES = (
-    "tags",
-    "calls and replies on beacons",
-    "other challenges and replies",
-)
-REST = "all other bytes"
-CAUSES_HEAD = f"| scenario | {' | '.join(CAUSES)} | together | by seed |\n" + "|---" * (len(CAUSES) + 3) + "|"
-SCENARIO = tomllib.loads((ROOT / "topologies" / "park-30.toml").read_text())
 
 
-def numbers(changes: dict[str, object]) -> dict[str, Any]:
-    """Of one run of park-30 with these changes."""
-    given = {f"{name}.{key}": value for name, table in SCENARIO.items() for key, value in table.items()}
-    result = simulators.execute(given | {"run.capture": False} | changes)
+def simulate(scenario: str, overrides: dict[str, object]) -> dict[str, Any]:
+    """Return the metrics of one run of a shipped scenario."""
+    document = tomllib.loads((measured.ROOT / "topologies" / f"{scenario}.toml").read_text())
+    parameters = {f"{name}.{key}": value for name, table in document.items() for key, value in table.items()}
+    result = simulators.execute(parameters | {"run.capture": False} | overrides)
     if "failed" in result:
         sys.exit(str(result["failed"]))
-    if wrong := [key for key in ("twice", "unpublished", "unsubscribed") if result["numbers"][key]]:
-        sys.exit(f"events were delivered {wrong[0]}")
+    if violations := [key for key in ("twice", "unpublished", "unsubscribed") if result["numbers"][key]]:
+        sys.exit(f"events were delivered {violations[0]}")
     return result["numbers"]
 
 
-@contextmanager
-def counting() -> Iterator[Counter[str]]:
-    """The bytes that keyed nodes send meanwhile, after the warm-up and by cause."""
-    sent: Counter[str] = Counter()
-    encoded, handshake = Endpoint._datagram, (wire.Challenge, wire.Reply)
-
-    def counted(station: Endpoint, messages: tuple[wire.Message, ...], *more: Any) -> bytes | None:
-        datagram = encoded(station, messages, *more)
-        if datagram is None or station.env.now() < SCENARIO["run"]["warm_up"]:
-            return datagram
-        if isinstance(messages[0], handshake):
-            sent[HANDSHAKES] += len(datagram)
-        else:
-            tag = wire.overhead(authenticated=True) - wire.overhead()
-            riders = sum(wire.encoded_size(one) for one in messages if isinstance(one, handshake))
-            sent.update({TAGS: tag, CALLS: riders, REST: len(datagram) - tag - riders})
-        return datagram
-
-    Endpoint._datagram = counted
-    try:
-        yield sent
-    finally:
-        Endpoint._datagram = encoded
-
-
-def causes_line(name: str, runs: list[Counter[str]]) -> str:
-    def share(causes: tuple[str, ...], of: list[Counter[str]]) -> str:
-        return f"{100 * sum(one[cause] for one in of for cause in causes) / sum(one[REST] for one in of):.1f}"
-
-    cells = [share((cause,), runs) for cause in CAUSES]
-    cells += share(CAUSES, runs), ", ".join(share(CAUSES, [one]) for one in runs)
-    return f"| {name} | {' % | '.join(cells)} % |\n"
-
-
-def lines(name: str) -> tuple[str, str]:
-    """The scenario's row in each table."""
-    off, on, causes = [], [], []
-    for seed in SEEDS:
-        off.append(numbers(ROWS[name] | {"run.seed": seed}))
-        with counting() as sent:
-            on.append(numbers(ROWS[name] | {"run.seed": seed, "node.secret": "emulated"}))
-        causes.append(sent)
-
-    def both(key: str, form: str, scale: float = 1) -> str:
-        return " → ".join(format(scale * statistics.mean(one[key] for one in runs), form) for runs in (off, on))
-
-    cells = (
-        name,
-        len(SEEDS),
-        both(BYTES, ",.0f"),
-        ", ".join(f"{100 * (new[BYTES] / old[BYTES] - 1):.1f}" for old, new in zip(off, on)) + " %",
-        both("ratio_to_bound", ".2f", 100) + " %",
-        ", ".join(f"{100 * (new['ratio_to_bound'] - old['ratio_to_bound']):+.2f}" for old, new in zip(off, on)),
-        both("latency_p95", ",.0f", 1000),
+def table_row(label: str) -> str:
+    scenario, overrides, seeds = ROWS[label]
+    plain, keyed = (
+        [simulate(scenario, overrides | key | {"run.seed": seed}) for seed in range(1, seeds + 1)]
+        for key in ({}, {"node.secret": "emulated"})
     )
-    return f"| {' | '.join(map(str, cells))} |\n", causes_line(name, causes)
+
+    def means(metric: str, spec: str, scale: float = 1) -> str:
+        return " → ".join(format(scale * statistics.mean(run[metric] for run in runs), spec) for runs in (plain, keyed))
+
+    changes = (f"{100 * (new['ratio_to_bound'] - old['ratio_to_bound']):+.1f}" for old, new in zip(plain, keyed))
+    traffic, delivery = means("paid_bytes_per_host_second", ",.0f"), means("ratio_to_bound", ".1f", 100)
+    return f"| {label} | {seeds} | {traffic} | {delivery} % | {', '.join(changes)} |\n"
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser()
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    compared, causes = map("".join, zip(*map(lines, ROWS)))
-    text = f"{measured.stamp(load=False)}\n{HEAD}\n{compared}\n{CAUSES_HEAD}\n{causes}"
+    text = f"{measured.stamp(load=False)}\n{HEADER}" + "".join(map(table_row, ROWS))
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)
