@@ -8,18 +8,21 @@ from roamcast.analysis import notes
 from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.analysis.run import read
+from tests.regressions.test_traces import write_walk
 from tests.support.command import ROOT, here
 
 SHIPPED = [
     pytest.param(path, marks=[pytest.mark.slow] if path.stem == "rwp50-ped" else [])  # several minutes
     for path in sorted((ROOT / "topologies").glob("*.toml"))
 ]
-CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry", "walk")]
+CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry")]
 
 
 @pytest.mark.extended_after(1)
-@pytest.mark.parametrize("path", [*SHIPPED, *CASES], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*SHIPPED, *CASES, pytest.param(None, id="walk")], ids=lambda path: path.stem)
 def test_run_and_analysis_give_no_warning(tmp_path, path):
-    result = here("run", path, "--no-analysis", "--no-capture", "-q", "--out", "run", cwd=tmp_path)
+    result = here(
+        "run", path or write_walk(tmp_path), "--no-analysis", "--no-capture", "-q", "--out", "run", cwd=tmp_path
+    )
     assert (result.returncode, result.stderr) == (0, "")
     assert notes.warnings(findings(Local(), read(tmp_path / "run")).notes) == []

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.support.runs import LIBRARY, of_kind, run
 
 APART = (115.0, 165.0)  # s; the radio parts the two groups from 110 to 170 s
@@ -22,6 +24,7 @@ def across(directory) -> tuple[int, int, list[dict]]:
     return len(due), len({(record["event"], record["node"]) for record in made}), made
 
 
+@pytest.mark.extended
 def test_two_halves_that_were_apart_for_a_minute_exchange_what_the_other_missed(tmp_path):
     found = {}
     for recovery in ("none", "combined"):

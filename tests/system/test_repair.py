@@ -5,10 +5,13 @@ from __future__ import annotations
 
 import statistics
 
+import pytest
+
 from tests.support import runs
 from tests.system import repairs
 
 
+@pytest.mark.extended
 def test_at_walking_speed_the_tree_is_whole_again_within_two_seconds_of_the_radio_loss(tmp_path):
     """Of two runs: in one of some 60 repairs three make the difference between 95 and 90 of 100."""
     seconds = []
