@@ -35,7 +35,7 @@ class Breakdown(NamedTuple):
     latency's percentiles 0, 1, .. 100 in s (None where nothing was delivered). Only pairs whose hosts were up
     throughout and whose client is not at the publisher's own node, except `classes`."""
 
-    classes: pd.DataFrame  # by `class`: counted, local, node_down; also `hops_sum`
+    classes: pd.DataFrame  # by `class`: counted, local, node_down, local_down; also `hops_sum`
     bins: pd.DataFrame  # by `bin`, start of the bin in s
     reasons: pd.DataFrame  # lost pairs by `reason`, `detail`
     kinds: pd.DataFrame  # by `kind`
@@ -53,7 +53,11 @@ def count(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table
     hops = pc.if_else(in_time, outcomes["hops"], pa.scalar(None, number))
     pairs = pa.table(
         {
-            "class": pc.if_else(outcomes["node_down"], "node_down", pc.if_else(outcomes["local"], "local", "counted")),
+            "class": pc.if_else(
+                outcomes["node_down"],
+                pc.if_else(outcomes["local"], "local_down", "node_down"),
+                pc.if_else(outcomes["local"], "local", "counted"),
+            ),
             "bin": _bins(at.to_numpy(), window),
             **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source")},
             "hops": hops,

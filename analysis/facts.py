@@ -37,6 +37,22 @@ class Beside(NamedTuple):
     unrecorded: int  # publications without a record
 
 
+class AllPairs(NamedTuple):
+    """(event, client) pairs whose client is not on the publisher's host, whether or not its host stayed up."""
+
+    pairs: int
+    delivered: int  # in time
+
+
+class Churn(NamedTuple):
+    """Changes of hosts and radio links within the measurement window."""
+
+    departures: int  # stops, crashes and exits from a trace
+    link_breaks: float  # of two-way links, for any reason; nan if radio links were not recorded
+    uptime: float  # s, summed over hosts
+    host_seconds: float  # the uptime if no host were ever down
+
+
 class Lost(NamedTuple):
     reasons: Mapping[str, int]  # losses.REASONS -> pairs; a reason without a loss may be missing
 

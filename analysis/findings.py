@@ -36,11 +36,13 @@ from roamcast.analysis import (
 )
 from roamcast.analysis.bound import ContactGraph
 from roamcast.analysis.breakdown import Breakdown
+from roamcast.analysis.churn import measure_churn
 from roamcast.analysis.constraints import OPERATORS, Filters, fits
 from roamcast.analysis.correctness import Ends
 from roamcast.analysis.devices import Attached
 from roamcast.analysis.expected import Wishes
 from roamcast.analysis.facts import (
+    AllPairs,
     Beside,
     Breaches,
     Cost,
@@ -469,12 +471,15 @@ def _facts(whole: Findings) -> list[object]:
     local, reasons = _class(whole.parts, "local"), whole.parts.reasons.groupby("reason")["expected"].sum()
     told = whole.ingest.counts.get("traffic", 0) > 0
     messages, octets = (int(whole.sent[column].sum()) if told else math.nan for column in ("messages", "bytes"))
+    down, hosts = _class(whole.parts, "node_down"), len({*run.hosts, *whole.lives["node"]})
     groups: list[object] = [
         delivered(counted, known),
+        AllPairs(int(counted["expected"] + down["expected"]), int(counted["delivered"] + down["delivered"])),
+        measure_churn(whole.lives, whole.contacts if known else None, hosts, run.rules.window),
         Beside(
             int(local["expected"]),
             int(local["delivered"]),
-            int(_class(whole.parts, "node_down")["expected"]),
+            int(down["expected"] + _class(whole.parts, "local_down")["expected"]),
             int(whole.unrecorded["missing"].sum()),
         ),
         Lost({str(reason): int(pairs) for reason, pairs in reasons.items()}),

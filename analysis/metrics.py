@@ -14,8 +14,10 @@ from typing import Any, Literal, NamedTuple, TypeVar
 import numpy as np
 
 from roamcast.analysis.facts import (
+    AllPairs,
     Beside,
     Breaches,
+    Churn,
     Cost,
     Delivered,
     Exchanges,
@@ -64,6 +66,7 @@ FORMS = {
     "share": Form(100, " %", 1, 1),
     "bytes": Form(1, " B", 0, 0),
     "rate": Form(1, " B/s", 0, 0),
+    "frequency": Form(1, " /min", 2, 2),
     "power": Form(1, " dBm", 0, 1),
     "gain": Form(1, " dB", 1, 1),
     "seconds": Form(1, " s", 2, 2),  # but summary.seconds chooses between s and ms
@@ -163,6 +166,9 @@ METRICS: list[Metric] = [
            of(Delivered, lambda f: share(f.delivered, f.reachable)),
            "pairs delivered in time, divided by the pairs within the physical bound", compared=True, by_seed=True,
            plain=True),
+    Metric("ratio_all", "Delivery", "ratio, all subscribers", "share", HIGHER,
+           of(AllPairs, lambda f: share(f.delivered, f.pairs)), "includes subscribers whose host was down",
+           compared=True),
     Metric("beyond_bound", "Delivery", "beyond the bound", "count", LOWER, of(Delivered, lambda f: f.beyond),
            "deliveries that no recorded radio link explains", shown="some"),
     Metric("recovered_in_time", "Delivery", "recovered or replayed", "count", NEITHER,
@@ -175,6 +181,14 @@ METRICS: list[Metric] = [
            of(Beside, lambda f: f.node_down), "pairs whose subscriber's host was down"),
     Metric("unrecorded", "Delivery", "not counted: no record", "count", NEITHER,
            of(Beside, lambda f: f.unrecorded), "publications known only by their sequence numbers", shown="some"),
+
+    Metric("host_churn", "Churn", "host churn", "frequency", NEITHER,
+           of(Churn, lambda f: share(60 * f.departures, f.uptime)), "times a host goes down, per minute of uptime"),
+    Metric("link_churn", "Churn", "link churn", "frequency", NEITHER,
+           of(Churn, lambda f: share(60 * 2 * f.link_breaks, f.uptime)),
+           "radio links a host loses, per minute of uptime", shown="known"),
+    Metric("availability", "Churn", "availability", "share", NEITHER,
+           of(Churn, lambda f: share(f.uptime, f.host_seconds)), "share of the time that hosts were up"),
 
     Metric("latency_median", "Latency", "median", "seconds", LOWER,
            of(Delivered, lambda f: percentile(f.latency, 50)),
@@ -425,6 +439,7 @@ UNITS = {
     "seconds": "s",
     "bytes": "B",
     "rate": "B/s",
+    "frequency": "1/min",
     "power": "dBm",
     "gain": "dB",
 }

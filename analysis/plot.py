@@ -23,7 +23,7 @@ from matplotlib.axes import Axes  # noqa: E402  the backend must be chosen first
 from matplotlib.figure import Figure  # noqa: E402
 
 from roamcast.analysis.errors import AnalysisError  # noqa: E402
-from roamcast.analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
+from roamcast.analysis.metrics import BY_KEY, FORMS, UNITS, Metric  # noqa: E402
 from roamcast.analysis.notes import Info  # noqa: E402
 from roamcast.analysis.statistics import difference, estimate  # noqa: E402
 from roamcast.analysis.summary import SAFETY, notes_cell  # noqa: E402
@@ -88,14 +88,18 @@ class Chart(NamedTuple):
 
 
 def chart(table: Table, metric: str, x: str | None = None, against: str | None = None) -> Chart:
-    """A metric over a key. `against`: a line or a setting from which differences are shown. Raises AnalysisError."""
+    """Return a metric over `x`, which is a key or a measured metric such as host_churn. Raises AnalysisError.
+
+    `against` names a line or a setting from which differences are shown.
+    """
     known = BY_KEY.get(metric)
     if known is None:
         raise AnalysisError(
             f"{metric}: unknown metric; the study's columns.csv lists them, such as ratio, latency_median or "
             "bytes_per_delivery"
         )
-    axis = _axis(table, x)
+    measured = BY_KEY.get(x or "")
+    axis = _axis(table, None if measured and _numeric(table) else x)
     lines, places = _lines(table, axis), table.settings
     wide = MOST_LINES if axis else MOST_SETTINGS
     if len(lines if axis else places) > wide:
@@ -107,6 +111,9 @@ def chart(table: Table, metric: str, x: str | None = None, against: str | None =
     columns = {column.name: column for column in table.keys}
     unit = f" ({columns[axis].unit})" if axis and columns[axis].unit else ""
     xlabel = axis.rpartition(".")[2].replace("_", " ") + unit
+    if measured:
+        lines = _at_measured_x(table, lines, measured.key)
+        axis, xlabel = measured.key, measured.name + (f" ({UNITS[measured.form]})" if UNITS[measured.form] else "")
     if against is None:
         points = {name: [mean(at, table.values(setting, metric)) for at, setting in of] for name, of in lines.items()}
     else:
@@ -187,7 +194,24 @@ def _lines(table: Table, axis: str) -> dict[str, list[tuple[float, str]]]:
     for setting, of in values.items():
         label = ", ".join(_word(key, of[key]) for key in others)
         found.setdefault(label, []).append((float(of[axis]), setting))
+    # A study with both [[settings]] and a grid has labels like "flooding: uptime=60". Prefer the user's names.
+    names = [{setting.rpartition(": ")[0] for _, setting in of} for of in found.values()]
+    if all(len(name) == 1 for name in names) and len(set[str]().union(*names) - {""}) == len(found):
+        found = {name.pop(): of for name, of in zip(names, found.values(), strict=True)}
     return {label: sorted(of) for label, of in found.items()}
+
+
+def _at_measured_x(
+    table: Table, lines: dict[str, list[tuple[float, str]]], metric: str
+) -> dict[str, list[tuple[float, str]]]:
+    """Replace each x with the mean of `metric` over all runs at that x. Raises AnalysisError."""
+    samples: dict[float, list[float]] = {}
+    for line in lines.values():
+        for x, setting in line:
+            samples.setdefault(x, []).extend(table.values(setting, metric).values())
+    if not all(samples.values()):
+        raise AnalysisError(f"--x {metric}: some settings have no value for this metric; choose another one, or a key")
+    return {name: sorted((estimate(samples[x]).mean, setting) for x, setting in line) for name, line in lines.items()}
 
 
 def _word(key: str, value: object) -> str:
@@ -326,7 +350,8 @@ def _scaled(found: Chart) -> tuple[float, str]:
 
 def _draw_lines(axes: Axes, found: Chart, factor: float) -> None:
     xs = sorted({point.x for of in found.lines.values() for point in of})
-    log = not found.ticks and xs[0] > 0 and xs[-1] / xs[0] >= 8
+    is_measured = found.x in BY_KEY
+    log = not found.ticks and not is_measured and xs[0] > 0 and xs[-1] / xs[0] >= 8
     if log:
         axes.set_xscale("log")
 
@@ -353,7 +378,7 @@ def _draw_lines(axes: Axes, found: Chart, factor: float) -> None:
         axes.axhline(0, color="#555555", linewidth=0.7)
     if found.ticks:
         axes.set_xticks(range(len(found.ticks)), found.ticks, rotation=35, ha="right", rotation_mode="anchor")
-    elif len(xs) <= MOST_TICKS:
+    elif len(xs) <= MOST_TICKS and not is_measured:
         axes.set_xticks(xs, [f"{x:g}" for x in xs])  # what was run
         axes.minorticks_off()
     axes.margins(x=0.06)

@@ -21,6 +21,12 @@ HEADLINE = {
     *("latency_median", "latency_p95", "messages_per_delivery", "bytes_per_delivery"),
     *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
 }
+# If hosts went down, three rows about churn replace three others.
+CHURN_HEADLINE = HEADLINE - {"delivered", "latency_p95", "bytes_per_delivery"} | {
+    "ratio_all",
+    "host_churn",
+    "link_churn",
+}
 MAX_LOSS_ROWS = 3
 Row = tuple[str, str, str, str]  # section, label, value, explanation
 
@@ -74,10 +80,12 @@ class Summary(Mapping[str, float]):
     def brief_rows(self) -> list[Row]:
         """Return about a dozen rows: delivery, latency, cost and the most frequent reasons for losses."""
         known = [m for m in METRICS if m.key in self and not math.isnan(self[m.key])]
+        has_churn = self.get("host_churn", 0) > 0 or self.get("ratio_all", 1) < self.get("ratio", 0)
+        headline = CHURN_HEADLINE if has_churn else HEADLINE
         rows = [
             self._row(m)
             for m in known
-            if (m.key in HEADLINE or m not in OURS or m.key in SAFETY and self[m.key])
+            if (m.key in headline or m not in OURS or m.key in SAFETY and self[m.key])
             and _worth(m, self.estimate(m.key))
         ]
         losses = [m for m in known if m in OURS and m.section == "Lost" and self[m.key]]

@@ -21,10 +21,11 @@ import pyarrow as pa
 from roamcast.analysis import incidents, metrics, misrouted, overhead, portion, remarks, roaming
 from roamcast.analysis.bound import ContactGraph
 from roamcast.analysis.breakdown import PERCENTS, RECORDED
+from roamcast.analysis.churn import measure_churn
 from roamcast.analysis.constraints import matches
 from roamcast.analysis.devices import Attached
 from roamcast.analysis.expected import Wishes
-from roamcast.analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
+from roamcast.analysis.facts import AllPairs, Breaches, Cost, Delivered, Repairs, Sent
 from roamcast.analysis.intervals import Intervals, put_together
 from roamcast.analysis.notes import Info
 from roamcast.analysis.routes import SLICE
@@ -73,13 +74,14 @@ Span = tuple[float, float]  # s
 
 
 class Pair(NamedTuple):
-    """An event that a client should have had, its host up throughout and not the publisher's."""
+    """An event that a client on another host than the publisher's should have had."""
 
     event: str
     source: int
     published: float
     node: int
     client: str
+    node_down: bool  # the client's host was not up throughout
 
 
 class Published(NamedTuple):
@@ -132,13 +134,16 @@ class Tally:
         on (`added_p95`).
         """
         spans = self._intervals()
-        due = list(self._expected(spans))
+        pairs = list(self._expected(spans))
+        due = [pair for pair in pairs if not pair.node_down]
         whole, paid = self._overhead(-1.0, spans), self._overhead(self.warm_up, spans)
         bounds = (known or Known()).bounds(due, spans, self.hosts, self.deadline)
         arrivals = list(self._arrivals(due, bounds))
         return {
             **metrics.numbers(
                 _delivered(bounds, arrivals),
+                AllPairs(len(pairs), sum(self._in_time(pair) is not None for pair in pairs)),
+                measure_churn(spans.lives, spans.contacts, self.hosts, self.window),
                 self._breaches(spans),
                 *whole,
                 incidents.protocol_facts(self.counts, _by_type(iter(self._of["traffic"]))),
@@ -213,7 +218,7 @@ class Tally:
 
     # ---- delivery -----------------------------------------------------------------------------------------
     def _expected(self, spans: Intervals) -> Iterator[Pair]:
-        """expected.py for one run, without the pairs that do not count."""
+        """expected.py for one run, without local pairs."""
         wants, held = _by_hash(spans.wants), _by_hash(spans.held)
         lives: dict[int, list[Span]] = defaultdict(list)
         for node, up, down in spans.lives[["node", "up", "down"]].itertuples(index=False):
@@ -233,8 +238,8 @@ class Tally:
                         asked.setdefault(client, set()).add(known)
             for (node, name), how in asked.items():
                 lived = any(born <= start and died >= end for born, died in lives[node])
-                if node != source and lived and True in how:
-                    yield Pair(event, source, t, node, name)
+                if node != source and (not lived or True in how):
+                    yield Pair(event, source, t, node, name, not lived)
 
     @cached_property
     def _events(self) -> dict[str, Published]:
@@ -250,15 +255,23 @@ class Tally:
             found.setdefault(fields["event"], Published(t, node, judged[text]))
         return found
 
-    def _arrivals(self, due: list[Pair], bounds: list[float]) -> Iterator[Arrival]:
+    @cached_property
+    def _first_deliveries(self) -> dict[tuple[str, int, str], tuple[float, int, bool]]:
         first: dict[tuple[str, int, str], tuple[float, int, bool]] = {}
         for t, node, fields in self._of["delivered"]:
             first.setdefault(
                 (fields["event"], node, fields["client"]), (t, fields["hops"], bool(fields.get("recovered")))
             )
+        return first
+
+    def _in_time(self, pair: Pair) -> tuple[float, int, bool] | None:
+        """Return (time in s, hops, recovered) of the pair's first delivery, or None if none met the deadline."""
+        got = self._first_deliveries.get((pair.event, pair.node, pair.client))
+        return got if got is not None and got[0] <= moment(pair.published + self.deadline) else None
+
+    def _arrivals(self, due: list[Pair], bounds: list[float]) -> Iterator[Arrival]:
         for pair, bound in zip(due, bounds, strict=True):
-            got = first.get((pair.event, pair.node, pair.client))
-            if got is not None and got[0] <= moment(pair.published + self.deadline):
+            if got := self._in_time(pair):
                 yield Arrival(pair.published, bound, *got)
 
     def _breaches(self, spans: Intervals) -> Breaches:

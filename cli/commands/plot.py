@@ -42,7 +42,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="KEY",
         help="metric to plot, from the study's columns.csv; repeat for more figures (default: ratio)",
     )
-    parser.add_argument("--x", metavar="KEY", help="key on the x axis (default: the one with the most numeric values)")
+    parser.add_argument(
+        "--x",
+        metavar="KEY",
+        help="key on the x axis, or a metric such as host_churn (default: the key with the most numeric values)",
+    )
     parser.add_argument("--against", metavar="NAME", help="plot per-seed differences from this line or setting")
     parser.add_argument("--out", type=Path, metavar="DIR", help="folder for the figures (default: the study's)")
 

@@ -104,6 +104,23 @@ def test_rows_that_somebody_took_out_of_the_csv_count_and_it_is_said(tmp_path, c
     assert not table.read(tmp_path).edited
 
 
+def test_a_measured_metric_can_be_the_x_axis_and_labels_name_the_lines():
+    settings = {
+        f"{label}: uptime={uptime}": {"node.tree": tree, "churn.uptime": uptime}
+        for label, tree in (("tree", "maodv"), ("flooding", "none"))
+        for uptime in (30, 60)
+    }
+    study = made(settings)
+    with pytest.raises(AnalysisError, match="--x host_churn: some settings have no value"):
+        plot.chart(study, "ratio", "host_churn")
+    for row in study.rows:
+        row.numbers["host_churn"] = 60 / row.values["churn.uptime"] + row.seed
+    by_key, measured = plot.chart(study, "ratio"), plot.chart(study, "ratio", "host_churn")
+    assert list(measured.lines) == ["tree", "flooding"] and measured.xlabel == "host churn (1/min)"
+    for name, (short, long) in by_key.lines.items():
+        assert measured.lines[name] == [long._replace(x=3.5), short._replace(x=4.5)]
+
+
 def test_the_points_of_a_figure_have_their_x_exactly():
     found = plot.chart(made({f"{size}": {"node.cache_bytes": size} for size in (1048576, 1048577, 0.25)}), "ratio")
     assert [line.split(",")[1] for line in plot._csv(found).splitlines()[1:]] == ["0.25", "1048576", "1048577"]
