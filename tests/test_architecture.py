@@ -161,6 +161,7 @@ def test_no_module_uses_the_private_names_of_others():
     """`other._name`, where some class of the packages has that name and none of this module has it."""
     paths = [path for package in PACKAGES for path in modules(package)]
     known = set().union(*(private_names(found) for path in paths for found in classes(path)))
+    known.discard("_actions")  # also argparse's only list of a parser's options
     wrong = []
     for path in paths:
         own = set().union(*map(private_names, classes(path)))

@@ -100,4 +100,4 @@ def _event_ids(record: Record) -> list[str]:
         return list(record["events"])
     if record["kind"] == "refused":
         return [match[1]] if (match := _REFUSED.match(record["what"])) else []
-    return [record["event"]] if _has_field(record, "event") and record["event"] is not None else []
+    return [record["event"]] if _has_field(record, "event") and record.get("event") is not None else []

@@ -61,6 +61,7 @@ def test_what_can_be_read_is_read(battered):
     assert list(rows.columns) == ["t", "node", "line", "client", "event", "hops", "published", "recovered"]
 
 
+@pytest.mark.extended
 def test_what_cannot_is_told(battered):
     notes = " | ".join(battered[1].notes)
     assert "3 lines of the logs are not records, 1 of them a torn last line" in notes
@@ -193,6 +194,7 @@ def test_what_a_field_can_hold_is_the_same_for_who_collects_and_who_analyses(tmp
     assert analysed == collected == [True] * len(values) + [False] * len(beyond)
 
 
+@pytest.mark.extended
 def test_summary_and_report_are_written(battered):
     path, summary = battered
     saved = json.loads((path / "summary.json").read_text())

@@ -55,7 +55,7 @@ WORDS = [
     ["run", "walk.toml", "--world", "mars"],
     ["run", "walk.toml", "--out", ""],
     ["run", "walk.toml", "--master", "spark://here"],
-    ["run", "walk.toml", "--out", "walk.toml/x"],
+    pytest.param(["run", "walk.toml", "--out", "walk.toml/x"], marks=pytest.mark.extended),  # starts Spark
     ["run", "walk.toml", "--bogus"],
     ["check"],
     ["check", "."],

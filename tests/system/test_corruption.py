@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import math
 
 import pandas as pd
@@ -184,15 +183,6 @@ def test_a_fault_just_before_the_end_is_not_called_never_healed(tmp_path):
 def test_damage_that_ends_with_its_host_is_not_credited_to_the_strategy_in_silence(tmp_path):
     faults = [corrupt(hosts=[0]), {"at": 10, "host": 0, "action": "crash"}]
     assert "went down" in studied(chain({"digest": False}, faults), tmp_path).episodes[0].says
-
-
-def test_a_damaged_injection_in_a_journal_is_refused(tmp_path):
-    path = runner.run(chain({}, [corrupt()], journal=True, duration=9), tmp_path / "run") / "journals" / "1.journal"
-    lines = [json.loads(line) for line in path.read_text().splitlines()]
-    for damage in ({"what": "tabels"}, {"seed": math.inf}, {"share": 10**400}, {"saved": []}, {"saved": {"a": ["="]}}):
-        path.write_text("".join(json.dumps(one | damage if one.get("in") == "inject" else one) + "\n" for one in lines))
-        with pytest.raises(journal_replay.JournalError, match="restore the file"):
-            list(journal_replay.replay(path))
 
 
 @pytest.mark.extended

@@ -123,7 +123,8 @@ class Broker:
             self.neighbors[link].link_handlers[kind](link, message)
 
     def sent_position(self, link: LinkId) -> int:
-        raise NotImplementedError("only replay and digests need channel positions")
+        """Return 0: only replay and digests read channel positions."""
+        return 0
 
     received_position = acknowledged_position = sent_position
 

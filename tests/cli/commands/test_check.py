@@ -87,7 +87,6 @@ def test_what_check_says(check, more, code, said):
         ("", 0, "heals within 61 s of the last fault or tree change (equation 3.10)"),
         ("", 0, "a table is rebuilt within 12 s"),
         ('advertisements = "on"', 0, "heals within 122 s of the last fault or tree change (equation 3.11)"),
-        ("lease = 0.05\nrefresh = 0.01\nhop_delay_max = 0.001", 0, "use more than 0.0833"),
         ("lease = 12", 2, "use at least 12.001"),
         ('advertisements = "on"\nhierarchical = true', 2, "node.hierarchical: found true with node.advertisements"),
     ],

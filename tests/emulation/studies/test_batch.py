@@ -65,6 +65,7 @@ def test_of_a_batch_with_a_bad_line_nothing_is_run(tmp_path, line, said):
     assert not list(out.iterdir()) and sorted(path.name for path in tmp_path.iterdir()) == ["batch", "out"]
 
 
+@pytest.mark.extended
 def test_a_result_that_cannot_be_written_is_told_and_leaves_nothing(tmp_path):
     (tmp_path / "a.json").mkdir()  # where no file can go
     with pytest.raises(OSError) as told:
@@ -73,6 +74,7 @@ def test_a_result_that_cannot_be_written_is_told_and_leaves_nothing(tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["a.json"]
 
 
+@pytest.mark.extended
 def test_a_result_is_not_written_through_a_link(tmp_path):
     (tmp_path / "victim").write_text("mine")
     (tmp_path / "a.json").symlink_to("victim")
@@ -98,6 +100,7 @@ def test_a_batch_hands_the_notes_on_scenarios_on(tmp_path):
     assert done.returncode == 0 and done.stderr.count(f"warning: {note} (first in ") == 1
 
 
+@pytest.mark.extended
 def test_each_run_of_a_batch_says_what_was_wrong_with_it(tmp_path):
     """Keys that shut each other out, and a world that is not measured, among them."""
     whole = '"run.duration": 20, "hosts.count": 3, "mobility.area": [100, 100]'

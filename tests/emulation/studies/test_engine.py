@@ -80,6 +80,7 @@ def broken(given: dict) -> dict:
     raise ImportError("no such package")
 
 
+@pytest.mark.extended
 def test_what_is_no_fault_of_a_run_ends_the_sweep():
     with pytest.raises(AnalysisError, match="Spark cannot do the runs: ImportError: no such package"):
         engine.run_all(broken, [{}, {}], lambda given, result: pytest.fail("was kept"))

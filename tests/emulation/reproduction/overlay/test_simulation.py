@@ -319,8 +319,8 @@ def test_every_message_of_recovery_has_a_size():
     from roamcast.node import schema
 
     recovering = {table.class_name for table in schema.messages().values() if table.family == "recovery"}
-    pieces = {"Part"}  # of what is larger than a datagram; here there are none
-    assert recovering - pieces | {"TaggedEvent"} == {kind.__name__ for kind in COUNTED}
+    unused = {"Part", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
+    assert recovering - unused | {"TaggedEvent"} == {kind.__name__ for kind in COUNTED}
     numbered = [(7, 1, (3, 4, 5)), (8, 1, (9,))]
     assert numbers(wire.PushGossip((1, 2), b"12345678", numbered)) == 2 + 2 + (2 + 3) + (2 + 1)
     tagged = wire.TaggedEvent(7, 1, 2, 0.0, 0, {}, b"", ((b"12345678", 4), (b"abcdefgh", 9)), (7, 3))
