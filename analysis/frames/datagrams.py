@@ -1,8 +1,8 @@
 """Our datagrams out of captures, read by node/schema/: whoever sent them, their messages, and what these carry.
 
-As strict as node/wire/__init__.py in types and bounds, and no more: it needs no secret, and takes any attributes and filters.
-Names of messages and fields are the schema's; what the tables need of a message (to whom, on which channel, which
-event) is looked up by the name of its field, and is missing where the schema has no such field.
+As strict as node/wire/__init__.py in types and bounds, and no more: it needs no secret, and takes any attributes and
+filters. Names of messages and fields are the schema's; what the tables need of a message (to whom, on which channel,
+which event) is looked up by the name of its field, and is missing where the schema has no such field.
 """
 
 from __future__ import annotations

@@ -64,7 +64,7 @@ def test_a_long_scenario_is_cut_and_says_so(tmp_path):
 @pytest.mark.parametrize(
     "pattern, known",
     [
-        (r'(?:close_link|link_failed|_down|_fail)\([^"\n]*"([a-z_]+)"', record_values.LINK_LOST),
+        (r'(?:close_link|link_failed|_down|_fail)\([^"\n]*, "([a-z_]+)"', record_values.LINK_LOST),
         (r'dropped\("([a-z_]+)"|Malformed\("([a-z_]+)"', record_values.DROPPED),
     ],
 )

@@ -1,7 +1,7 @@
 """The node's cache of event ids (node/optimize/bloom.py), for events that are all known before the run.
 
-The node adds ids one at a time, which would dominate the run time. This vectorized version reads them from arrays. It uses the
-same hashes and gives the same answers, false positives included; a test compares whole runs.
+The node adds ids one at a time, which would dominate the run time. This vectorized version reads them from arrays. It
+uses the same hashes and gives the same answers, false positives included; a test compares whole runs.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """A key of [node] that a choice claims changes a run with that choice, or gets a note.
 
-tests/node/schema/test_config_warnings.py has the converse. A new key fails here until one of the networks shows its effect.
+tests/node/schema/test_config_warnings.py has the converse. A new key fails here until one of the networks shows its
+effect.
 """
 
 from __future__ import annotations
