@@ -92,7 +92,7 @@ def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str
     for way in movement.trajectories:
         flat = np.column_stack([way.times * 100, way.points[:, :2] * 10])
         ways.append(np.rint(flat).astype(int).ravel().tolist())
-        spans.append(None if way.always_present else np.clip(np.rint(way.lives * 100), 0, 1e9).astype(int).tolist())
+        spans.append(None if way.always_present else np.clip(np.rint(way.presence * 100), 0, 1e9).astype(int).tolist())
     return ways, spans, ""
 
 

@@ -52,7 +52,7 @@ def check_tail(movement: Movement, key: str, start: float, end: float) -> Iterat
 
 def check_overlap(movement: Movement, key: str) -> Iterator[Diagnostic]:
     """Warn if there are several hosts, but never two at a time."""
-    spans = np.concatenate([trajectory.lives for trajectory in movement.trajectories])
+    spans = np.concatenate([trajectory.presence for trajectory in movement.trajectories])
     spans = spans[spans[:, 0].argsort()]
     if len(movement) > 1 and (spans[1:, 0] >= spans[:-1, 1]).all():
         message = f"no two of the {len(movement)} hosts are recorded at the same time, so they never meet"

@@ -205,12 +205,12 @@ def _clip_to_presence(links: np.recarray, trajectories: Sequence[Trajectory]) ->
     affected = intermittent[links.i] | intermittent[links.j]
     if not affected.any():
         return links
-    lives = [trajectory.lives.ravel().tolist() for trajectory in trajectories]
+    presence = [trajectory.presence.ravel().tolist() for trajectory in trajectories]
     parts = [
         (i, j, *part)
         for i, j, up, down in links[affected].tolist()
-        for span in _intersect(lives[i], up, down)
-        for part in _intersect(lives[j], *span)
+        for span in _intersect(presence[i], up, down)
+        for part in _intersect(presence[j], *span)
     ]
     return merge_contacts(np.concatenate((links[~affected], np.array(parts, dtype=links.dtype))))
 

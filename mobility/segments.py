@@ -55,17 +55,17 @@ def _split_trajectory(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarr
     velocity = np.vstack((still, velocity, still))
     if trajectory.always_present:
         return begin, end, reference, origin, velocity
-    return _with_absence(trajectory.lives, begin, reference, origin, velocity)
+    return _with_absence(trajectory.presence, begin, reference, origin, velocity)
 
 
 def _with_absence(
-    lives: np.ndarray, begin: np.ndarray, reference: np.ndarray, origin: np.ndarray, velocity: np.ndarray
+    presence: np.ndarray, begin: np.ndarray, reference: np.ndarray, origin: np.ndarray, velocity: np.ndarray
 ) -> tuple[np.ndarray, ...]:
     """Cut the segments where the host arrives or leaves, and set the origin to NaN while it is absent."""
-    borders = lives[np.isfinite(lives)]
+    borders = presence[np.isfinite(presence)]
     cuts = np.union1d(begin, borders)
     source = np.searchsorted(begin, cuts, side="right") - 1
-    present = np.searchsorted(lives.ravel(), cuts, side="right") % 2 == 1
+    present = np.searchsorted(presence.ravel(), cuts, side="right") % 2 == 1
     end = np.concatenate((cuts[1:], [np.inf]))
     blank = np.where(np.asarray(present)[:, None], origin[source], np.nan)
     return cuts, end, reference[source], blank, velocity[source]

@@ -144,14 +144,14 @@ def network(movement: Movement, radius: float, start: float, end: float) -> Netw
     Raises TooDense.
     """
     contacts = movement.contacts(radius, start, end)
-    lives = np.concatenate([trajectory.lives for trajectory in movement.trajectories]).clip(start, end)
-    times = np.unique(np.concatenate(([start, end], lives.ravel(), contacts.up, contacts.down)))
+    presence = np.concatenate([trajectory.presence for trajectory in movement.trajectories]).clip(start, end)
+    times = np.unique(np.concatenate(([start, end], presence.ravel(), contacts.up, contacts.down)))
 
     def open_spans(since: np.ndarray, until: np.ndarray) -> np.ndarray:
         begun, ended = (np.searchsorted(np.sort(edges), times[:-1], side="right") for edges in (since, until))
         return np.asarray(begun - ended)
 
-    hosts = open_spans(lives[:, 0], lives[:, 1])
+    hosts = open_spans(presence[:, 0], presence[:, 1])
     joins = open_spans(_join_times(contacts, len(movement)), contacts.down)
     return Network(contacts, times, hosts, open_spans(contacts.up, contacts.down), hosts - joins)
 

@@ -1,7 +1,7 @@
 """The path of one host: waypoints joined by straight lines.
 
 Positions are exact at any time; nothing is sampled. A host stays at its first waypoint until that time and
-at its last one afterwards, as in BonnMotion and ns-2. `lives` has the spans in which the host exists.
+at its last one afterwards, as in BonnMotion and ns-2. `presence` has the spans in which the host exists.
 """
 
 from __future__ import annotations
@@ -44,18 +44,18 @@ class Trajectory:
     times (k,) in s, never decreasing; points (k, d) in m, d = 2 or 3; both float64, k >= 1.
 
     Two waypoints at one instant are a jump: the later one applies from then on.
-    lives (m, 2): the spans [from, until) in which the host exists, sorted and disjoint.
+    presence (m, 2): the spans [from, until) in which the host exists, sorted and disjoint.
     Raises ValueError when the arrays do not fit together.
     """
 
     times: np.ndarray
     points: np.ndarray
-    lives: np.ndarray = field(default=None)  # type: ignore[arg-type]  # made an array below
+    presence: np.ndarray = field(default=None)  # type: ignore[arg-type]  # made an array below
 
     def __post_init__(self) -> None:
         times = np.ascontiguousarray(self.times, dtype=np.float64)
         points = np.ascontiguousarray(self.points, dtype=np.float64)
-        lives = _ALWAYS if self.lives is None else np.asarray(self.lives, dtype=np.float64).reshape(-1, 2)
+        presence = _ALWAYS if self.presence is None else np.asarray(self.presence, dtype=np.float64).reshape(-1, 2)
         if times.ndim != 1 or not len(times):
             raise ValueError("a trajectory needs at least one waypoint")
         if points.ndim != 2 or len(points) != len(times) or points.shape[1] not in (2, 3):
@@ -64,9 +64,9 @@ class Trajectory:
             raise ValueError("times and points must be finite numbers")
         if (times[1:] < times[:-1]).any():  # np.diff takes three times as long on short arrays
             raise ValueError("times must not decrease")
-        if lives is not _ALWAYS and (lives.ravel()[1:] < lives.ravel()[:-1]).any():
-            raise ValueError("lives must be sorted and must not overlap")
-        for name, value in (("times", times), ("points", points), ("lives", lives)):
+        if presence is not _ALWAYS and (presence.ravel()[1:] < presence.ravel()[:-1]).any():
+            raise ValueError("presence must be sorted and must not overlap")
+        for name, value in (("times", times), ("points", points), ("presence", presence)):
             value.flags.writeable = False
             object.__setattr__(self, name, value)
 
@@ -82,7 +82,7 @@ class Trajectory:
 
     @property
     def always_present(self) -> bool:
-        return self.lives is _ALWAYS or len(self.lives) == 1 and tuple(self.lives[0]) == ALWAYS[0]
+        return self.presence is _ALWAYS or len(self.presence) == 1 and tuple(self.presence[0]) == ALWAYS[0]
 
     @cached_property
     def only_jumps(self) -> bool:
@@ -91,7 +91,7 @@ class Trajectory:
         return bool(moves.any() and not np.diff(self.times)[moves].any())
 
     def present(self, t: float) -> bool:
-        return bool(((self.lives[:, 0] <= t) & (t < self.lives[:, 1])).any())
+        return bool(((self.presence[:, 0] <= t) & (t < self.presence[:, 1])).any())
 
     def position(self, t: float) -> np.ndarray:
         """Return the position at `t`: (d,) in m, NaN where it is absent."""
@@ -117,7 +117,7 @@ class Trajectory:
 
     def counted_from(self, zero: float) -> Trajectory:
         """Return a copy with times relative to `zero` (s)."""
-        return Trajectory(_monotonic(shifted(self.times, zero)), self.points, _monotonic(shifted(self.lives, zero)))
+        return Trajectory(_monotonic(shifted(self.times, zero)), self.points, _monotonic(shifted(self.presence, zero)))
 
     def window(self, start: float, duration: float) -> Trajectory:
         """Return `duration` seconds from `start`, with times relative to `start`."""
@@ -131,11 +131,13 @@ class Trajectory:
         # A pause needs only its first and last waypoint, and a final pause only its first.
         keep = np.ones(len(times), dtype=bool)
         keep[1:] = ~same | np.append(~same[1:], False)
-        if self.lives is _ALWAYS:
+        if self.presence is _ALWAYS:
             return Trajectory(times[keep], points[keep])
-        lives = self.lives[(self.lives[:, 1] > start) & (self.lives[:, 0] < end)]
-        lives = np.where(lives <= start, -np.inf, np.where(lives >= end, np.inf, _monotonic(shifted(lives, start))))
-        return Trajectory(times[keep], points[keep], lives)
+        presence = self.presence[(self.presence[:, 1] > start) & (self.presence[:, 0] < end)]
+        presence = np.where(
+            presence <= start, -np.inf, np.where(presence >= end, np.inf, _monotonic(shifted(presence, start)))
+        )
+        return Trajectory(times[keep], points[keep], presence)
 
     def held(self, t: float, side: Literal["left", "right"] = "right") -> np.ndarray:
         """Return the position at `t`, even while the host is absent; `side` chooses at a jump."""

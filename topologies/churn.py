@@ -133,7 +133,7 @@ def late_starters(faults: Iterable[AnyFault]) -> set[int]:
 def _presence_periods(trajectory: Trajectory, duration: float) -> Iterator[tuple[float, float]]:
     """Return the periods (s) in which a host is present, with adjacent periods merged."""
     borders: list[float] = []
-    for time in trajectory.lives.clip(0.0, duration).ravel().tolist():
+    for time in trajectory.presence.clip(0.0, duration).ravel().tolist():
         if borders and borders[-1] == time:
             borders.pop()
         else:

@@ -60,7 +60,8 @@ def _apply_dimensions(movement: Movement, source: Source, gps: bool) -> Movement
         return movement
     source.assume("heights ignored")
     flat = [
-        Trajectory(trajectory.times, trajectory.points[:, :2], trajectory.lives) for trajectory in movement.trajectories
+        Trajectory(trajectory.times, trajectory.points[:, :2], trajectory.presence)
+        for trajectory in movement.trajectories
     ]
     return movement.replace(trajectories=flat)
 
@@ -95,19 +96,19 @@ def _apply_absent(movement: Movement, source: Source) -> Movement:
     trajectories, first, choice = list(movement.trajectories), _first_time(movement), source.options.absent
     last = max(trajectory.times[-1] for trajectory in trajectories)
     for host, trajectory in enumerate(trajectories):
-        if not len(trajectory.lives):
+        if not len(trajectory.presence):
             continue
-        begin, end, lives = float(trajectory.times[0]), after(trajectory.times[-1]), trajectory.lives.copy()
-        late, early = lives[0, 0] == begin, lives[-1, 1] == end
+        begin, end, presence = float(trajectory.times[0]), after(trajectory.times[-1]), trajectory.presence.copy()
+        late, early = presence[0, 0] == begin, presence[-1, 1] == end
         if choice == "down":
-            late |= lives[0, 0] < begin > first
-            early |= lives[-1, 1] > end <= last and len(trajectory.times) > 1
-            lives = _clip(lives, begin if late else -np.inf, end if early else np.inf)
+            late |= presence[0, 0] < begin > first
+            early |= presence[-1, 1] > end <= last and len(trajectory.times) > 1
+            presence = _clip(presence, begin if late else -np.inf, end if early else np.inf)
         elif choice == "stay":
-            lives[0, 0], lives[-1, 1] = -np.inf if late else lives[0, 0], np.inf if early else lives[-1, 1]
+            presence[0, 0], presence[-1, 1] = -np.inf if late else presence[0, 0], np.inf if early else presence[-1, 1]
         if late or early:
             source.count(f"hosts {'waiting' if choice == 'stay' else 'down'} outside their records")
-            trajectories[host] = Trajectory(trajectory.times, trajectory.points, lives)
+            trajectories[host] = Trajectory(trajectory.times, trajectory.points, presence)
     return movement.replace(trajectories=trajectories)
 
 
@@ -121,7 +122,7 @@ def _start_down(movement: Movement) -> Movement:
     if (first := _first_time(movement)) <= 0:
         return movement
     trajectories = [
-        Trajectory(trajectory.times, trajectory.points, _clip(trajectory.lives, first, np.inf))
+        Trajectory(trajectory.times, trajectory.points, _clip(trajectory.presence, first, np.inf))
         for trajectory in movement.trajectories
     ]
     return movement.replace(trajectories=trajectories)
@@ -201,13 +202,15 @@ def _bridge(trajectory: Trajectory, legs: np.ndarray, choice: str) -> Trajectory
     if choice == "down":
         return _take_down(trajectory, legs)
     times = np.insert(trajectory.times, legs + 1, trajectory.times[legs + 1])
-    return Trajectory(times, np.insert(trajectory.points, legs + 1, trajectory.points[legs], axis=0), trajectory.lives)
+    return Trajectory(
+        times, np.insert(trajectory.points, legs + 1, trajectory.points[legs], axis=0), trajectory.presence
+    )
 
 
 def _take_down(trajectory: Trajectory, legs: np.ndarray) -> Trajectory:
     """Make the host absent strictly between the ends of the given legs."""
     holes = np.column_stack((np.nextafter(trajectory.times[legs], np.inf), trajectory.times[legs + 1])).ravel()
-    edges = np.unique(np.concatenate((trajectory.lives.ravel(), holes, ALWAYS[0])))
+    edges = np.unique(np.concatenate((trajectory.presence.ravel(), holes, ALWAYS[0])))
     present = present_at(trajectory, edges) & (np.searchsorted(holes, edges, side="right") % 2 == 0)
     return Trajectory(trajectory.times, trajectory.points, edges[np.diff(present, prepend=False)])
 
@@ -221,7 +224,7 @@ def _first_time(movement: Movement) -> float:
 def _first_change(trajectory: Trajectory) -> float:
     """Return the time at which a host first moves, arrives or leaves, or infinity."""
     moves = trajectory.times[:-1][(trajectory.points[1:] != trajectory.points[:-1]).any(axis=1)]
-    return float(np.concatenate((moves, trajectory.lives[trajectory.lives > 0])).min(initial=np.inf))
+    return float(np.concatenate((moves, trajectory.presence[trajectory.presence > 0])).min(initial=np.inf))
 
 
 def _trim_idle_years(movement: Movement) -> Movement:
@@ -236,7 +239,7 @@ def _trim_idle_years(movement: Movement) -> Movement:
             np.searchsorted(trajectory.times, first, side="right") - 1 if trajectory.times[0] < first else 0, None
         )
         trajectories.append(
-            Trajectory(trajectory.times[kept].clip(min=first), trajectory.points[kept], trajectory.lives)
+            Trajectory(trajectory.times[kept].clip(min=first), trajectory.points[kept], trajectory.presence)
         )
     return movement.replace(trajectories=trajectories)
 
@@ -255,7 +258,9 @@ def _apply_time_zero(movement: Movement, source: Source) -> Movement:
         links = links.copy()
         links.up = shifted(links.up, first)
         links.down = np.maximum(shifted(links.down, first), links.up)
-        trajectories = [Trajectory(np.zeros(1), trajectory.points[:1], trajectory.lives) for trajectory in trajectories]
+        trajectories = [
+            Trajectory(np.zeros(1), trajectory.points[:1], trajectory.presence) for trajectory in trajectories
+        ]
     # A declared duration that ends before the first record can only count from that record.
     duration = float(shifted(np.array(movement.duration), first if movement.duration >= first else 0.0))
     start = iso(source.path, first) if _UNIX_TIME < first < 100 * _UNIX_TIME else f"{first:.15g} s"

@@ -154,8 +154,8 @@ def _file_name_losses(names: list[str], path: Path) -> list[Loss]:
 
 def _idle_time_losses(movement: Movement) -> list[Loss]:
     first, last = extent(movement)
-    lives = np.concatenate([trajectory.lives for trajectory in movement.trajectories])
-    begin, end = max(first, lives.min()), min(last, lives.max())
+    presence = np.concatenate([trajectory.presence for trajectory in movement.trajectories])
+    begin, end = max(first, presence.min()), min(last, presence.max())
     if (begin, end) == (first, last):
         return []
     return [Loss("duration", f"only the time in which hosts exist is stored, from {begin:.15g} s to {end:.15g} s")]
@@ -165,7 +165,7 @@ def _early_presence_losses(movement: Movement) -> list[Loss]:
     """Report hosts that exist before the first sample, which a format of snapshots cannot store."""
     first = extent(movement)[0]
     early = sum(
-        bool(((trajectory.lives[:, 0] < first) & (trajectory.lives[:, 1] > 0)).any())
+        bool(((trajectory.presence[:, 0] < first) & (trajectory.presence[:, 1] > 0)).any())
         for trajectory in movement.trajectories
     )
     if first <= 0 or not early:
@@ -185,10 +185,10 @@ def _fit_absences(movement: Movement, capabilities: Capabilities, losses: list[L
         return movement
     trajectories, changed = list(movement.trajectories), 0
     for host, trajectory in enumerate(trajectories):
-        if not trajectory.always_present and (capabilities.absences == "none" or len(trajectory.lives) != 1):
+        if not trajectory.always_present and (capabilities.absences == "none" or len(trajectory.presence) != 1):
             ends = (
-                (trajectory.lives.ravel()[[0, -1]],)
-                if capabilities.absences == "ends" and len(trajectory.lives)
+                (trajectory.presence.ravel()[[0, -1]],)
+                if capabilities.absences == "ends" and len(trajectory.presence)
                 else ()
             )
             trajectories[host], changed = Trajectory(trajectory.times, trajectory.points, *ends), changed + 1
@@ -226,7 +226,7 @@ def _fit_heights(movement: Movement, capabilities: Capabilities, losses: list[Lo
         Trajectory(
             trajectory.times,
             np.pad(trajectory.points, ((0, 0), (0, 1)))[:, : 2 + capabilities.heights],
-            trajectory.lives,
+            trajectory.presence,
         )
         for trajectory in movement.trajectories
     ]
@@ -242,7 +242,7 @@ def _freeze(movement: Movement, losses: list[Loss]) -> Movement:
         losses.append(Loss("sampling", message, error))
     return movement.replace(
         trajectories=[
-            Trajectory(np.zeros(1), trajectory.held(0.0)[None], trajectory.lives) for trajectory in trajectories
+            Trajectory(np.zeros(1), trajectory.held(0.0)[None], trajectory.presence) for trajectory in trajectories
         ]
     )
 
@@ -259,7 +259,7 @@ def _smooth_jumps(movement: Movement, losses: list[Loss]) -> Movement:
         fits = starts > np.append(0.0, times)[jumps]  # otherwise the leg before is short enough
         jumps, starts = jumps[fits], starts[fits]
         points = np.insert(points, jumps, points_at(trajectory, starts), axis=0)
-        trajectories.append(Trajectory(np.insert(times, jumps, starts), points, trajectory.lives))
+        trajectories.append(Trajectory(np.insert(times, jumps, starts), points, trajectory.presence))
     if count:
         losses.append(Loss("jumps", f"jumps ({count}) become moves of at most {JUMP:g} s"))
     return movement.replace(trajectories=trajectories)

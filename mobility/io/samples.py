@@ -262,8 +262,8 @@ def _presence(rows: np.ndarray, first: float, last: float, stay: bool) -> np.nda
     """Return the (m, 2) intervals in which one host exists, in a trace from `first` to `last`."""
     end = rows[-1, _TIME]
     times = np.append(rows[:, _TIME], math.inf if stay or end >= last else after(end))
-    lives = times[np.diff(rows[:, _KIND] != _ABSENT, prepend=False, append=False)].reshape(-1, 2)
-    lives = lives[lives[:, 0] < lives[:, 1]]
-    if len(lives) and lives[0, 0] <= (times[0] if stay else first):
-        lives[0, 0] = -math.inf
-    return np.asarray(lives)
+    presence = times[np.diff(rows[:, _KIND] != _ABSENT, prepend=False, append=False)].reshape(-1, 2)
+    presence = presence[presence[:, 0] < presence[:, 1]]
+    if len(presence) and presence[0, 0] <= (times[0] if stay else first):
+        presence[0, 0] = -math.inf
+    return np.asarray(presence)

@@ -21,7 +21,9 @@ def extent(movement: Movement) -> tuple[float, float]:
 
 def start_time(movement: Movement) -> float:
     """Return 0, or the time (s) of an earlier waypoint, arrival or departure."""
-    times = np.concatenate([(trajectory.times[0], *trajectory.lives.ravel()) for trajectory in movement.trajectories])
+    times = np.concatenate(
+        [(trajectory.times[0], *trajectory.presence.ravel()) for trajectory in movement.trajectories]
+    )
     return min(0.0, float(times[np.isfinite(times)].min()))
 
 
@@ -42,12 +44,12 @@ def points_at(trajectory: Trajectory, times: np.ndarray) -> np.ndarray:
 
 def present_at(trajectory: Trajectory, times: np.ndarray) -> np.ndarray:
     """Return a (k,) mask of the times at which the host exists."""
-    return np.asarray(np.searchsorted(trajectory.lives.ravel(), times, side="right") % 2 == 1)
+    return np.asarray(np.searchsorted(trajectory.presence.ravel(), times, side="right") % 2 == 1)
 
 
 def segments(trajectory: Trajectory, first: float, last: float) -> Iterator[tuple[np.ndarray, np.ndarray]]:
     """Yield times (k,) and points (k, d) of each presence interval in [first, last], including both its ends."""
-    for since, until in trajectory.lives.tolist():
+    for since, until in trajectory.presence.tolist():
         begin, end = max(since, first), min(until, last)
         if begin < end:
             inside = slice(

@@ -26,9 +26,9 @@ def _by_pair(contacts) -> dict[tuple[int, int], list[tuple[float, float]]]:
     return found
 
 
-def _movement(*tracks, duration=100.0, lives=None) -> mobility.Movement:
+def _movement(*tracks, duration=100.0, presence=None) -> mobility.Movement:
     """Tracks are lists of (t, x, y)."""
-    parts = [mobility.Trajectory(np.array(track)[:, 0], np.array(track)[:, 1:], lives) for track in tracks]
+    parts = [mobility.Trajectory(np.array(track)[:, 0], np.array(track)[:, 1:], presence) for track in tracks]
     return mobility.Movement([str(k) for k in range(len(parts))], parts, duration)
 
 
@@ -132,7 +132,7 @@ def test_clipped_to_the_span_asked_for():
 
 
 def test_no_contact_with_a_host_that_is_absent():
-    movement = _movement([(0, 0, 0)], [(0, 1, 0)], lives=[(10.0, 20.0), (30.0, 40.0)])
+    movement = _movement([(0, 0, 0)], [(0, 1, 0)], presence=[(10.0, 20.0), (30.0, 40.0)])
     assert movement.contacts(5.0).tolist() == [(0, 1, 10.0, 20.0), (0, 1, 30.0, 40.0)]
 
 
@@ -176,7 +176,7 @@ def test_against_every_closest_approach(movement, radius):
         assert all(up <= down for up, down in spans)
         assert all(a[1] + 1e-9 < b[0] for a, b in pairwise(spans))
         one, other = movement.trajectories[i], movement.trajectories[j]
-        borders = np.concatenate((one.times, other.times, one.lives.ravel(), other.lives.ravel()))
+        borders = np.concatenate((one.times, other.times, one.presence.ravel(), other.presence.ravel()))
         borders = np.unique(np.clip(borders, 0.0, movement.duration))
         borders = np.union1d(borders, [0.0, movement.duration])
         for a, b in pairwise(borders):

@@ -20,7 +20,7 @@ from roamcast.analysis.seeds import samples
 from roamcast.emulation import runner
 from roamcast.emulation.studies import study
 from roamcast.mobility import plugins
-from roamcast.node.schema import plugins as outside
+from roamcast.node.schema import plugins as plugin_loader
 from tests.support.scenarios import codes
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -175,7 +175,7 @@ def site(tmp_path, monkeypatch):
         for name in [name for name in sys.modules if name.startswith("my_")]:
             del sys.modules[name]
         importlib.invalidate_caches()
-        for cached in (plugins.load, outside._imported, study._digest):
+        for cached in (plugins.load, plugin_loader._imported, study._digest):
             cached.cache_clear()
 
     def write(files: dict[str, str]) -> Path:
@@ -222,7 +222,7 @@ def test_the_cache_key_covers_imported_modules(site, monkeypatch, file, more, in
     """For an installed package, only the package's own modules count."""
     folder = site(PACKAGE)
     if installed:
-        monkeypatch.setattr(outside, "_LIBRARIES", (*outside._LIBRARIES, folder))
+        monkeypatch.setattr(plugin_loader, "_LIBRARIES", (*plugin_loader._LIBRARIES, folder))
     before = key_of(folder)
     site({file: PACKAGE[file] + more})
     assert (key_of(folder) == before) == ("unused" in file or installed and "helper" in file)

@@ -13,9 +13,9 @@ from roamcast.mobility import Movement, Trajectory, random_waypoint
 from tests.support.examples import examples
 
 
-def _track(*rows, lives=None) -> Trajectory:
+def _track(*rows, presence=None) -> Trajectory:
     table = np.array(rows, dtype=float)
-    return Trajectory(table[:, 0], table[:, 1:], lives)
+    return Trajectory(table[:, 0], table[:, 1:], presence)
 
 
 def test_linear_between_and_held_outside():
@@ -32,8 +32,8 @@ def test_linear_between_and_held_outside():
     assert [track.velocity(t).tolist() for t in (1, 2, 3.9, 4, 8)] == [[0, 0], [5, 0], [5, 0], [0, 2], [0, 0]]
 
 
-def test_absent_outside_of_its_lives():
-    track = _track((0, 0, 0), (10, 10, 0), lives=[(2.0, 4.0), (6.0, np.inf)])
+def test_absent_outside_of_its_presence():
+    track = _track((0, 0, 0), (10, 10, 0), presence=[(2.0, 4.0), (6.0, np.inf)])
     assert [track.present(t) for t in (1.9, 2, 3.9, 4, 6, 1e9)] == [False, True, True, False, True, True]
     assert np.isnan(track.position(5.0)).all() and np.isnan(track.velocity(5.0)).all()
     movement = Movement(["a"], [track], 10.0)
@@ -48,8 +48,8 @@ def tracks(draw):
     points = draw(
         st.lists(st.tuples(*[st.sampled_from([0.0, 1.0, 3.7, -8.1])] * 2), min_size=len(times), max_size=len(times))
     )
-    lives = draw(st.sampled_from([None, None, [(1.5, 12.0)], [(-np.inf, 3.0), (3.5, 30.0)]]))
-    return Trajectory(times, np.array(points), lives)
+    presence = draw(st.sampled_from([None, None, [(1.5, 12.0)], [(-np.inf, 3.0), (3.5, 30.0)]]))
+    return Trajectory(times, np.array(points), presence)
 
 
 @settings(max_examples=examples(100), deadline=None)
@@ -70,7 +70,7 @@ def test_a_window_is_the_same_path_shifted_in_time(track, start, length):
     assert cut.times[0] == 0.0 and cut.times[-1] <= length
     for share in (0.0, 0.1, 0.5, 0.77, 0.999):
         t = share * length
-        edges = np.abs(track.lives - (start + t))
+        edges = np.abs(track.presence - (start + t))
         if edges.min() > 1e-6:
             assert cut.position(t) == pytest.approx(track.position(start + t), abs=1e-7, nan_ok=True)
 
@@ -99,19 +99,19 @@ def test_first_takes_hosts_in_order_and_renames_them():
 
 
 @pytest.mark.parametrize(
-    ("times", "points", "lives", "words"),
+    ("times", "points", "presence", "words"),
     [
         ([], np.empty((0, 2)), None, "at least one waypoint"),
         ([0, 1], [[0, 0]], None, "as many points"),
         ([0], [[0, 0, 0, 0]], None, "2 or 3 coordinates"),
         ([0, float("nan")], [[0, 0]] * 2, None, "finite"),
         ([1, 0], [[0, 0]] * 2, None, "must not decrease"),
-        ([0], [[0, 0]], [(5, 3)], "lives must be sorted"),
+        ([0], [[0, 0]], [(5, 3)], "presence must be sorted"),
     ],
 )
-def test_arrays_must_fit(times, points, lives, words):
+def test_arrays_must_fit(times, points, presence, words):
     with pytest.raises(ValueError, match=words):
-        Trajectory(np.array(times, dtype=float), np.array(points, dtype=float), lives)
+        Trajectory(np.array(times, dtype=float), np.array(points, dtype=float), presence)
 
 
 def test_names_must_fit():
@@ -128,7 +128,7 @@ def test_arrays_are_read_only():
 
 
 def test_many_absences_take_little_memory():
-    movement = Movement(["a"], [_track((0, 0, 0), (10, 10, 0), lives=np.arange(10_000.0))], 10)
+    movement = Movement(["a"], [_track((0, 0, 0), (10, 10, 0), presence=np.arange(10_000.0))], 10)
     tracemalloc.start()
     try:
         assert [movement.present(t)[0] for t in (0, 1, 2)] == [True, False, True]

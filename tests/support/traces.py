@@ -83,10 +83,10 @@ def x_at(movement: Movement, *times: float, host: int = 0) -> list[float | None]
     return [round(movement.positions(t)[host, 0], 6) if movement.present(t)[host] else None for t in times]
 
 
-def waypoints(*rows: tuple[float, ...], lives=None) -> Trajectory:
+def waypoints(*rows: tuple[float, ...], presence=None) -> Trajectory:
     """Return the trajectory through (t, x, y) or (t, x, y, z)."""
     table = np.array(rows, dtype=float)
-    return Trajectory(table[:, 0], table[:, 1:], lives)
+    return Trajectory(table[:, 0], table[:, 1:], presence)
 
 
 def sentence(body: str) -> str:

@@ -28,9 +28,9 @@ def inside(times: list[float], now: float) -> bool:
     return sum(time <= now for time in times) % 2 == 1
 
 
-def trace(lives: dict[int, list[float]], contacts: dict[tuple[int, int], list[float]]) -> str:
+def trace(presence: dict[int, list[float]], contacts: dict[tuple[int, int], list[float]]) -> str:
     lines = [f"# roamcast duration {END}"]
-    lines += [f"# roamcast host {host} present {' '.join(map(str, times))}" for host, times in lives.items()]
+    lines += [f"# roamcast host {host} present {' '.join(map(str, times))}" for host, times in presence.items()]
     lines += [f"{a} {b} {up} {down}" for (a, b), of in contacts.items() for up, down in zip(of[::2], of[1::2])]
     return "\n".join([*lines, ""])
 
@@ -39,7 +39,7 @@ def trace(lives: dict[int, list[float]], contacts: dict[tuple[int, int], list[fl
 @pytest.mark.parametrize("seed", range(30))
 def test_the_records_of_hosts_and_links_follow_the_scenario(tmp_path, seed):
     draw, pairs = random.Random(seed), list(combinations(HOSTS, 2))
-    lives = {
+    presence = {
         host: draw.choice(([0, END], borders(draw), [0, *sorted(draw.sample(TIMES[3:], 2)), END])) for host in HOSTS
     }
     contacts = {pair: draw.choice(([0, END], borders(draw))) for pair in pairs}
@@ -53,7 +53,7 @@ def test_the_records_of_hosts_and_links_follow_the_scenario(tmp_path, seed):
         for pair, times in cuts.items()
         for k, at in enumerate(times)
     ]
-    (tmp_path / "all.contacts").write_text(trace(lives, contacts))
+    (tmp_path / "all.contacts").write_text(trace(presence, contacts))
     mobility = {"trace": str(tmp_path / "all.contacts"), "time_zero": "file"}
     tables = {"run": {"duration": END, "deadline": 1}, "mobility": mobility, "faults": faults}
     changes: dict[object, list[float]] = {}
@@ -66,7 +66,7 @@ def test_the_records_of_hosts_and_links_follow_the_scenario(tmp_path, seed):
 
     observe(topologies.build(tables), listen)
     for now in ((before + after) / 2 for before, after in pairwise([*TIMES, END])):
-        up = [inside(lives[host], now) and not inside(downs[host], now) for host in HOSTS]
+        up = [inside(presence[host], now) and not inside(downs[host], now) for host in HOSTS]
         assert [inside(changes.get(host, []), now) for host in HOSTS] == up
         for a, b in pairs:
             exists = inside(contacts[a, b], now) and not inside(cuts[a, b], now) and up[a] and up[b]

@@ -23,9 +23,9 @@ from tests.support import runs
 LIVES = [None, [10, 30, 40, math.inf], [0, 25], [70, 80]]  # s: always, twice, leaves early, after the run
 
 
-def together(folder: Path, lives: list, **tables) -> topologies.Scenario:
+def together(folder: Path, presence: list, **tables) -> topologies.Scenario:
     """A scenario whose hosts are all in range while they are present."""
-    ways = [mobility.Trajectory([0], [[20 * host, 5]], own) for host, own in enumerate(lives)]
+    ways = [mobility.Trajectory([0], [[20 * host, 5]], own) for host, own in enumerate(presence)]
     mobility.write(mobility.Movement(list(map(str, range(len(ways)))), ways, 100), folder / "t.movements")
     run = {"duration": 60, "grace": 5, "deadline": 2, "capture": False}
     return topologies.build({"run": run, "mobility": {"trace": "t.movements"}} | tables, folder / "s.toml")
@@ -91,8 +91,8 @@ class TestInNamespaces:
     def test_processes_run_only_while_their_host_is_present(self, tmp_path):
         run = tomllib.loads(test_world.CHAIN)["run"] | {"duration": 4}
         hosts = {"command": ["sh", "-c", "echo $$; exec sleep 60"], "node": True}
-        lives = [None, [1, 2, 3, math.inf], [0, 2, 2.0001, 2.0002], [70, 80]]  # 2 is back before its node has ended
-        path = runner.run(together(tmp_path, lives, run=run, hosts=hosts), tmp_path / "run")
+        presence = [None, [1, 2, 3, math.inf], [0, 2, 2.0001, 2.0002], [70, 80]]  # 2 is back before its node has ended
+        path = runner.run(together(tmp_path, presence, run=run, hosts=hosts), tmp_path / "run")
         assert [len(times(path, host, "node_started", "node_stopped")) for host in range(4)] == [1, 3, 2, 0]
         assert all(t >= due - 0.01 for t, due in zip(times(path, 1, "node_started", "node_stopped"), (1, 2, 3)))
         assert len(set((path / "programs" / "1.log").read_text().split())) == 2

@@ -54,7 +54,7 @@ def _moment(trace: mobility.Movement) -> tuple[int, float]:
     """How many hosts to replay and from when, so that the run includes a contact, arrival or departure if possible."""
     hosts = min(HOSTS, len(trace))
     if trace.links is None:
-        changes = np.concatenate([way.lives.ravel() for way in trace.trajectories[:hosts]])
+        changes = np.concatenate([way.presence.ravel() for way in trace.trajectories[:hosts]])
     else:
         hosts = max(hosts, int(trace.links.j.min()) + 1)
         changes = trace.links.up[trace.links.j < hosts]

@@ -12,8 +12,8 @@ from roamcast import mobility, topologies
 from roamcast.mobility.models import RandomWaypoint
 from roamcast.topologies import errors, study
 from roamcast.topologies.schema import faults, node, radio, run, workload, worlds
-from roamcast.topologies.schema import mobility as motion
-from roamcast.topologies.validation import scenario as check
+from roamcast.topologies.schema.mobility import Static, Trace
+from roamcast.topologies.validation.scenario import MAX_FINDINGS
 
 VALUES = [
     '"x"', '"\\u0000\\u001b<script>"', '""', "true", "-1", "0", "1e300", "-1e300", "nan", "-inf", "1e-300",
@@ -25,8 +25,8 @@ TABLES = {
     "[hosts]": (run.Hosts, ""),
     "[hosts.1]": (run.HostSettings, ""),
     "[mobility]": (RandomWaypoint, 'model = "random_waypoint"\narea = [300, 200]'),
-    "[mobility] ": (motion.Static, 'model = "static"\npositions = [[1, 2], [3, 4], [5, 6]]'),
-    "[mobility]  ": (motion.Trace, 'trace = "t.movements"'),
+    "[mobility] ": (Static, 'model = "static"\npositions = [[1, 2], [3, 4], [5, 6]]'),
+    "[mobility]  ": (Trace, 'trace = "t.movements"'),
     "[radio]": (radio.UnitDiskRadio, ""),
     "[radio] ": (radio.LogDistanceRadio, 'model = "log_distance"'),
     "[[radio.links]]": (radio.RadioLink, "from = 0\nto = 1\nloss = 1"),
@@ -227,7 +227,7 @@ ENTRIES = ", ".join(f'"n{k}"' for k in range(MANY))
 def test_the_number_of_described_problems_is_limited(tmp_path, text):
     """Each takes a search among all known words: 400,000 unknown keys took minutes."""
     (tmp_path / "x.toml").write_text(text)
-    assert len(outcome(tmp_path / "x.toml")) <= 2 * errors.MAX_REPORTED + check.MAX_FINDINGS
+    assert len(outcome(tmp_path / "x.toml")) <= 2 * errors.MAX_REPORTED + MAX_FINDINGS
 
 
 def test_is_study_reads_the_file_once(monkeypatch):

@@ -97,8 +97,8 @@ def test_the_scenario_that_inspect_suggests_replays_what_it_describes(tmp_path):
 
 
 def test_statistics_of_a_contact_trace_leave_out_absent_hosts(tmp_path):
-    lives = "# roamcast host 0 present 2 4 6 inf\n# roamcast host 1 present -inf 7\n"
-    (tmp_path / "few.contacts").write_text(lives + "0 1 0 10\n0 2 4 6\n1 2 3 3\n1 2 7 7\n2 3 0 10\n")
+    presence = "# roamcast host 0 present 2 4 6 inf\n# roamcast host 1 present -inf 7\n"
+    (tmp_path / "few.contacts").write_text(presence + "0 1 0 10\n0 2 4 6\n1 2 3 3\n1 2 7 7\n2 3 0 10\n")
     movement = mobility.read(tmp_path / "few.contacts")
     assert movement.contacts(1).tolist() == [(2, 3, 0, 10), (0, 1, 2, 4), (1, 2, 3, 3), (0, 1, 6, 7)]
     assert statistics.network(movement, 1, 0, 10).partitions.min() == 2

@@ -52,7 +52,7 @@ class _Lines:
     singles: array[float] = field(default_factory=lambda: array("d"))  # DisasterArea: one number per line
     single_lines: array[int] = field(default_factory=lambda: array("q"))
     dimensions: set[int] = field(default_factory=set)  # from comments
-    lives: dict[int, np.ndarray] = field(default_factory=dict)  # by the line of their PRESENT comment
+    presence: dict[int, np.ndarray] = field(default_factory=dict)  # by the line of their PRESENT comment
 
 
 def read(source: Source) -> Movement:
@@ -90,9 +90,9 @@ def _scan(path: Path) -> _Lines:
         if not line or line.isspace():
             continue
         if match := _PRESENT.match(line):
-            if len(lines.lives) == MAX_HOSTS:
+            if len(lines.presence) == MAX_HOSTS:
                 raise TraceError(path, number, f"found more than {MAX_HOSTS} nodes; give at most that many")
-            lines.lives[number] = _parse_presence(path, number, line[match.end() :])
+            lines.presence[number] = _parse_presence(path, number, line[match.end() :])
             continue
         if line.lstrip().startswith("#"):
             if match := _DIMENSIONS.match(line):
@@ -115,7 +115,7 @@ def _scan(path: Path) -> _Lines:
             lines.head.append(line[:4096].split())
         lines.rows.append(values)
         lines.row_lines.append(number)
-    if stray := lines.lives.keys() - {number - 1 for number in lines.row_lines}:
+    if stray := lines.presence.keys() - {number - 1 for number in lines.row_lines}:
         raise TraceError(path, min(stray), f"found {PRESENT} without waypoints in the next line; move or remove it")
     return lines
 
@@ -175,8 +175,10 @@ def _refuse_tables(path: Path, lines: _Lines, parameters: params.Parameters) -> 
 def _build_trajectories(path: Path, lines: _Lines, width: int) -> list[Trajectory]:
     trajectories = []
     for k, number in enumerate(lines.row_lines):
-        trajectory, lives = _build_trajectory(path, number, lines.rows[k], width), lines.lives.get(number - 1)
-        trajectories.append(trajectory if lives is None else Trajectory(trajectory.times, trajectory.points, lives))
+        trajectory, presence = _build_trajectory(path, number, lines.rows[k], width), lines.presence.get(number - 1)
+        trajectories.append(
+            trajectory if presence is None else Trajectory(trajectory.times, trajectory.points, presence)
+        )
         lines.rows[k] = _EMPTY  # a trajectory holds copies
     return trajectories
 
@@ -266,16 +268,16 @@ def _split_disaster_area(path: Path, lines: _Lines, parameters: params.Parameter
 
 def _presence_from_status(node: np.ndarray) -> np.ndarray:
     """Return the (m, 2) intervals in which a DisasterArea node is present."""
-    lives: list[tuple[float, float]] = []
+    presence: list[tuple[float, float]] = []
     since: float | None = None if _arrives_late(node) else -math.inf
     for t, status in zip(node[:, 0], node[:, 3]):
         if status == LEAVES and since is not None:
             if t > max(since, _start_time(node)):  # otherwise the node is absent from the start
-                lives.append((since, t))
+                presence.append((since, t))
             since = None
         elif status == RETURNS and since is None:
             since = t
-    return np.array(lives if since is None else [*lives, (since, math.inf)]).reshape(-1, 2)
+    return np.array(presence if since is None else [*presence, (since, math.inf)]).reshape(-1, 2)
 
 
 def _start_time(node: np.ndarray) -> float:

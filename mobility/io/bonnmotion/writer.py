@@ -44,19 +44,19 @@ def _commented_lines(trajectory: Trajectory, first: float) -> list[str]:
     times, points = trajectory.times, trajectory.points
     if trajectory.always_present:
         return [_line(times, points)]
-    lives = trajectory.lives[trajectory.lives[:, 1] > first].ravel()
-    lives[lives <= first] = -math.inf
+    presence = trajectory.presence[trajectory.presence[:, 1] > first].ravel()
+    presence[presence <= first] = -math.inf
     if first < times[0]:
         times, points = np.append(first, times), np.vstack((points[0], points))
-    if len(lives) and times[-1] < lives[-1] < math.inf:
-        times, points = np.append(times, lives[-1]), np.vstack((points, points[-1]))
-    return [" ".join((PRESENT, *map(repr, lives.tolist()))), _line(times, points)]
+    if len(presence) and times[-1] < presence[-1] < math.inf:
+        times, points = np.append(times, presence[-1]), np.vstack((points, points[-1]))
+    return [" ".join((PRESENT, *map(repr, presence.tolist()))), _line(times, points)]
 
 
 def _status_lines(trajectory: Trajectory, first: float, duration: float) -> list[str]:
     """Return `t x y status`, one number per line, with extra waypoints at both ends and at each status change."""
     statuses = {first: 0.0 if trajectory.present(first) else LEAVES}
-    for since, until in trajectory.lives.tolist():
+    for since, until in trajectory.presence.tolist():
         statuses |= {t: status for t, status in ((since, RETURNS), (until, LEAVES)) if first < t < math.inf}
     end = max(duration, trajectory.times[-1])
     end += end == first  # or the next node would not show

@@ -49,8 +49,8 @@ def format_declarations(movement: Movement) -> str:
     """Return comment lines that declare the duration, all hosts, and when they are present."""
     lines = [f"duration {movement.duration!r}"]
     for name, trajectory in zip(movement.names, movement.trajectories):
-        lives = [] if trajectory.always_present else ["present", *map(repr, trajectory.lives.ravel().tolist())]
-        lines.append(" ".join(["host", name, *lives]))
+        presence = [] if trajectory.always_present else ["present", *map(repr, trajectory.presence.ravel().tolist())]
+        lines.append(" ".join(["host", name, *presence]))
     return "".join(f"{DECLARATION_PREFIX}{line}\n" for line in lines)
 
 

@@ -100,9 +100,10 @@ def read(source: Source) -> Movement:
         for node in nodes.values()
     )
     names = sorted(nodes, key=lambda name: (0, int(name), name) if name.isdecimal() else (1, 0, name))
-    lives, activity = _read_activity(path, script)
+    presence, activity = _read_activity(path, script)
     trajectories = [
-        _simulate(path, nodes[name], script, 2 if flat else 3, zero_speed == "jump", lives.get(name)) for name in names
+        _simulate(path, nodes[name], script, 2 if flat else 3, zero_speed == "jump", presence.get(name))
+        for name in names
     ]
     last = max(0.0, *(float(t.times[-1]) for t in trajectories))
     declared, duration_source = _declared_duration(source, script, last)
@@ -219,14 +220,14 @@ def _read_activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[fl
                 script.sumo_ids[_normalize_id(command.node)] = line.partition(_SUMO)[2].strip()
     if file is None:
         return {}, None
-    lives: dict[str, list[list[float]]] = {name: [] for name in script.nodes}
+    presence: dict[str, list[list[float]]] = {name: [] for name in script.nodes}
     start = min([0.0, *(switch[1] for switch in switches)])  # a host that starts then has always been present
     for name, time, on, number in sorted(switches, key=lambda switch: switch[1]):
-        if name not in lives:
+        if name not in presence:
             raise TraceError(
                 file, number, f"found host {name}, which {path.name} does not move; use files from one SUMO run"
             )
-        spans = lives[name]
+        spans = presence[name]
         if on == bool(spans and spans[-1][1] == math.inf):
             raise TraceError(
                 file,
@@ -237,10 +238,10 @@ def _read_activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[fl
             spans.append([time if time > start or spans else -math.inf, math.inf])
         else:
             spans[-1][1] = time
-    for name, spans in lives.items():
+    for name, spans in presence.items():
         if not spans:
             raise TraceError(file, None, f"found no start of host {name}; use files from one SUMO run")
-    return {name: [(since, until) for since, until in spans] for name, spans in lives.items()}, file
+    return {name: [(since, until) for since, until in spans] for name, spans in presence.items()}, file
 
 
 def activity_file(path: Path) -> Path:
@@ -320,7 +321,7 @@ def _appears_late(node: _Node) -> bool:
 
 
 def _simulate(
-    path: Path, node: _Node, script: _Script, dimensions: int, jump: bool, lives: list[tuple[float, float]] | None
+    path: Path, node: _Node, script: _Script, dimensions: int, jump: bool, presence: list[tuple[float, float]] | None
 ) -> Trajectory:
     """Carry out a node's commands. The loop runs once per leg, so it avoids calls."""
     commands, place = _commands(node, script.has_z), node.origin
@@ -359,7 +360,7 @@ def _simulate(
         _append_waypoint(times, points, time, target)
     if target != points[-1]:
         _append_waypoint(times, points, arrival, target)
-    alive = () if lives is None else (np.array(lives).reshape(-1, 2),)
+    alive = () if presence is None else (np.array(presence).reshape(-1, 2),)
     coordinates = np.fromiter(chain.from_iterable(points), float).reshape(-1, 3)
     return Trajectory(np.array(times), coordinates[:, :dimensions], *alive)
 

@@ -57,11 +57,11 @@ def _freeze_while_absent(trajectory: Trajectory) -> Trajectory:
     for part_times, part_points in segments(trajectory, -MAX_MAGNITUDE, MAX_MAGNITUDE):
         times += [part_times[0], *part_times]
         points += [points[-1] if points else part_points[0], *part_points]
-    return Trajectory(np.array(times), np.array(points), trajectory.lives) if times else trajectory
+    return Trajectory(np.array(times), np.array(points), trajectory.presence) if times else trajectory
 
 
 def _switches(name: str, trajectory: Trajectory, first: float) -> Iterator[str]:
-    for since, until in trajectory.lives.tolist() or [(first, first)]:
+    for since, until in trajectory.presence.tolist() or [(first, first)]:
         yield f'$ns_ at {max(since, first)!r} "$g({name}) start"\n'
         if until < math.inf:
             yield f'$ns_ at {until!r} "$g({name}) stop"\n'

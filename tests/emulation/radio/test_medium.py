@@ -14,7 +14,7 @@ from roamcast import mobility
 from roamcast.emulation.radio import airtime, keyed_random
 from roamcast.emulation.radio.neighborhood import contact_changes
 from roamcast.mobility import random_waypoint
-from roamcast.node.schema import ieee80211 as standard
+from roamcast.node.schema import ieee80211
 from roamcast.topologies.schema.radio import LINK_EXISTS
 from tests.support.air import Air, line, standing
 from tests.support.examples import examples
@@ -52,9 +52,9 @@ def test_a_sender_waits_until_the_channel_is_idle():
     air.at(1.0, 0, None, b"a" * 1000)
     air.at(1.0005, 1, None, b"b" * 1000)  # in the middle of the other frame
     first, second = (got[0] for got in air.run().got)
-    frame = airtime.frame_time(1000 + standard.OVERHEAD_BYTES, 6e6)
+    frame = airtime.frame_time(1000 + ieee80211.OVERHEAD_BYTES, 6e6)
     wait = second - first - frame
-    assert standard.DIFS - 1e-9 <= wait <= standard.DIFS + standard.CW_MIN * standard.SLOT + 1e-9
+    assert ieee80211.DIFS - 1e-9 <= wait <= ieee80211.DIFS + ieee80211.CW_MIN * ieee80211.SLOT + 1e-9
     assert air.medium.counts["collided"] == 0
 
 
@@ -83,7 +83,7 @@ def test_under_log_distance_frames_collide_as_far_as_check_says(apart, arrives):
 def test_a_host_cannot_hear_while_it_sends():
     air = Air(line(2))
     air.at(1.0, 0, None)
-    air.at(1.0 + standard.SLOT / 3, 1, None)  # too soon to sense the other
+    air.at(1.0 + ieee80211.SLOT / 3, 1, None)  # too soon to sense the other
     assert air.run().got == [] and air.medium.counts["collided"] == 2
 
 

@@ -125,7 +125,7 @@ def test_an_ambiguous_jump_in_disaster_area_needs_the_number_of_nodes(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("records", "lives"),
+    ("records", "presence"),
     [
         ("50 9 9 1 60 8 8 0", [[50, np.inf]]),  # comes at 50 s
         ("50 9 9 2 60 8 8 0", [[-np.inf, 50]]),  # was there until then
@@ -135,9 +135,9 @@ def test_an_ambiguous_jump_in_disaster_area_needs_the_number_of_nodes(tmp_path):
         ("0 9 9 2 50 9 9 0", []),
     ],
 )
-def test_status_changes_define_presence(tmp_path, records, lives):
+def test_status_changes_define_presence(tmp_path, records, presence):
     movement = read(tmp_path, "\n".join(f"0 1 1 0 90 2 2 0 {records}".split()) + "\n", "x.movements")
-    assert movement.trajectories[1].lives.tolist() == lives
+    assert movement.trajectories[1].presence.tolist() == presence
 
 
 @pytest.mark.parametrize("start", ["# roamcast-present", "#Roamcast present"])
@@ -159,8 +159,8 @@ def test_disaster_area_nodes_leave_and_return():
     movement = mobility.read(TRACES / "bonnmotion/da150_one_number_per_line.movements.gz")
     assert (len(movement), movement.duration) == (150, 600.0)
     assert sum(len(trajectory.times) for trajectory in movement.trajectories) == 6303
-    lives = [trajectory.lives for trajectory in movement.trajectories]
-    ends, begins = (np.isfinite(np.vstack(lives)[:, k]).sum() for k in (1, 0))
+    presence = [trajectory.presence for trajectory in movement.trajectories]
+    ends, begins = (np.isfinite(np.vstack(presence)[:, k]).sum() for k in (1, 0))
     # the file has 134 1s and 156 2s: 8 on first waypoints, 10 after another 2 at the end
     assert (ends, begins) == (156 - 8 - 10, 134)
     assert (~movement.present(0.0)).sum() == 8

@@ -83,7 +83,7 @@ def test_absent_applies_before_the_first_record(tmp_path, name, absent, up_befor
 
 def test_absent_down_clips_declared_presence_to_the_records(tmp_path):
     text = "#3D\n#roamcast-present -inf 1 3 5 20 inf\n2 1 1 1 10 2 2 2\n0 1 1 1 30 2 2 2\n"
-    assert read(tmp_path, text, "t.movements", absent="down").trajectories[0].lives.tolist() == [[3, 5]]
+    assert read(tmp_path, text, "t.movements", absent="down").trajectories[0].presence.tolist() == [[3, 5]]
 
 
 def test_bonnmotion_hosts_wait_outside_their_waypoints(tmp_path):
@@ -178,6 +178,6 @@ def test_a_shifted_trace_equals_one_that_begins_at_zero(tmp_path, first, by):
     row = "{1:.1f},{0},5,5\n{2:.1f},{0},5,9\n"
     trajectories = [window("t.csv", "t,host,x,y\n", row, zero, absent="down").trajectories for zero in (0, first)]
     for one, other in zip(*trajectories, strict=True):
-        assert (one.times.tolist(), one.lives.tolist()) == (other.times.tolist(), other.lives.tolist())
+        assert (one.times.tolist(), one.presence.tolist()) == (other.times.tolist(), other.presence.tolist())
     one, other = (window("t.contacts", "", "0 {0} {1:.1f} {2:.1f}\n", zero).links.tolist() for zero in (0, first))
     assert one == other

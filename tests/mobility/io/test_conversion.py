@@ -32,23 +32,23 @@ def movements(draw, dimensions=None, jumps=True, absence=True):
         steps = draw(st.lists(st.floats(0.0 if jumps else 0.5, 50.0).map(lambda v: round(v, 5)), max_size=6))
         times = np.cumsum([draw(st.sampled_from([0.0, 0.0, 3.25])), *steps])
         points = draw(st.lists(st.tuples(*[coordinates] * d), min_size=len(times), max_size=len(times)))
-        lives = draw(st.sampled_from([None, [(2.0, 9.5)], [(-np.inf, 5.0), (8.0, np.inf)]])) if absence else None
-        parts.append(mobility.Trajectory(times, np.array(points), lives))
+        presence = draw(st.sampled_from([None, [(2.0, 9.5)], [(-np.inf, 5.0), (8.0, np.inf)]])) if absence else None
+        parts.append(mobility.Trajectory(times, np.array(points), presence))
     return mobility.Movement([str(k) for k in range(len(parts))], parts, draw(st.integers(0, 400)) / 4)
 
 
 def assert_same_movement(one: mobility.Movement, other: mobility.Movement, tolerance: float) -> None:
     assert (one.names, one.duration, one.dimensions) == (other.names, other.duration, other.dimensions)
     for a, b in zip(one.trajectories, other.trajectories):
-        end = max(a.times[-1], b.times[-1], *a.lives[np.isfinite(a.lives)], 0.0) + 1
+        end = max(a.times[-1], b.times[-1], *a.presence[np.isfinite(a.presence)], 0.0) + 1
         for t in [*a.times, *np.linspace(0, end, 23)]:
             if tolerance or not (np.isclose(t, a.times).sum() > 1):  # at a jump either side may hold
                 assert a.position(t) == pytest.approx(b.position(t), abs=tolerance, nan_ok=True), t
 
 
-def _pair(lives=None, zero=0.0, x=500.0):
+def _pair(presence=None, zero=0.0, x=500.0):
     times, points = zero + np.array([0.0, 10]), np.array([[x, 0], [x + 10, 0]])
-    return Movement(["b", "a"], [Trajectory(times, points, lives), Trajectory(times, points)], zero + 10)
+    return Movement(["b", "a"], [Trajectory(times, points, presence), Trajectory(times, points)], zero + 10)
 
 
 @settings(max_examples=examples(80), deadline=None)
@@ -109,10 +109,10 @@ def test_absences_survive_writing(tmp_path, name):
 
 
 def test_an_activity_file_is_replaced_along_with_its_script(tmp_path):
-    for lives, expected in (([(-9, -8), (-5, 2), (6, 8)], [1, None, 7]), ([], [None] * 3), (None, [1, 4, 7])):
-        trajectory = Trajectory(np.array([0.0, 9]), np.array([[0.0, 0], [9, 0]]), lives)
+    for presence, expected in (([(-9, -8), (-5, 2), (6, 8)], [1, None, 7]), ([], [None] * 3), (None, [1, 4, 7])):
+        trajectory = Trajectory(np.array([0.0, 9]), np.array([[0.0, 0], [9, 0]]), presence)
         losses = mobility.write(Movement(["0"], [trajectory], 9), tmp_path / "x.tcl")
-        assert [loss.kind for loss in losses] == ["dialect"] * (lives is not None)
+        assert [loss.kind for loss in losses] == ["dialect"] * (presence is not None)
         assert x_at(mobility.read(tmp_path / "x.tcl"), 1, 4, 7) == expected
 
 
@@ -163,8 +163,8 @@ def test_a_duration_that_counts_from_the_first_record_is_written_whole(tmp_path,
     ("name", "trajectory", "words"),
     [
         ("t.tcl", waypoints((0, 0, 0, 5), (9, 9, 9, 6)), "ns-3 skips"),
-        ("t.tcl", waypoints((0, 0, 0), (9, 9, 9), lives=[(2, 5)]), "activity file"),
-        ("t.movements", waypoints((0, 0, 0), (9, 9, 9), lives=[(2, 5)]), "DisasterArea"),
+        ("t.tcl", waypoints((0, 0, 0), (9, 9, 9), presence=[(2, 5)]), "activity file"),
+        ("t.movements", waypoints((0, 0, 0), (9, 9, 9), presence=[(2, 5)]), "DisasterArea"),
         ("t.scen", waypoints((-5, 0, 0), (9, 9, 9)), "first 5 s are before 0"),
     ],
 )
@@ -189,8 +189,8 @@ def test_coordinates_that_other_programs_reject_are_reported(tmp_path, name, poi
 
 
 def test_gps_writers_report_or_refuse_losses(tmp_path):
-    def lost(names, file, life=(-np.inf, np.inf), start=0.0, **options):
-        trajectory = Trajectory(np.array([start, 9]), np.eye(2), [life])
+    def lost(names, file, span=(-np.inf, np.inf), start=0.0, **options):
+        trajectory = Trajectory(np.array([start, 9]), np.eye(2), [span])
         movement = Movement(list(names), [trajectory] * len(names), 9, origin=Origin(-33.9999999999, -70))
         return " ".join(map(str, mobility.write(movement, tmp_path / file, **options)))
 
@@ -200,8 +200,8 @@ def test_gps_writers_report_or_refuse_losses(tmp_path):
     assert (tmp_path / "two.gpsd.gz" / "a.gpsd.gz").read_bytes().startswith(b"\x1f\x8b")
     assert "from 2 s to 5 s" in lost("a", "a.gpx", (2, 5))
     for message, options in {
-        "never present": {"format": "kml", "life": (20, 30)},
-        "at any sample": {"format": "kaist", "life": (2.1, 2.2)},
+        "never present": {"format": "kml", "span": (20, 30)},
+        "at any sample": {"format": "kaist", "span": (2.1, 2.2)},
         "whole seconds": {"format": "cabspotting", "step": 0.5},
         "outside 1970": {"format": "nmea", "start": -1.0},
     }.items():
@@ -223,9 +223,9 @@ def test_a_log_reports_a_lost_last_sample(tmp_path, format):
 
 
 @pytest.mark.parametrize("name", ["x.fcd", "x.fcd.csv"])
-@pytest.mark.parametrize(("lives", "names"), [([(3, 9)], ["a", "b"]), ([(0, 9)], ["b", "a"])])
-def test_a_change_of_order_is_stated(tmp_path, name, lives, names):
-    losses = mobility.write(_pair(lives), tmp_path / name)
+@pytest.mark.parametrize(("presence", "names"), [([(3, 9)], ["a", "b"]), ([(0, 9)], ["b", "a"])])
+def test_a_change_of_order_is_stated(tmp_path, name, presence, names):
+    losses = mobility.write(_pair(presence), tmp_path / name)
     assert mobility.read(tmp_path / name).names == names
     assert ("order of appearance" in str(losses)) == (names != ["b", "a"])
 

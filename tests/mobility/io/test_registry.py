@@ -106,7 +106,7 @@ class Example:
 
 def _content(movement: Movement) -> tuple:
     trajectories = [
-        (trajectory.times.tolist(), trajectory.points.tolist(), trajectory.lives.tolist())
+        (trajectory.times.tolist(), trajectory.points.tolist(), trajectory.presence.tolist())
         for trajectory in movement.trajectories
     ]
     return movement.names, movement.duration, trajectories, None if movement.links is None else movement.links.tolist()
@@ -278,13 +278,13 @@ def test_no_real_file_is_claimed_by_two_formats():
 @pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].capabilities.absences == "any"])
 @pytest.mark.parametrize("heights", [False, True])
 @pytest.mark.parametrize(
-    "lives",
+    "presence",
     [[(-5, np.inf)], [(0, np.inf)], [(-np.inf, -3)], [(-6, -2)], [(-np.inf, -6), (-2, np.inf)], [(-6, 0), (2, np.inf)]],
     ids=str,
 )
-def test_absences_before_time_0_are_kept(tmp_path, name, heights, lives):
+def test_absences_before_time_0_are_kept(tmp_path, name, heights, presence):
     points = np.column_stack((WALK, TIMES + 1)) if heights else WALK
-    trajectories = [Trajectory(TIMES - 8, points, lives), Trajectory(TIMES - 8, points[::-1] + 30)]
+    trajectories = [Trajectory(TIMES - 8, points, presence), Trajectory(TIMES - 8, points[::-1] + 30)]
     movement = Movement(
         ["0", "1"], trajectories, 4.0, origin=BONN if FORMATS[name].capabilities.degrees == "always" else None
     )

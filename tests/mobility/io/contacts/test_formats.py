@@ -88,13 +88,13 @@ def test_bad_lines_are_refused(tmp_path, format, text, problem):
 
 
 def test_hosts_without_contacts_are_kept_or_stated_as_lost(tmp_path):
-    trajectories = [Trajectory([0], [[0, 0]], lives) for lives in (None, [], [15, 41, 99, np.inf])]
+    trajectories = [Trajectory([0], [[0, 0]], presence) for presence in (None, [], [15, 41, 99, np.inf])]
     movement = Movement(["0", "1", "2"], trajectories, 90)
     for name in ("x.contacts", "x.conn"):
         mobility.write(movement, tmp_path / name, radius=1)
         back = mobility.read(tmp_path / name)
-        assert [trajectory.lives.tolist() for trajectory in back.trajectories] == [
-            trajectory.lives.tolist() for trajectory in trajectories
+        assert [trajectory.presence.tolist() for trajectory in back.trajectories] == [
+            trajectory.presence.tolist() for trajectory in trajectories
         ]
     assert back.met(1, 0).tolist() == back.present(20).tolist() == [True, False, True]
     with pytest.raises(ValueError, match="no positions"):

@@ -130,7 +130,7 @@ def test_the_activity_file_defines_presence(tmp_path):
     assert len(movement.contacts(1e3, 0.0, 60.0)) == 0
     assert "x.ns2activity.tcl" in movement.summary()
     whole = read(tmp_path, CARS + ACTIVITY, "x.tcl")  # both in one file
-    assert [t.lives.tolist() for t in whole.trajectories] == [t.lives.tolist() for t in movement.trajectories]
+    assert [t.presence.tolist() for t in whole.trajectories] == [t.presence.tolist() for t in movement.trajectories]
 
 
 @pytest.mark.parametrize("stem", ["mobility", "activity"])

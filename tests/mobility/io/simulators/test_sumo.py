@@ -31,7 +31,7 @@ def car(x: float, kind: str = "vehicle") -> str:
 def test_vehicles_exist_from_their_first_timestep_to_their_last():
     for life in FACTS[SUMO]["life"]:
         trajectory = sample(SUMO).trajectories[int(life["node"])]
-        assert trajectory.lives.clip(0, 299).ravel() == pytest.approx([life["enters"], life["leaves"]])
+        assert trajectory.presence.clip(0, 299).ravel() == pytest.approx([life["enters"], life["leaves"]])
 
 
 def test_a_vehicle_is_down_while_sumo_teleports_it(tmp_path):
