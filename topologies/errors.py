@@ -34,6 +34,7 @@ _TYPE_HINTS = {
     "dict_type": "expected a table, {..}",
     "model_type": "expected a table, {..}",
     "model_attributes_type": "expected a table, {..}",
+    "union_tag_not_found": "expected a table, {..}",
     "int_from_float": "expected a whole number",
     "attribute_type": "expected a text, a finite number, true or false",
 }
@@ -152,6 +153,8 @@ def _translate(path: Path | str, problem: Mapping[str, Any], schema: type[BaseMo
         names = [tag for tag in tags if tag != "trace"]
         guess = "".join(f', did you mean "{name}"?' for name in _close_matches(str(model).lower(), names))
         return format_problem(path, f"{key}.model", show(model), f"expected {_or(names)}{guess}")
+    if kind == "union_tag_not_found" and problem["loc"][-1] == "mobility":
+        return format_problem(path, key, found, 'expected a table, such as { model = "random_waypoint" }')
     if kind == "int_type" and [part for part in problem["loc"] if isinstance(part, str)][-1] in HOST_KEYS:
         return format_problem(path, key, found, "expected a host, by id or name")
     if kind == "tuple_type" and isinstance(problem["input"], dict):
@@ -197,6 +200,8 @@ def _hint(kind: str, context: Mapping[str, Any]) -> str:
 def _unknown_key_hint(location: tuple[Any, ...], schema: type[BaseModel]) -> str:
     model = _model_at(location[:-1], schema)
     if len(location) == 1 and (qualified := _qualified_keys(location[0], schema)):
+        return _did_you_mean(*qualified)
+    if location[0] == "groups" and len(location) == 3 and (qualified := _qualified_keys(location[-1], model)):
         return _did_you_mean(*qualified)
     if location[-1] == "model" and "<trace>" in location:
         return "give either a trace or a model, not both"

@@ -49,6 +49,8 @@ class Naming:
 
     def table_host(self, key: str) -> int:
         """Return the id for a heading [hosts.KEY], in which digits count as a number. Raises HostError."""
+        if self.names is None and not _is_number(key):
+            raise HostError(f"{show(key)}, which is not a host", "give an id, or set position = [x, y] to add a host")
         return self.host(int(key) if _is_plain_id(key) and (self.has_numeric_names or key not in self._ids) else key)
 
     def describe(self, host: int) -> str:

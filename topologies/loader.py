@@ -148,7 +148,8 @@ def read(path: Path) -> Tables:
     except UnicodeDecodeError:
         raise ScenarioError([_trace_problem(path) or f"{path}: not a text file; give a scenario in TOML"]) from None
     except tomllib.TOMLDecodeError as error:
-        raise ScenarioError([_trace_problem(path) or f"{path}: not TOML: {error}; correct that line"]) from None
+        hint = "correct that line" + (" (text needs quotes)" if str(error).startswith("Invalid value") else "")
+        raise ScenarioError([_trace_problem(path) or f"{path}: not TOML: {error}; {hint}"]) from None
     except RecursionError:
         raise ScenarioError([f"{path}: lists or tables nested too deeply; give a scenario"]) from None
     except ValueError as error:  # a number of thousands of digits, a name with a zero byte

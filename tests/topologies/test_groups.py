@@ -130,3 +130,18 @@ def test_mininet_takes_positions_but_not_ranges(load):
     assert positions(load(MODEL + "hosts.0.position = [1, 2]", {"run.world": "mininet"}))[0] == [1, 2]
     with pytest.raises(topologies.ScenarioError, match='groups.cars.range: .* use run.world = "hwsim"'):
         load(MODEL + CARS, {"run.world": "mininet"})
+
+
+@pytest.mark.parametrize(
+    ("text", "hint"),
+    [
+        ("hosts.gateway.pos = [1, 2]", "set position = [x, y] to add a host"),
+        ("groups.cars = { count = 2, speed = 10 }", 'did you mean "mobility.speed"?'),
+        ('groups.cars = { count = 2, mobility = "random_walk" }', "expected a table, such as { model = "),
+        ("groups.cars.mobility.model = random_walk", "text needs quotes"),
+    ],
+)
+def test_common_mistakes_get_a_hint(load, text, hint):
+    with pytest.raises(topologies.ScenarioError) as error:
+        load(MODEL + text)
+    assert hint in str(error.value)

@@ -48,7 +48,7 @@ ONE_PROBLEM = [
     ),
     (
         {"hosts": "count = 3\n[hosts.each.1]\nnode = true"},
-        'hosts.each: found "each", which is not a host; give an id, the hosts have no names',
+        'hosts.each: found "each", which is not a host; give an id, or set position = [x, y] to add a host',
     ),
     # wrong types
     ({"run": 'duration = "60"'}, 'run.duration: found "60"; expected a number'),

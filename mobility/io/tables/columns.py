@@ -21,6 +21,7 @@ _HEADINGS = {
     "date": "date localdate",
     "node": "node nodeid host hostid device deviceid user userid vehicle vehicleid individuallocalidentifier "
     "taglocalidentifier mmsi icao24 taxiid busid carid person personid participant animalid agent agentid tagid "
+    "robot robotid drone droneid uav uavid phone phoneid hostname nodename "
     "tracker trackerid imei devicename uid trackid trajectoryid trajid tripid id name",
     "x": "x easting utmeast",
     "y": "y northing utmnorth",
