@@ -125,7 +125,7 @@ def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[
         entries["trace_summary"] = trace.summary()
     if movement.origin is not None:
         entries["origin"] = movement.origin._asdict()
-    if never_up := churn(scenario.faults, movement).never_up():
+    if never_up := churn(scenario.all_faults(), movement).never_up():
         entries["never_up"] = never_up
     return entries
 

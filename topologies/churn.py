@@ -18,7 +18,7 @@ _DEPARTURE, _FAULT, _ARRIVAL = range(3)  # the order within one instant, so that
 Spans = dict[int, list[tuple[float, float]]]  # by host: half-open intervals (s)
 
 
-class Churn(NamedTuple):
+class Schedule(NamedTuple):
     """The state changes of a run's hosts and links. Both lists are sorted by time."""
 
     late: set[int]  # hosts that are down when the run begins
@@ -78,12 +78,12 @@ def is_down(downtime: Spans, host: int, start: float, end: float | None = None) 
     return any(since <= last and start < until for since, until in downtime.get(host, ()))
 
 
-def churn(faults: Sequence[AnyFault], movement: Movement) -> Churn:
+def churn(faults: Sequence[AnyFault], movement: Movement) -> Schedule:
     """Return the schedule of a run that lasts as long as `movement`."""
     faulted = late_starters(faults)  # down or frozen because of a fault
     stays = [list(_presence_periods(trajectory, movement.duration)) for trajectory in movement.trajectories]
     absent = {host for host, spans in enumerate(stays) if not spans or spans[0][0] > 0}
-    schedule, down = Churn(faulted | absent, [], []), faulted | absent
+    schedule, down = Schedule(faulted | absent, [], []), faulted | absent
     for at, kind, change in _sorted_changes(faults, stays, movement.duration):
         if isinstance(change, LinkFault):
             schedule.faults.append(change)
@@ -101,7 +101,7 @@ def churn(faults: Sequence[AnyFault], movement: Movement) -> Churn:
     return _drop_brief_uptimes(schedule)
 
 
-def _drop_brief_uptimes(schedule: Churn) -> Churn:
+def _drop_brief_uptimes(schedule: Schedule) -> Schedule:
     """Return the schedule without starts that are followed by a stop within MIN_UPTIME."""
     late, dropped = set(schedule.late), set[int]()
     since_start: dict[int, list[HostFault]] = {}
@@ -114,7 +114,7 @@ def _drop_brief_uptimes(schedule: Churn) -> Churn:
                 dropped.update(map(id, changes))  # by identity, because an equal start may follow
                 if not started:
                     late.add(change.host)
-    return Churn(
+    return Schedule(
         late,
         [change for change in schedule.presence if id(change) not in dropped],
         [change for change in schedule.faults if id(change) not in dropped],

@@ -198,6 +198,8 @@ def _host_references(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tupl
     workload, radio = _table(tables, "workload"), _table(tables, "radio")
     references: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
     references.append((("node",), _table(tables, "node"), ("root",)))
+    if "churn" in tables:
+        references.append((("churn",), _table(tables, "churn"), ("hosts",)))
     references += [(("groups", name), group, ("hosts",)) for name, group in subtables(tables.get("groups")).items()]
     for location, rows, keys in (
         (("workload", "subscribe"), workload.get("subscribe"), ("hosts",)),

@@ -14,11 +14,13 @@ from roamcast import mobility
 from roamcast.mobility import Movement
 from roamcast.node.schema import config, secret
 from roamcast.topologies import publications
-from roamcast.topologies.churn import Churn, Spans, churn, late_starters
+from roamcast.topologies.churn import Schedule, Spans, churn, late_starters
+from roamcast.topologies.churn_model import draw_faults
 from roamcast.topologies.groups import combine, followers
 from roamcast.topologies.hosts import Naming
 from roamcast.topologies.schema.base import Section
-from roamcast.topologies.schema.faults import Faults, HostFault
+from roamcast.topologies.schema.churn import Churn
+from roamcast.topologies.schema.faults import AnyFault, Faults, HostFault
 from roamcast.topologies.schema.groups import Group
 from roamcast.topologies.schema.mobility import Mobility, PluginModel, Static, Trace, reader_options
 from roamcast.topologies.schema.node import Node
@@ -42,6 +44,7 @@ class Scenario(Section):
     netns: Netns = Field(default_factory=Netns, description="set-up of network namespaces")
     mininet: Mininet | None = Field(None, description="a custom Mininet-WiFi network")
     faults: Faults = Field((), description="scheduled failures of hosts, links and routing state")
+    churn: Churn | None = Field(None, description="hosts that go down and return at random")
     parts: dict[str, str] = Field({}, description="SHA-256 of the node's plug-ins by name, recorded by a run")
     _replaced_lists: tuple[str, ...] = PrivateAttr(())
 
@@ -112,6 +115,22 @@ class Scenario(Section):
         values += [(int(host), getattr(table, key)) for host, table in self.hosts.each.items()]
         return {host: value for host, value in values if value is not None}
 
+    @property
+    def churning_hosts(self) -> list[int]:
+        """The hosts that [churn] takes down and restarts."""
+        if self.churn is None:
+            return []
+        scripted = {fault.host for fault in self.faults if isinstance(fault, HostFault)}
+        return sorted(set(self.churn.hosts or range(len(self.names))) - scripted)
+
+    def all_faults(self) -> list[AnyFault]:
+        """Return [[faults]], followed by the faults that [churn] draws from the seed."""
+        faults = list(self.faults)
+        if self.churn is not None:
+            for host in self.churning_hosts:
+                faults += draw_faults(self.churn, host, self.run.duration, self.run.seed)
+        return faults
+
     def trace(self) -> Movement | None:
         """Return the uncut trace with all its hosts, or None without a trace. Raises mobility.TraceError."""
         return read_trace(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
@@ -141,9 +160,11 @@ class Scenario(Section):
     def downtime(self) -> Spans:
         """Return the periods in which hosts are absent or stopped by a fault. Raises mobility.TraceError."""
         if isinstance(self.mobility, Trace | PluginModel):
-            return churn(self.faults, self.movement()).down()
+            return churn(self.all_faults(), self.movement()).down()
         # Hosts of built-in models are always present, so their movement need not be computed.
-        return Churn(late_starters(self.faults), [], [f for f in self.faults if isinstance(f, HostFault)]).down()
+        return Schedule(
+            late_starters(self.faults), [], [f for f in self.all_faults() if isinstance(f, HostFault)]
+        ).down()
 
     def logged_publications(self) -> Sequence[publications.Publication]:
         """Return the rows of workload.log, sorted by time. Raises publications.LogError."""

@@ -3,7 +3,7 @@
 base = "park-12.toml"                   # the scenario, relative to the study's file
 seeds = "1-10"
 
-[grid]                                  # every combination of these values; or one [[settings]] table per setting
+[grid]                                  # every combination of these values, for each [[settings]] table if any
 node.hello_interval = [0.5, 1.0, 2.0, 4.0]
 
 [stop]                                  # no more seeds once the interval of a metric is narrow in every setting
@@ -71,7 +71,7 @@ class StudyFile(Section):
     seeds: Any = Field(description='seeds of each setting, such as "1-30"')
     grid: dict[str, Any] | None = Field(None, description="lists of values by key: every combination is a setting")
     settings: list[dict[str, Any]] | None = Field(
-        None, description="one table of values per setting, with an optional `label`"
+        None, description="one table of values per setting, with an optional `label`; each runs the whole grid"
     )
     stop: Stop | None = Field(None, description="rule for ending the study before all seeds have run")
 
@@ -176,21 +176,24 @@ def _read_seeds(path: Path, given: object) -> tuple[int, ...]:
 
 def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple[str, dict[str, Any]]]:
     """Return (label, values) for each setting. Raises ScenarioError."""
-    if (file.grid is None) == (file.settings is None):
-        found = "grid together with settings" if file.grid is not None else "no grid and no settings"
-        raise ScenarioError(
-            [f"{path}: found {found}; give one of the two: [grid], or a table [[settings]] for each setting"]
-        )
+    if file.grid is None and file.settings is None:
+        raise ScenarioError([f"{path}: found no grid and no settings; give [grid], tables [[settings]], or both"])
     try:
         for key in itertools.chain(file.grid or (), *(file.settings or ())):
             split_key(key)
     except ScenarioError as error:
         raise ScenarioError([f"{path}: {error}"]) from None
-    values = (
-        _expand_grid(path, file.grid, seed_count)
-        if file.grid is not None
-        else _expand_list(path, file.settings or [], seed_count)
-    )
+    points = [{}] if file.grid is None else _expand_grid(path, file.grid, seed_count)
+    listed = [(None, {})] if file.settings is None else _expand_list(path, file.settings, seed_count)
+    _check_size(path, len(listed) * len(points), seed_count)
+    values = [
+        (
+            f"{label}: {_label(point, _short_keys(list(point)))}" if label and point else label,
+            _unique_values(path, [*setting.items(), *point.items()]),
+        )
+        for label, setting in listed
+        for point in points
+    ]
     keys = list(dict.fromkeys(key for _, setting in values for key in setting))
     for key in (key for _, setting in values for key, _ in flatten(setting)):
         if key in RESERVED:
@@ -208,7 +211,7 @@ def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple
     return labelled
 
 
-def _expand_grid(path: Path, grid: Mapping[str, Any], seed_count: int) -> list[tuple[str | None, dict[str, Any]]]:
+def _expand_grid(path: Path, grid: Mapping[str, Any], seed_count: int) -> list[dict[str, Any]]:
     lists = _unique_values(path, flatten(grid), nested=False)
     if not lists:
         raise ScenarioError.at(path, "grid", "nothing in it", "give a key of the scenario with a list of values")
@@ -218,9 +221,7 @@ def _expand_grid(path: Path, grid: Mapping[str, Any], seed_count: int) -> list[t
         if not value:
             raise ScenarioError.at(path, f"grid.{key}", "an empty list", "give at least one value")
     _check_size(path, math.prod(map(len, lists.values())), seed_count)
-    return [
-        (None, _unique_values(path, zip(lists, chosen, strict=True))) for chosen in itertools.product(*lists.values())
-    ]
+    return [_unique_values(path, zip(lists, chosen, strict=True)) for chosen in itertools.product(*lists.values())]
 
 
 def _expand_list(

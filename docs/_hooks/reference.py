@@ -16,7 +16,7 @@ from roamcast.cli import arguments, main
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.schema import config, record_values
-from roamcast.topologies.schema import faults, groups, obstacles, radio, run, workload, worlds
+from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
 from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
 
 MARKER = re.compile(r"<!-- generated: ([\w-]+) -->")
@@ -37,6 +37,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[workload]": workload.Workload,
     "[[workload.subscribe]]": workload.Subscribe,
     "[[workload.publish]]": workload.Publish,
+    "[churn]": churn.Churn,
     "[[faults]] of a host": faults.HostFault,
     "[[faults]] of a link": faults.LinkFault,
     "[[faults]] that corrupt": faults.Corruption,

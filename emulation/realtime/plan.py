@@ -16,7 +16,7 @@ from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
-from roamcast.topologies.churn import Churn, churn
+from roamcast.topologies.churn import Schedule, churn
 
 
 class Interface(NamedTuple):
@@ -133,7 +133,7 @@ class Plan:
     network: Channel | None = None  # to Mininet-WiFi's process
     interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
     notes: list[str] = field(default_factory=list)  # from that process, for the manifest
-    churn: Churn = field(init=False)
+    churn: Schedule = field(init=False)
     nodes: list[ProcessStats] = field(init=False)  # by host
     medium: ProcessStats = field(init=False)
     positions: ProcessStats = field(init=False)
@@ -141,7 +141,7 @@ class Plan:
     poll: select.epoll = field(init=False)  # the medium's; created early because select() needs a number below 1024
 
     def __post_init__(self) -> None:
-        self.churn = churn(self.scenario.faults, self.movement)
+        self.churn = churn(self.scenario.all_faults(), self.movement)
         self.poll = select.epoll()
         *self.nodes, self.medium, self.positions, self.supervisor = allocate_stats(self.hosts + 3)
 

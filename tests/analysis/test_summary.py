@@ -79,6 +79,14 @@ def test_the_brief_table_accounts_for_all_losses_and_shows_violations():
     ]
 
 
+def test_churn_changes_the_rows_of_the_brief_table_but_not_their_number():
+    calm, churning = (
+        {row[1] for row in Summary("park", [{m.key: 1.0 for m in METRICS} | {"host_churn": rate}]).brief_rows()}
+        for rate in (0.0, 0.5)
+    )
+    assert churning - calm == {"ratio, all subscribers", "host churn", "link churn"} and len(churning) == len(calm)
+
+
 def test_notes_of_several_runs_keep_their_level_and_are_not_repeated():
     summary = Summary("park", [numbers()], merge([("a", ["shared", Info("fine")]), ("b", ["shared", "own"])]))
     assert summary.warnings == ["shared", "b: own"]

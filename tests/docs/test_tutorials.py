@@ -30,3 +30,4 @@ def test_pandas_gives_the_printed_delivery_ratio_under_churn(tmp_path):
     first, second = (float(line.split()[1]) for line in ratios.splitlines()[-2:])
     assert float(re.search(r"delivery ratio +([\d.]+)", summary)[1]) == pytest.approx(50 * (first + second), abs=0.11)
     assert "partitioned" in reasons and (tmp_path / "churn.html").is_file()
+    assert (tmp_path / "studies/rates/figure-ratio_all.csv").read_text().startswith("line,host_churn,")

@@ -72,6 +72,14 @@ def test_rwp50_ped_is_bonnmotions_trace():
     assert 0.975 < np.mean([np.bincount(part).max() / 50 for part in parts]) < 0.985
 
 
+def test_the_churn_study_runs_its_grid_for_each_protocol():
+    settings = {setting.label: setting.scenario for setting in study.load(FOLDER / "studies/churn.toml").settings}
+    assert len(settings) == 6 * 4
+    path, flooding = settings["path: uptime=30"], settings["flooding: uptime=30"]
+    assert (path.node.reconcile, flooding.node.strategy, flooding.churn.uptime) == ("path", "flood", 30)
+    assert path.all_faults() == flooding.all_faults()
+
+
 def test_chain_5_hears_the_next_one_only():
     contacts = _load("chain-5").movement().contacts(150.0)
     assert list(zip(contacts.i.tolist(), contacts.j.tolist())) == [(0, 1), (1, 2), (2, 3), (3, 4)]

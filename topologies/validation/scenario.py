@@ -13,7 +13,7 @@ from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies.errors import Finding, format_problem, show
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import PluginModel, Trace
-from roamcast.topologies.validation import faults, groups, hosts, mobility, stabilization, workload, worlds
+from roamcast.topologies.validation import churn, faults, groups, hosts, mobility, stabilization, workload, worlds
 from roamcast.topologies.validation.hosts import check_id
 
 MAX_FINDINGS = 1000  # per check, to bound time and memory
@@ -149,6 +149,7 @@ _CHECKS = (  # each check with the tables that it reads
     (_check_plugins, {"parts"}),
     (workload.check, {"workload", "hosts", "run", "node"}),
     (faults.check, {"faults", "hosts", "run"}),
+    (churn.check, {"churn", "faults", "hosts", "run"}),
     (stabilization.check_corruptions, {"faults", "hosts", "node", "workload"}),
     (worlds.check_wmediumd, {"faults", "mininet", "radio", "run"}),
     (worlds.check_mininet_table, {"mininet", "hosts", "netns", "run"}),

@@ -24,7 +24,7 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.journal import JournaledBroker
 from roamcast.topologies import Scenario
-from roamcast.topologies.churn import Churn, churn
+from roamcast.topologies.churn import Schedule, churn
 from roamcast.topologies.schema.faults import HostFault, LinkFault
 
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
@@ -59,7 +59,7 @@ class ScenarioSimulation:
         self._recorders = recorders
         self._duration = scenario.run.duration
         self._progress = progress
-        schedule, roaming = churn(scenario.faults, movement), frozenset(scenario.workload.roam)
+        schedule, roaming = churn(scenario.all_faults(), movement), frozenset(scenario.workload.roam)
         self.simulation = Simulation(
             movement,
             scenario.radio,
@@ -92,7 +92,7 @@ class ScenarioSimulation:
         self.simulation.started.append(lambda host, _: corrupter.started(host, clock.time))
         self._tick()
 
-    def _schedule_churn(self, schedule: Churn, hosts: int) -> None:
+    def _schedule_churn(self, schedule: Schedule, hosts: int) -> None:
         for change in schedule.presence:
             action = self.simulation.start if change.action == "start" else self.simulation.leave
             self._clock.call_at(change.at, partial(action, change.host))

@@ -1,0 +1,34 @@
+"""Checks of [churn]."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcast.topologies.errors import Finding
+from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.schema.faults import HostFault
+from roamcast.topologies.validation.hosts import check_id
+
+MIN_PARETO_SHAPE = 1.1  # the mean is infinite at 1, and residual times overflow close to 1
+MAX_RESTARTS = 100_000  # expected in one run; the schedule is held in memory
+
+
+def check(scenario: Scenario) -> Iterator[Finding]:
+    """Check the shape, the hosts and the size of the schedule."""
+    if (churn := scenario.churn) is None:
+        return
+    if churn.shape is not None and churn.distribution == "exponential":
+        hint = 'leave it out, or set churn.distribution to "weibull" or "pareto"'
+        yield "churn.shape", f"{churn.shape:g} for the exponential distribution", hint
+    if churn.shape is not None and churn.distribution == "pareto" and churn.shape < MIN_PARETO_SHAPE:
+        yield "churn.shape", f"{churn.shape:g} for the Pareto distribution", f"expected at least {MIN_PARETO_SHAPE}"
+    scripted = {fault.host for fault in scenario.faults if isinstance(fault, HostFault)}
+    for host in churn.hosts or ():
+        yield from check_id("churn.hosts", host, len(scenario.names))
+        if host in scripted:
+            found = f"{scenario.naming.describe(host)}, which also has [[faults]]"
+            yield "churn.hosts", found, "remove the host here, or remove its faults"
+    restarts = len(scenario.churning_hosts) * scenario.run.duration / (churn.uptime + churn.downtime)
+    if restarts > MAX_RESTARTS:
+        hint = f"expected at most {MAX_RESTARTS:,}; raise uptime or downtime, which are in seconds"
+        yield "churn", f"about {restarts:,.0f} restarts", hint
