@@ -15,12 +15,14 @@ NON_DEFAULT = [(name, value) for name, value in fuzzer.setting_choices() if valu
 
 @pytest.mark.parametrize("seed", [1, 5])
 @pytest.mark.parametrize("role", fuzzer.ROLES)
+@pytest.mark.extended_after(1)
 def test_round_finds_no_violation(role, seed):
     result = fuzzer.run_round(seed, role, datagrams=2000, seconds=2.0)
     assert result.datagrams == 2000 and not result.violations
     assert role == "outsider" or result.accepted > 400
 
 
+@pytest.mark.extended
 def test_round_detects_a_missing_mac_check(monkeypatch):
     monkeypatch.setattr("roamcast.node.wire.datagram.compare_digest", lambda *_: True)
     accepted, records, *_ = fuzzer.run_round(1, "outsider", datagrams=500, seconds=1.0).violations
@@ -40,6 +42,7 @@ def test_round_detects_a_leak_and_a_lasting_fault(monkeypatch):
     assert growth.startswith("memory") and delivery.startswith("wrong")
 
 
+@pytest.mark.extended
 def test_random_settings_cover_every_choice():
     seen = {pair for seed in range(400) for pair in fuzzer.random_settings(seed, keyed=True).items()}
     assert seen == {*NON_DEFAULT, ("secret", SECRET)}

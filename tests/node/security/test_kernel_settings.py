@@ -18,7 +18,7 @@ from roamcast.node.host.udp import UdpTransport
 from tests.node.security.real_chain import FORK
 from tests.node.support.field_hosts import PATIENCE, as_root, ip
 
-pytestmark = as_root
+pytestmark = [as_root, pytest.mark.extended]
 
 
 MAC, OWN, ETH_P_IPV6 = "b8:27:eb:01:02:03", "10.77.0.1", 0x86DD
@@ -87,6 +87,5 @@ def _changes_after_an_advertisement() -> set[str]:
 
 @pytest.mark.needs("sysctl")
 @pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="this kernel has no IPv6")
-@pytest.mark.extended
 def test_radio_up_ignores_router_advertisements():
     assert in_namespace(_changes_after_an_advertisement) == set()

@@ -8,7 +8,7 @@ from tests.conftest import BUSY
 from tests.node.security.real_attacks import run_trial
 from tests.node.support.field_hosts import as_root
 
-pytestmark = [as_root, pytest.mark.real_time, pytest.mark.needs("ip", "unshare")]
+pytestmark = [as_root, pytest.mark.extended, pytest.mark.real_time, pytest.mark.needs("ip", "unshare")]
 
 
 def check(attack, keyed, condition):
