@@ -117,7 +117,8 @@ def _flood_rate(limits: pd.DataFrame, hosts: dict[int, str]) -> str | None:
 
 
 def _limits(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
-    table = table[table["name"] != FLOOD_RATE]
+    # Throttled retries to a silent neighbor are the normal result of a crash.
+    table = table[~table["name"].isin([FLOOD_RATE, "relay_retries"])]
     found = sorted(table.groupby(["name", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
     told = [
         f"{name} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
