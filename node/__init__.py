@@ -1,3 +1,10 @@
-"""The node: one host's client and content-based broker. It performs no I/O itself."""
+"""The node: one host's client and content-based broker. Only `host` and the client APIs perform I/O.
+
+Brokers form a tree over their radio links. Subscriptions spread over the tree, and events follow them back. A *device*
+is a host without a broker, which attaches to one by radio (roaming/). Start reading at broker.py.
+
+docs/development/design.md lists the layers, and traces an event and a repair through them. Citations such as
+"jaeger-self-managing-thesis" refer to docs/reference/papers.md.
+"""
 
 __version__ = "0.1.0"

@@ -203,7 +203,7 @@ class Broker:
         self._link_hooks.insert(
             0, lambda link, message: not signatures.verify(message, link.other_end(self.local.node))
         )
-        if self.config.retransmission:  # ONCE would let an attacker inject a genuine event ahead of its channel
+        if self.config.retransmission:  # ONCE bypasses the channel, so an attacker could use it to reorder events
             del self.hop_handlers[wire.Once]
 
     # ---- inputs from the world -------------------------------------------------------------------------------------
@@ -360,8 +360,8 @@ class Broker:
     def link_pending(self, link: LinkId) -> bool:
         return self.tree.link_pending(link)
 
-    def link_heard(self, link: LinkId) -> None:
-        self.tree.link_heard(link)
+    def confirm_pending_link(self, link: LinkId) -> None:
+        self.tree.confirm_pending_link(link)
 
     def routed_message(self, route: Route, message: wire.Message) -> None:
         if handler := self.routed_handlers.get(type(message)):

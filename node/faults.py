@@ -25,7 +25,6 @@ from roamcast.node.types import LinkId
 
 REJOIN_WINDOW = 10.0  # s after a restart during which a former neighbor's new link inherits its old entries
 EVENT_CARRIERS = (*wire.EVENTS, wire.Late, wire.InColor)
-INJECTION_KINDS = ("tables", "clients", "flags", "clocks", "messages", "restart", "watch")
 
 # Filters as text, by "neighbor ID" or "client NAME". Links do not survive a restart, so they cannot be the keys.
 SavedTable = Mapping[str, Sequence[str]]

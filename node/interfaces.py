@@ -30,10 +30,10 @@ RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # sourc
 class TreeStatus(NamedTuple):
     """A node's position in its tree; carried in its HELLO."""
 
-    leader: NodeId  # an orphan fragment names its root
+    leader: NodeId  # the root; during a repair, the node that lost its parent
     depth: int
     parent: NodeId | None
-    seeking: bool  # the fragment has no leader at present
+    seeking: bool  # this subtree is cut off from its leader, and a repair is under way
 
 
 # ---- services of the node (link/endpoint.py) -----------------------------------------------------------------------
@@ -60,6 +60,8 @@ class Broadcaster(LocalNode, Protocol):
 
 
 class Radio(Broadcaster, Protocol):
+    """The sending side of `Endpoint`."""
+
     @property
     def counter(self) -> int:
         """The number of datagrams sent in this incarnation."""
@@ -127,7 +129,7 @@ class ManagedChannels(Channels, Protocol):
     def close(self, link: LinkId) -> None: ...
 
 
-class Feeder(Protocol):
+class AckListener(Protocol):
     """A sender that keeps its own queue and paces it by the channel's acknowledgements."""
 
     def acknowledged(self) -> None:
@@ -309,8 +311,8 @@ class LinkListener(ChannelOwner, Protocol):
     def link_pending(self, link: LinkId) -> bool:
         """Return whether the peer may have opened this link although it is not open here."""
 
-    def link_heard(self, link: LinkId) -> None:
-        """A message arrived over a pending link (see `link_pending`)."""
+    def confirm_pending_link(self, link: LinkId) -> None:
+        """Handle the first message over a pending link, which shows that the peer has opened its end."""
 
 
 class SourceRouteListener(Protocol):

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import ChannelOwner, Feeder
+from roamcast.node.interfaces import AckListener, ChannelOwner
 from roamcast.node.types import LinkId, NodeId
 
 MAX_WINDOW = 64  # sequence numbers in flight: the width of an ACK's `sack`
@@ -99,7 +99,7 @@ class Channel:
         self.link = link
         self.peer = peer
         self.owner = owner
-        self.feeder: Feeder | None = None
+        self.ack_listener: AckListener | None = None  # set only on the channels of roaming devices
         self.closed = False  # nothing is sent or delivered any more
         self._window = min(config.channel_window, MAX_WINDOW)
         self._give_up = config.channel_give_up

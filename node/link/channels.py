@@ -21,7 +21,7 @@ from functools import partial
 from typing import TypeVar
 
 from roamcast.node import capacity, wire
-from roamcast.node.interfaces import ChannelOwner, Feeder, HopHandlers, LinkListener, Neighborhood, Radio
+from roamcast.node.interfaces import AckListener, ChannelOwner, HopHandlers, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_is_cheaper
 from roamcast.node.link.channel import (
     MAX_SEGMENT_BYTES,
@@ -84,14 +84,14 @@ class ChannelManager:
             wire.Once: self._on_once,
         }
 
-    def open(self, link: LinkId, feeder: Feeder | None = None, owner: ChannelOwner | None = None) -> None:
+    def open(self, link: LinkId, ack_listener: AckListener | None = None, owner: ChannelOwner | None = None) -> None:
         """Open a channel unless it is open. Its messages and its failure go to `owner`, by default the listener."""
-        if (existing := self._links.get(link)) is not None and existing.feeder not in (None, feeder):
+        if (existing := self._links.get(link)) is not None and existing.ack_listener not in (None, ack_listener):
             self._fail(existing, "superseded")  # the peer chooses the link token, and may reuse that of a session
         if link in self._links:
             return
         channel = Channel(link, link.other_end(self._local), self._config, owner or self._listener)
-        channel.feeder = feeder
+        channel.ack_listener = ack_listener
         self._links[link] = self._by_token[channel.peer, link.link_token] = channel
         self._set_idle_timer(channel)
 
@@ -162,7 +162,7 @@ class ChannelManager:
 
     def serves_tree(self, link: LinkId) -> bool:
         """Return whether the channel is open and does not belong to a device's session."""
-        return link in self._links and self._links[link].feeder is None
+        return link in self._links and self._links[link].ack_listener is None
 
     def sent_position(self, link: LinkId) -> int:
         """Return the number of segments queued so far."""
@@ -316,8 +316,8 @@ class ChannelManager:
                 self._schedule_flush(channel)
             else:
                 self._set_retransmit_timer(channel)
-            if channel.feeder is not None:
-                channel.feeder.acknowledged()
+            if channel.ack_listener is not None:
+                channel.ack_listener.acknowledged()
 
     def _on_reset(self, sender: Peer, message: wire.Reset) -> None:
         if channel := self._by_token.get((sender.node, message.link_token)):
@@ -330,7 +330,7 @@ class ChannelManager:
         if channel is None:
             link, now = LinkId.between(self._local, peer, link_token), self._env.now()
             if self._listener.link_pending(link):
-                self._listener.link_heard(link)
+                self._listener.confirm_pending_link(link)
                 return self._links.get(link)  # if it is still not open, the peer retransmits
             if now - self._resets.get(key, -math.inf) >= RESET_INTERVAL:
                 self._resets.put(key, now)

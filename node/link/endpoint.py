@@ -15,7 +15,6 @@ from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 
 COUNTER_LIMIT = "datagram_counter"  # name of the limit in `limit_reached`
-MAC_ERRORS = wire.REASONS  # the results of `mac_error`
 MAX_DATAGRAMS = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
 
 Decode = Callable[[bytes, bool], wire.Datagram]

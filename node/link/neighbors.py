@@ -2,7 +2,7 @@
 
 Beyond the paper, only two-way links count. A neighbor comes up when `hello_up` of its last `hello_window` beacons have
 arrived and the latest one lists us. It goes down when it falls silent (neighbor.py), stops listing us, or restarts
-(binding.py).
+(binding.py). A beacon is a full HELLO, or one of its compressed forms, NEWS and BEAT (hello.py).
 """
 
 from __future__ import annotations

@@ -67,7 +67,7 @@ class Tree(Protocol):
     def link_pending(self, link: LinkId) -> bool:
         """Return whether the peer is allowed to have opened this link before this node."""
 
-    def link_heard(self, link: LinkId) -> None:
+    def confirm_pending_link(self, link: LinkId) -> None:
         """Open a pending link, so that its first message can be handled."""
 
 

@@ -247,7 +247,7 @@ class Device:
         attachment = self._attachment
         return attachment is not None and not attachment.is_open and link == attachment.link
 
-    def link_heard(self, link: LinkId) -> None:
+    def confirm_pending_link(self, link: LinkId) -> None:
         """Ignore early data, which the broker retransmits."""
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:

@@ -57,7 +57,7 @@ class Announcer:
         self._pending_since: float | None = None  # the earliest `since` of the unfinished jobs
 
     @property
-    def is_late(self) -> bool:
+    def is_lagging(self) -> bool:
         """Whether a needed filter may be missing at the peer, with no wildcard in its place."""
         return self._additions_pending and not self._announced.wildcard_active
 

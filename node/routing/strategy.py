@@ -2,6 +2,9 @@
 
 cugola-murphy-picco-mobile-environment, section 2. A strategy owns the subscription table. It decides which
 subscriptions to announce to tree neighbors, and where each event goes.
+
+A *hop* is the target of a table entry: a tree link, or a local client's name. A *late* event is an earlier one that is
+resent from a cache (backfill.py); only late events come with a `published_at` argument.
 """
 
 from __future__ import annotations
@@ -67,9 +70,7 @@ class Strategy:
         # Signatures do not cover the hop count, so a forged count must not stop a signed event.
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
         self._recent: RecentEvents | None = None  # the cache for backfill
-        self.blocked_link: LinkId | None = (
-            None  # the link that events may not cross right now (node/exchange/colors.py)
-        )
+        self.blocked_link: LinkId | None = None  # closed to events during an exchange (node/exchange/colors.py)
         self.table = ctx.table
         self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
         self.link_handlers: LinkHandlers = {
@@ -83,9 +84,11 @@ class Strategy:
 
     # ---- tree links
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
+        """Start routing over a new tree link. For `held`, see `reconcile.LinkRouting`."""
         self.links.setdefault(link, AnnouncedFilters())
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        """Stop routing over a lost tree link. For `keep`, see `reconcile.LinkRouting`."""
         self.links.pop(link, None)
 
     def note_repair(self, link: LinkId) -> None:
@@ -140,8 +143,8 @@ class Strategy:
 
     def _accept_publication(self, event: AnyEvent) -> bool:
         """Return whether a local event is new. Record its loss if forged sequence numbers make it look old."""
-        new = self._seen.add_if_new(*event[:4])
-        if not new and (event.source == self._local or self._seen.is_outside_window(*event[:3])):
+        new = self._seen.add_if_new(event.source, event.epoch, event.sequence, event.published)
+        if not new and (event.source == self._local or self._seen.is_outside_window(*id_of(event))):
             self._env.record("duplicate", **record_fields(event), link=None)
         return new
 
@@ -198,13 +201,14 @@ class Strategy:
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return
-        if not self._seen.add_if_new(event[0], event[1], event[2], event[3], published_at):
+        if not self._seen.add_if_new(event.source, event.epoch, event.sequence, event.published, published_at):
             if not self._quiet:
                 self._env.record("duplicate", **record_fields(event), link=str(link))
             return
         self._route(event, link, published_at)
 
     def _route(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None = None) -> None:
+        """Cache a new event, forward it on the matching links except `in_link`, and deliver it to local clients."""
         links, clients = self.next_hops(event, in_link)
         if in_link in links:
             links.remove(in_link)

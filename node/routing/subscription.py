@@ -48,7 +48,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         if self._covering:
             self.table.cover = CoverIndex()
         self._announcers: dict[LinkId, Announcer] = {}
-        self._late: dict[LinkId, Announcer] = {}
+        self._lagging: dict[LinkId, Announcer] = {}  # links whose SUBs wait for the work queue or flow control
         self._barrier = barrier.Barrier(self._env, self._end_waiting)
         self._may_wait = ctx.announcements_may_wait
         self._retry_timer: Timer | None = None
@@ -99,7 +99,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         self._announcers.pop(link).close()
         self.overrides.remove_link(link)
         self.unsent.pop(link, None)
-        self._late.pop(link, None)
+        self._lagging.pop(link, None)
         self._resync.remove_link(link)
         filters = dict(self.table.filters_of(link))
         if keep:
@@ -108,12 +108,12 @@ class SubscriptionForwarding(PropagatingStrategy):
         self._retry_full_links_later()
         self.flush()
 
-    def release(self, link: LinkId, still: Iterable[FilterHash] = ()) -> None:
-        """Announce the needed filters that were held back on the link, except those `still` held."""
+    def release(self, link: LinkId, still_held: Iterable[FilterHash] = ()) -> None:
+        """Announce the needed filters that were held back on the link, except those `still_held`."""
         held = self.overrides.release(link)
         if link not in self.links:
             return
-        self.overrides.hold(link, still)
+        self.overrides.hold(link, still_held)
         self._announce_needed(link, self.table.hashes() if isinstance(held, AllFilters) else sorted(held))
         self.flush()
 
@@ -417,17 +417,17 @@ class SubscriptionForwarding(PropagatingStrategy):
     # ---- sending changes
     def flush(self) -> None:
         """Send the queued changes of all links."""
-        if self._late and not self._may_wait:
+        if self._lagging and not self._may_wait:
             self._enable_wildcards()
         if self.unsent:
             sent, self.unsent = self.unsent, {}
             if any(announced.to_unsub for announced in sent.values()):
                 self._retry_full_links_later()
-            flush_id = None if self._late else self._flush_id
+            flush_id = None if self._lagging else self._flush_id
             links = send_changes(self._channels, sent, self._encode_since, flush_id)
             if flush_id is not None:
                 self._piggybacked.update(links)
-        if self._late:
+        if self._lagging:
             self._barrier.close()
         else:
             self._barrier.open()
@@ -447,22 +447,22 @@ class SubscriptionForwarding(PropagatingStrategy):
         announced, announcer = self.links[link], self._announcers[link]
         if announced.has_changes:
             self.unsent[link] = announced
-        if announcer.is_late:
-            self._late[link] = announcer
+        if announcer.is_lagging:
+            self._lagging[link] = announcer
         else:
-            self._late.pop(link, None)
+            self._lagging.pop(link, None)
 
     def _progressed(self, link: LinkId) -> None:
         self._note_changes(link)
         self.flush()
 
-    # ---- the wildcard fallback
+    # ---- the wildcard fallback: subscribe to all events on a link until its filters can be sent
     def _end_waiting(self) -> None:
         self._enable_wildcards()
         self.flush()
 
     def _enable_wildcards(self) -> None:
-        for link, announcer in list(self._late.items()):
+        for link, announcer in list(self._lagging.items()):
             waited = barrier.TIMEOUT if self._may_wait else 0
             self._endpoint.limiter.limit_reached("wildcard_announcement_delay", waited, f"seconds, link {link}")
             announcer.enable_wildcard()

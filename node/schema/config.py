@@ -268,7 +268,7 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
     for fix, names in without.items():
         yield tuple(names), fix
     if "tables" not in present:
-        no_digest = values["tree"] == "maodv" and ("renewals" in present or "told" not in present)
+        no_digest = values["tree"] == "maodv" and ("renewals" in present or "announcements" not in present)
         yield ("digest", "reconcile") if no_digest else ("reconcile",), 'node.strategy = "subscription"'
     if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'

@@ -157,7 +157,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
         (('"part": Near', '"part": "Near"'), "near.py", "near.py: [strategy.near] part: found 'Near'; give the class"),
         (("PARTS =", "MINE ="), "near.py", "near.py: found no PARTS in it"),
         (
-            ('"told", "tables"', '"told", "chairs"'),
+            ('"announcements", "tables"', '"announcements", "chairs"'),
             "near.py",
             "[strategy.near] supplies: found 'chairs', which is unknown; known are links, ends",
         ),

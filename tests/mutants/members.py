@@ -9,7 +9,7 @@ MUTANTS = listed(
         "capacity": [("filters of any size fit", "> quota.limit.encoded_bytes", "< 0")],
         "util/workqueue": [("steps cost nothing", "self._spent += steps", "pass")],
         "routing/subscription": [
-            ("a filter waits without the wildcard", "if self._late and not self._may_wait:", "if False:"),
+            ("a filter waits without the wildcard", "if self._lagging and not self._may_wait:", "if False:"),
             ("FLUSH overtakes subscriptions", "self._barrier.run(action)", "action()"),
         ],
         "routing/announcer": [

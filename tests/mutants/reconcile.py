@@ -14,7 +14,11 @@ def _swap(fault: str, first: str, second: str, indent: int = 8) -> tuple[str, st
 def _flush_mutants(protocol: str) -> list[tuple[str, str, str]]:
     return [
         (f"{protocol}: a FLUSH before the loss is ignored", "if link in self.flush.seen:", "if False:"),
-        (f"{protocol}: an abandoned link waits for T_u", 'self.pending.process(reconfiguration_id, "abandoned")', "pass"),
+        (
+            f"{protocol}: an abandoned link waits for T_u",
+            'self.pending.process(reconfiguration_id, "abandoned")',
+            "pass",
+        ),
     ]
 
 
@@ -54,7 +58,11 @@ _FILES = {  # file -> (fault, old text, new text)
         ("the limit is off by one", ">= MAX_RECONFIGURATIONS", "> MAX_RECONFIGURATIONS"),
     ],
     "activation": [
-        _swap("FLUSH precedes step 4", "self._routing.release(link, tagged)  # [4]", "self._flush.send(link, waiting.replacement)  # [5]"),
+        _swap(
+            "FLUSH precedes step 4",
+            "self._routing.release(link, tagged)  # [4]",
+            "self._flush.send(link, waiting.replacement)  # [5]",
+        ),
         ("P includes filters with other subscribers", " if not self._routing.is_needed(lost, key)", ""),
         ("P is empty after an early FLUSH", "self._saved.pop(lost, None) or ", ""),
         ("ACTIVATE goes to the other side", "path[: head_end + 1]", "path[: head_end + 2]"),
@@ -83,7 +91,12 @@ _FILES = {  # file -> (fault, old text, new text)
         ("Pdel of an unexpected REC is ignored", "self._routing.remove_entries(link, message.remove)", "pass"),
         ("P'del is sent as UNSUB", "routing.take_withdrawals(out_link, MAX_REMOVE)", "()"),
         ("Pdel is ignored", "routing.remove_entries(in_link, remove)", "pass"),
-        _swap("RECACK follows the corrections", "self._channels.send([link], wire.RecAck(state.lost))  # [1c]", "self._rec_on_head(state, message.add, message.remove)", 12),
+        _swap(
+            "RECACK follows the corrections",
+            "self._channels.send([link], wire.RecAck(state.lost))  # [1c]",
+            "self._rec_on_head(state, message.add, message.remove)",
+            12,
+        ),
         ("an early PATH_REFUSED is ignored", "self._refusals.pop(reconfiguration_id, None) == path", "False"),
         ("PATH_REFUSED is not sent", "self._source_router.send(path, wire.PathRefused(lost))", "pass"),
         ("step 8 is skipped", "self.new_end.announce_all(state.new)  # [8]", "pass"),

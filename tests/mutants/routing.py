@@ -11,7 +11,8 @@ _BY_FILE = {
         ("held filters are announced", "if self.overrides.held and", "if False and"),
         (
             "a SUB over a closed link is applied",
-            'if link not in self.links:\n            self._endpoint.dropped("dead_link")\n            return\n        since =',
+            'if link not in self.links:\n            self._endpoint.dropped("dead_link")\n'
+            "            return\n        since =",
             "since =",
         ),
         ("an UNSUB removes assumed entries", "[key for key in keys if key not in assumed]", "keys"),
@@ -52,7 +53,8 @@ _BY_FILE = {
         (
             "UNSUB precedes SUB",
             "    for (ago, _), (links,",
-            "    while unsubs:\n        keys, links = unsubs.popitem()\n        channels.send(links, wire.Unsub(keys))\n    for (ago, _), (links,",
+            "    while unsubs:\n        keys, links = unsubs.popitem()\n"
+            "        channels.send(links, wire.Unsub(keys))\n    for (ago, _), (links,",
         ),
         (
             "REC's withdrawals are also sent as UNSUB",

@@ -35,7 +35,8 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         (
             "UNSUB applies to both tables, as in the thesis",
             "table.inner.link_handlers[kind](link, tagged.message)",
-            "[entry.inner.link_handlers[kind](link, tagged.message) for entry in (self.tables if kind is wire.Unsub else [table])]",
+            "[entry.inner.link_handlers[kind](link, tagged.message) "
+            "for entry in (self.tables if kind is wire.Unsub else [table])]",
         ),
         ("unsubscribing spares the older table", "table.inner.unsubscribe", "self.newer.inner.unsubscribe"),
         ("renewals go to the older table", "self.newer.subscribe(list(", "self.older.subscribe(list("),

@@ -66,16 +66,16 @@ class Literal(SubscriptionForwarding):
         return False if self._moving and self.stays else super().remove_entry(hop, key)
 
     # ---- new links
-    def release(self, link: LinkId, still: Iterable[FilterHash] = ()) -> None:
-        """Figure 9's steps 4 and 7: `still` are its taggedSubs, and nothing else is held back."""
+    def release(self, link: LinkId, still_held: Iterable[FilterHash] = ()) -> None:
+        """Figure 9's steps 4 and 7: `still_held` are its taggedSubs, and nothing else is held back."""
         held = self.overrides.release(link)
         if link not in self.links:
             return
-        still = set(still)
+        still_held = set(still_held)
         for key in self.table.hashes() if isinstance(held, AllFilters) else sorted(held):
-            if key not in still and self.is_needed(link, key):
+            if key not in still_held and self.is_needed(link, key):
                 self.on_needed(link, self.table.filter(key))
-        self.overrides.hold(link, still)
+        self.overrides.hold(link, still_held)
         self.flush()
 
     def on_needed(self, link: LinkId, subscription: Filter, since: float | None = None) -> None:

@@ -77,7 +77,7 @@ class Broker:
 
     def receive(self, link: LinkId, message: wire.Message) -> None:
         if link not in self.routing.links and self.tree.link_pending(link):
-            self.tree.link_heard(link)
+            self.tree.confirm_pending_link(link)
         if link in self.routing.links:
             self._handlers[type(message)](link, message)
         else:

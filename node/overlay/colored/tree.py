@@ -196,7 +196,7 @@ class ColoredTree:
         role = self.proposals.role
         return link == self.joiner.asked or role is not None and role.is_new_end and link == role.towards_new
 
-    def link_heard(self, link: LinkId) -> None:
+    def confirm_pending_link(self, link: LinkId) -> None:
         self._open_link(link)
         self._close_unused("superseded")  # for example, the link of an earlier request
 

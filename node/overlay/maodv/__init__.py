@@ -6,5 +6,7 @@ merge    discovery of a link to another tree (OFFER)
 join     loop-free activation of the link that a repair or merge selected (JOIN, GRANT, REFUSE, ACTIVATE, REPLACED)
 reroot   pointer reversal in a planned exchange (TURN)
 
+The *leader* is the root of a tree. An *orphan* has lost its parent, and acts as its subtree's root during the repair;
+that subtree is *seeking*. The *reconfiguration path* is the new tree path between the ends of the lost link.
 The *near* end of a link is in the subtree that reconnects. The *far* end is in the tree that it lost or joins.
 """

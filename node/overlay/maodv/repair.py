@@ -1,6 +1,6 @@
 """Route discovery after the loss of a parent (cugola-murphy-picco-mobile-environment, section 5.1.1, figure 3).
 
-1. The orphan broadcasts a route request (RREQ), which its descendants rebroadcast.
+1. The orphan (the node that lost its parent) broadcasts a route request (RREQ), which its descendants rebroadcast.
 2. The request crosses one non-tree link, the candidate. From there it travels only up the other tree,
    until a node that is no deeper than the orphan was sends a route reply (RREP).
 3. The orphan joins (join.py) over the candidate whose far end is nearest to its former parent.

@@ -87,6 +87,7 @@ class Maodv:
             self.close_link(link, reason, notify=reason == "channel")
 
     def suspected(self, peer: Peer, tries: int) -> None:
+        """Probe the tree link to a silent neighbor, and close the link after `tries` unanswered attempts."""
         if (link := self.links.get(peer.node)) is not None:
             failed = partial(self.link_failed, link, "unanswered")
             self._relay.send(peer.node, wire.Probe(link.link_token), failed, tries=tries)
@@ -100,7 +101,7 @@ class Maodv:
     def link_pending(self, link: LinkId) -> bool:
         return self.join.is_granted(link)
 
-    def link_heard(self, link: LinkId) -> None:
+    def confirm_pending_link(self, link: LinkId) -> None:
         self.join.accept_link(link)
 
     # ---- position in the tree

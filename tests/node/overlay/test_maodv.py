@@ -332,9 +332,9 @@ def test_the_first_message_of_a_pending_link_opens_it():
     tree = world.nodes[0].tree
     assert link not in world.nodes[0].open
     assert tree.link_pending(link) and not tree.link_pending(link._replace(link_token=link.link_token ^ 1))
-    tree.link_heard(link)
+    tree.confirm_pending_link(link)
     assert world.exists(link) and not tree.link_pending(link)
-    tree.link_heard(link)
+    tree.confirm_pending_link(link)
     assert reported(world, 0, "gained") == [(link,)]
 
 

@@ -332,7 +332,7 @@ def test_the_far_end_closes_the_lost_link_and_is_an_old_end_only_if_it_had_it(ha
     core = converged(LINE).nodes[0]
     sent, lost = relayed(core), core.tree.links[1] if had_link else LinkId(0, 1, 77)
     receives(core, 2, wire.Join(5, lost, (), (1, 2, 0), ()))
-    core.tree.link_heard(LinkId(0, 2, sent[0][1].link_token))
+    core.tree.confirm_pending_link(LinkId(0, 2, sent[0][1].link_token))
     assert lost not in core.open
     assert [call[-1] for call in core.listener if call[0] == "replaced"] == ["new_far"] + ["old_far"] * had_link
 

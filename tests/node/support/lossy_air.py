@@ -204,7 +204,7 @@ class Host:
     def link_pending(self, link: LinkId) -> bool:
         return link in self.pending
 
-    def link_heard(self, link: LinkId) -> None:
+    def confirm_pending_link(self, link: LinkId) -> None:
         self.pending.discard(link)
         self.links.open(link)
 

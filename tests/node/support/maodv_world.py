@@ -277,7 +277,7 @@ class World:
                 self.after(0.1, lambda: self._arrive(core, link, message, since))
             return
         if link not in node.open and node.tree.link_pending(link):
-            node.tree.link_heard(link)
+            node.tree.confirm_pending_link(link)
         if link in node.open:
             node.tree.link_handlers[type(message)](link, message)
         else:
