@@ -14,7 +14,7 @@ from roamcast.analysis.overhead import FRAGMENT
 from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
 SHOWN = 5  # names in a line
-UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of codes.DROPPED
+UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of record_values.DROPPED
 
 
 def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[str]:

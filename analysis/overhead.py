@@ -11,15 +11,10 @@ import pandas as pd
 
 from roamcast.analysis.run import some
 from roamcast.analysis.weights import weights
-from roamcast.node.schema import messages
 from roamcast.node.schema import records as record_kinds
+from roamcast.node.schema.record_values import message_families
 
 FRAGMENT = "FRAGMENT"
-
-
-def families() -> dict[str, str]:
-    """Message type -> its family."""
-    return {name: message.family for name, message in messages().items()}
 
 
 def uptime(lives: pd.DataFrame, start: float, end: float) -> float:
@@ -30,7 +25,7 @@ def uptime(lives: pd.DataFrame, start: float, end: float) -> float:
 def by_type(sums: dict[str, pd.DataFrame]) -> pd.DataFrame:
     """`type`, `family`, `messages`, `bytes`, `filters` sent in the whole run, most bytes first. `sums`: Ingest.sums."""
     found = _added(sums["sent"], "type", {"messages": "int64", "bytes": "int64", "filters": float})
-    known = families()
+    known = message_families()
     found["family"] = [known.get(name, "other") for name in found["type"]]
     return found.sort_values(["bytes", "type"], ascending=[False, True], ignore_index=True)
 
@@ -75,7 +70,7 @@ def cost(sent: pd.DataFrame, treeless: bool) -> float:
 
 def notes(sent: pd.DataFrame) -> list[str]:
     """What the sums by family and the normalized cost may lack. `sent`: from `by_type`."""
-    unknown = [name[:40] for name in sorted(set(sent["type"]) - messages().keys())]
+    unknown = [name[:40] for name in sorted(set(sent["type"]) - message_families().keys())]
     return [
         f"reports on traffic name unknown types of messages ({some(unknown)}), as from another version or a damaged "
         "file: they count as other messages, and have no normalized cost"

@@ -15,13 +15,13 @@ import pandas as pd
 from roamcast import mobility
 from roamcast.analysis.facts import Roaming
 from roamcast.analysis.run import Run
-from roamcast.node.schema import messages
+from roamcast.node.schema.record_values import message_families
 
 # Messages of a move: not signs of life, nor events, nor what they cost the routing (SUB, UNSUB).
 CONTROL = tuple(
     name
-    for name, message in messages().items()
-    if message.family in ("clients", "handoff") and name not in ("ALIVE", "SERVED", "HAND_OUT", "PUBLISH")
+    for name, family in message_families().items()
+    if family in ("clients", "handoff") and name not in ("ALIVE", "SERVED", "HAND_OUT", "PUBLISH")
 )
 SPEEDS = (0.0, 0.5, 1.5, 3.0, 7.0, 15.0, math.inf)  # m/s: bounds of the classes in the report
 ATTACHED = ["device", "broker", "link", "up", "down"]

@@ -537,9 +537,9 @@ def families_sent(run: Run, deliveries: float) -> Families:
     from pyarrow import Table, compute, parquet
     from pyarrow.fs import LocalFileSystem
 
-    from roamcast.analysis.overhead import families
+    from roamcast.node.schema.record_values import message_families
 
-    known = families()
+    known = message_families()
     path = run.tables / "traffic.parquet"
     told = path.exists()  # a kind of record that was never met has no table
     sent: dict[str, tuple[float, float]] = dict.fromkeys(FAMILIES, (0, 0) if told else (math.nan, math.nan))

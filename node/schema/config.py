@@ -249,6 +249,8 @@ def _finding(name: str, choice: Choice, feature: str, owner: str, chosen: Mappin
         and set(other.supplies).isdisjoint(choice.excludes)
         and all(need in choice.supplies for need in other.needs if _supplier(need) == name)
     ]
+    # Prefer the choices that need no further change.
+    others = [other for other in others if not list(_unmet(owner, keys()[owner].choices[other], chosen))] or others
     own = [other.name for other in keys()[name].choices.values() if not list(_unmet(name, other, chosen))]
     fixes = [f"node.{key} = {_or(names)}" for key, names in ((owner, others), (name, own)) if names]
     return name, found, "use " + ", or ".join(fixes)

@@ -55,6 +55,7 @@ LINK_LOST = {
     "reset": "the peer reported that it does not know the link",
     "malformed": "the channel delivered data that was not a valid message",
     "out_of_sync": "the ends of the channel disagreed about its sequence numbers, as after a forged message",
+    "far_end": "older nodes: the far end was already looking for a replacement for this link",
     "forged": "older nodes: a message on the link was forged",
     "unanswered": "the peer did not answer a relayed message or a probe",
     "left": "the peer reported that it closed the link",
@@ -145,7 +146,13 @@ DROPPED = {
     "not_its_own": "an event that a device published under another id",
     "too_often": "a request about a device over the forwarding rate limit",
     "too_much": "more events for a device than its previous broker can have held",
+    "attach_unproven": "older nodes: an attach request that answered no challenge",
+    "attach_busy": "older nodes: an attach request over the broker's rate limit",
+    "attach_too_often": "older nodes: an attach request too soon after the previous one",
+    "flood": "older nodes: a device's filter changes over the rate limit",
+    "bad_proof": "older nodes: a message about a device from a sender that lacked the device's key",
 }
+REMOVED_MESSAGES = {"CLAIM": "links", "LACK": "links", "KNOCK": "clients", "INVITE": "clients"}  # with their families
 
 
 MAX_SHOWN = 16  # characters of an unknown value
@@ -153,10 +160,15 @@ MAX_SHOWN = 16  # characters of an unknown value
 _CHANNEL = "channel reset overflow malformed out_of_sync forged"
 _NEIGHBOR = "silent one_way restarted channel"
 _FALLBACK = "link_lost timeout overflow"
-_SESSION = "stopped left idle expired restarted unclaimed room"
+_SESSION = "stopped left idle expired restarted unclaimed room identity flood"  # the last two: older nodes
 _STATE = "up down gone"
 REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # among DROPPED
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
+
+
+def message_families() -> dict[str, str]:
+    """Return the family of each message type that a record can name, including the types of older nodes."""
+    return {name: message.family for name, message in messages().items()} | REMOVED_MESSAGES
 
 
 @cache
@@ -184,8 +196,8 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "handoff": {"outcome": "fetched unknown abandoned"},
         "buffer_dropped": {"reason": f"bytes age broker_stopped {_SESSION}"},
         "corrupted": {"what": "tables clients flags clocks messages restart"},
-        "queue_overflow": {"message": messages()},
-        "traffic": {"sent.type": messages(), "received.type": messages(), "dropped.reason": DROPPED},
+        "queue_overflow": {"message": message_families()},
+        "traffic": {"sent.type": message_families(), "received.type": message_families(), "dropped.reason": DROPPED},
         "interface": {"state": _STATE},
         "host_down": {"how": "stop crash died"},
         "host_interface": {"state": _STATE},

@@ -7,10 +7,11 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import pandas as pd
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis import records
+from roamcast.analysis import overhead, records, roaming
 from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
@@ -80,6 +81,15 @@ def test_both_readers_name_an_unknown_word(kind, field):
     assert list(unknown_values(holding("n\x1bo"))) == [said] and not list(unknown_values(holding(None)))
     table = pa.Table.from_pylist([holding("n\x1bo"), holding(None), holding("n\x1bo")])
     assert list(records.unknown_words(kind, table)) == [(said, 2)]
+
+
+def test_the_messages_of_older_nodes_are_counted_without_a_warning():
+    counts = [{"type": name, "messages": 1, "bytes": 9, "filters": 0} for name in ("CLAIM", "INVITE", "KNOCK", "LACK")]
+    traffic = {"kind": "traffic", "sent": counts, "received": counts, "dropped": [{"reason": "attach_too_often"}]}
+    assert not list(records.unknown_words("traffic", pa.Table.from_pylist([traffic])))
+    sent = overhead.by_type({"sent": pd.DataFrame(counts)})
+    assert list(sent["family"]) == ["links", "clients", "clients", "links"] and not overhead.notes(sent)
+    assert {"KNOCK", "INVITE"} <= set(roaming.CONTROL)
 
 
 @pytest.mark.extended

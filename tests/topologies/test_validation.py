@@ -283,7 +283,7 @@ ONE_PROBLEM = [
     (
         {"node": 'strategy = "event"\nforwarding = "covering"'},
         'node.forwarding: found "covering" with node.strategy = "event", which does not forward subscriptions; '
-        'use node.strategy = "subscription", "hierarchical", "leased", "wrapped" or "colored", or '
+        'use node.strategy = "subscription", "hierarchical", "leased" or "wrapped", or '
         'node.forwarding = "identity"',
     ),
     (
