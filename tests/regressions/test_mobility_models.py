@@ -35,6 +35,7 @@ def test_round2_case_02_textbook_random_waypoint():
 def test_round2_case_10_a_network_as_a_graph(tmp_path):
     inspected = here("trace", "inspect", CASES / "mesh.json", cwd=tmp_path)
     assert inspected.returncode == 0 and "3 hosts, 2 permanent links" in inspected.stdout
+    assert "partitions 1\ndegree     1 to 2, mean 1.33" in inspected.stdout and "link duration" not in inspected.stdout
     scenario = topologies.build({"run": {"duration": 40}, "mobility": {"trace": str(CASES / "mesh.json")}})
     assert scenario.names == ["a", "b", "c"] and runner.warnings(scenario) == []
     path = runner.run(scenario, tmp_path / "run")

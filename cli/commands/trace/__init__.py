@@ -131,7 +131,7 @@ def _inspect(args: Arguments) -> None:
     legs, network = _statistics(args, movement)
     paragraphs = (
         text.facts(movement, format, legs, network, args.range),
-        text.distributions(len(movement), legs, network),
+        [] if movement.is_graph else text.distributions(len(movement), legs, network),
         text.warnings(movement, args.source.name),
         text.scenario(movement, {"trace": str(args.source.absolute()), **_options(args)}, args.range),
     )

@@ -68,7 +68,11 @@ def facts(
         sides = zip("xyz", *legs.area())
         rows["area"] = ", ".join(f"{axis} {low:z.1f} to {high:z.1f} m" for axis, low, high in sides)
         rows["pauses"] = f"{100 * legs.paused():.1f} % of the time"
-    if network:
+    if network and movement.is_graph:
+        degrees = network.contacts_per_host(len(movement))
+        rows |= {"duration": "", "period": "", "partitions": f"{network.partitions.max():,}"}
+        rows["degree"] = f"{degrees.min()} to {degrees.max()}, mean {degrees.mean():.3g}"
+    elif network:
         within = f" within {radius:g} m" if radius else ""
         cut = (~network.complete()).sum()
         rows["contacts"] = f"{len(network.contacts):,}{within} ({cut:,} cut off by the start or end)"
