@@ -25,6 +25,7 @@ def troubled(tmp_path_factory, spark):
     log.add(3, 6.0, "refused", what="event 3.1.5 of 2000 bytes, to be flooded", limit=1150)
     log.add(3, 7.0, "refused", what="event 3.1.6 of 1500 bytes, to be flooded", limit=1150)
     log.add(1, 7.0, "limit_reached", name="neighbors", limit=64, detail=None, event=None)
+    log.add(1, 7.2, "limit_reached", name="relay_retries", limit=4, detail=None, event=None)  # no warning
     log.add(2, 7.5, "refused", what="flooded events to repeat, a second", limit=200)
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
