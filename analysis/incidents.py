@@ -14,6 +14,8 @@ from roamcast.analysis.overhead import FRAGMENT
 from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
 SHOWN = 5  # names in a line
+# Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
+ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent")
 UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of record_values.DROPPED
 
 
@@ -117,14 +119,13 @@ def _flood_rate(limits: pd.DataFrame, hosts: dict[int, str]) -> str | None:
 
 
 def _limits(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
-    # Throttled retries to a silent neighbor are the normal result of a crash.
-    table = table[~table["name"].isin([FLOOD_RATE, "relay_retries"])]
+    table = table[~table["name"].isin([FLOOD_RATE, *ROUTINE_LIMITS])]
     found = sorted(table.groupby(["name", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
     told = [
         f"{name} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
         for (name, limit), rows in found
     ]
-    return f"nodes refused something at a limit: {_some(told)}" if told else None
+    return f"nodes reached a limit: {_some(told)}" if told else None
 
 
 def _queues(table: pd.DataFrame, hosts: dict[int, str]) -> str:

@@ -57,7 +57,7 @@ NOTES = [
     "weak, or somebody diverted them by forged ARP or neighbor discovery; the nodes cannot tell which",
     "host h0 dropped events without a valid signature: unknown_signer (1); unless they were forged, give all nodes the "
     "same roster; the messages that brought them count as misrouted",
-    "nodes refused something at a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "
+    "nodes reached a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "
     "neighbors (limit 64; once at host h1)",
     "host h2 reached the rate at which a node repeats flooded events, 200 a second: events went no further, "
     "so delivery, latency and traffic are not those of unlimited flooding, and such losses count as `radio`; "

@@ -111,6 +111,7 @@ TESTS = {
         "tests/node/util/test_workqueue.py",
         "tests/node/routing/test_announcer.py",
         "tests/node/filters/test_cover_index.py",
+        "tests/node/roaming/test_filter_limits.py",
         "tests/node/roaming/test_bad_input.py",
     ),
     "wrapper": ("tests/node/stabilizing/test_wrapper.py",),

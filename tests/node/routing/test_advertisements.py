@@ -151,7 +151,7 @@ def test_the_digest_repairs_both_tables():
     for node, broker in world.brokers.items():
         broker.routing.corrupt(Damage("tables", random.Random(node), 1.0))
     assert tables(world)[::2] != right[::2] and tables(world)[1::2] != right[1::2]
-    world.run(12)
+    world.run(4)  # too short for the snapshot that a link without digests gets
     assert tables(world) == right
     world.brokers[0].publish("c", {"x": 1})
     world.run(1)
