@@ -244,7 +244,9 @@ def test_every_word_of_the_node_for_a_drop_has_its_reason():
         call
         for path in (ROOT / "node").rglob("*.py")
         for call in ast.walk(ast.parse(path.read_text()))
-        if isinstance(call, ast.Call) and call.args and ast.unparse(call.args[0]) == "'event_dropped'"
+        if isinstance(call, ast.Call) and call.args
     ]
-    said = {ast.literal_eval(word.value) for call in calls for word in call.keywords if word.arg == "reason"}
-    assert said == set(DROPS)
+    records = [call for call in calls if ast.unparse(call.args[0]) == "'event_dropped'"]
+    reasons = [keyword.value for call in records for keyword in call.keywords if keyword.arg == "reason"]
+    reasons += [call.args[-1] for call in calls if ast.unparse(call.func) == "self._record_drop"]
+    assert {reason.value for reason in reasons if isinstance(reason, ast.Constant)} == set(DROPS)

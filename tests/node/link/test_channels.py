@@ -76,6 +76,14 @@ def test_an_acknowledgement_of_an_unsent_message_fails_the_link():
     assert [failure[-1] for failure in a.failed] == ["out_of_sync"]
 
 
+def test_a_link_fails_once_even_if_its_owner_has_not_closed_it_yet():
+    a, b, link = pair(Air())
+    a.links.close = lambda link: None
+    for _ in range(2):
+        a.links.hop_handlers[wire.Reset](b.local, wire.Reset(link.link_token))
+    assert [failure[-1] for failure in a.failed] == ["reset"]
+
+
 def test_a_gap_that_the_sender_never_fills_fails_the_link():
     air = Air(loss=1.0)
     a, b, link = pair(air)

@@ -24,11 +24,12 @@ def test_a_forged_sequence_number_silences_nobody(ahead):
     assert all(new)
 
 
-@given(st.integers(0, 2**32 - 1), st.lists(st.one_of(st.integers(-5000, 5000), st.integers(1, 2**20)), max_size=60))
+@given(st.integers(0, 2**32 - 1), st.lists(st.one_of(st.integers(-5000, WINDOW - 1), st.just(1)), max_size=60))
 def test_nothing_is_new_twice_after_one_jump(jump, steps):
+    """A step of WINDOW or more would be a second jump, after which duplicates may pass."""
     seen, accepted, at = SeenEvents(), set(), 10_000
     for number, step in enumerate(steps):
-        at = min(2**32 - 1, max(1, at + (step if abs(step) <= 5000 else 1) + (jump if number == 20 else 0)))
+        at = min(2**32 - 1, max(1, at + step + (jump if number == len(steps) // 2 else 0)))
         for sequence in (at, at - 3, at, at - 4095, at - 9000):
             if sequence > 0 and seen.add_if_new(1, 1, sequence, 0.0):
                 assert sequence not in accepted

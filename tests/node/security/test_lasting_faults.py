@@ -268,7 +268,7 @@ def left_waiting(path_wait: float):
     world.link(1, 2)
     world.run(3)
     attacker, reconfiguration_id = world.brokers[0], LinkId.between(0, 2, 1)
-    attacker.reconciler.replaced = attacker._link[wire.Reserve] = lambda *_: None
+    attacker.reconciler.replaced = attacker.link_handlers[wire.Reserve] = lambda *_: None
     world.unlink(0, 2)
     while 2 not in world.brokers[1].tree.links:
         world.run(0.05)
