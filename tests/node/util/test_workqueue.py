@@ -115,7 +115,7 @@ class ComputingWorld(RadioWorld):
     def _handle(self, node):
         started = time.thread_time()
         self.inputs[node][0]()
-        took = time.thread_time() - started
+        took = time.thread_time() - started if self.timed else 0.0
         self.longest = max(self.longest, took)
         self.at(self.time + took, partial(self._handled, node))
 
@@ -137,11 +137,15 @@ class ComputingWorld(RadioWorld):
     ],
     ids=lambda config: next(iter(config.values())),
 )
-def test_the_largest_documented_workload_causes_no_link_timeout(config, request):
-    """A broker with all the filters that its programs may have joins a tree, receives an event, and leaves."""
+@pytest.mark.parametrize("timed", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["instant", "timed"])
+def test_the_largest_documented_workload_causes_no_link_timeout(config, timed, request):
+    """A broker with all the filters that its programs may have joins a tree, receives an event, and leaves.
+
+    The timed variant charges each input its CPU time, so the result depends on the machine and its load.
+    """
     gc.freeze()  # or a full collection charges the nodes for the objects of earlier tests
     request.addfinalizer(gc.unfreeze)
-    world, received = ComputingWorld(3, **config), []
+    world, received = ComputingWorld(3, timed, **config), []
     subscriber, publisher, count = world.brokers[2], world.brokers[0], capacity.CLIENT_FILTERS.entries
     for number in range(count):
         client = f"program {number // capacity.FILTERS_PER_CLIENT}"
