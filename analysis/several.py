@@ -18,6 +18,7 @@ import pyarrow.parquet as pq
 from roamcast.analysis import breakdown, compare, figures, means, page
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics import METRICS, Metric
+from roamcast.analysis.notes import Info, warnings
 from roamcast.analysis.sides import Side, check_outcomes
 from roamcast.analysis.statistics import estimate
 from roamcast.analysis.summary import SAFETY, Summary, one, show
@@ -70,7 +71,7 @@ def write_runs(summary: Summary, path: Path) -> None:
         ["number", "mean", *(f"seed {seed}" for seed in summary.seeds)],
         rows,
     )
-    _write(path, summary.title, entries, [table], summary.warnings, summary.invalid, summary.correct)
+    _write(path, summary.title, entries, [table], summary.notes, summary.invalid, summary.correct)
 
 
 def write_sides(found: Sequence[compare.Comparison], path: Path) -> None:
@@ -147,7 +148,8 @@ def _write(
         runs=runs,
         metrics=metrics,
         tables=tables,
-        notes=notes,
+        warnings=warnings(notes),
+        infos=[note for note in notes if isinstance(note, Info)],
         invalid=invalid,
         correct=correct,
         charts=_charts(entries),

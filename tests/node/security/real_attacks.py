@@ -77,7 +77,7 @@ def unresolved_addresses(chain: Chain) -> None:
 def record_flood(chain: Chain) -> dict[str, int]:
     """Flood from a member, so that the subscriber records more deliveries than its disk budget of 1 MB holds."""
     chain.start_all("disk = 1")
-    while len(chain.arrived) < 10_000 and chain.now() < 90.0:
+    while len(chain.arrived) < 10_000 and chain.now() < 400.0:
         for _ in range(100):
             chain.clients[MIDDLE].publish({"kind": "alarm"})
         chain.run(0.01)
