@@ -83,12 +83,13 @@ def test_a_journal_is_replayed_with_its_budget(tmp_path):
 
 
 class ComputingWorld(RadioWorld):
-    """Each input blocks its broker for the processor time that it takes, which other processes hardly affect."""
+    """Brokers with a real host's work budget. If `timed`, each input blocks its broker for the CPU time it takes."""
 
-    def __init__(self, *arguments, **config):
+    def __init__(self, nodes, timed, **config):
+        self.timed = timed
         self.inputs = defaultdict(deque)  # by node; the first is being handled
         self.longest = 0.0
-        super().__init__(*arguments, make=self._broker, **config)
+        super().__init__(nodes, make=self._broker, **config)
 
     def _broker(self, node, epoch, config, env, decode):
         call_later = env.call_later
