@@ -14,7 +14,7 @@ COMPUTED = {"Run.name", "Run.window", "Hosts.count", "Trace.format", "Workload.k
 DIMENSIONLESS = {
     *"burst chance dropped exponent gossip_forward gossip_subscribers groupsize_E groupsize_S jitter loss".split(),
     *"night pGroupChange pauseProb publish_jitter records_lost roam_margin share speedChangeProb turnProb".split(),
-    *"choice event exponential half_width modeDelta normal uniform walk weights within zipf".split(),
+    *"choice crash_share event exponential half_width modeDelta normal shape uniform walk weights within zipf".split(),
 }
 
 
