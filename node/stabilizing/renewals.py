@@ -80,6 +80,7 @@ class Renewals:
         announced = self._announced
         postponed, self.sent = [key for key, waits in self.sent.items() if waits], {}
         announced.recount()
+        self.announce_changes(())  # a fault may have added a cover, which must precede the withdrawals
         for key in [key for key in announced.filters if not self._is_needed(key)]:
             self._withdraw(key)
         if announced.wildcard_active:

@@ -24,16 +24,6 @@ _BY_FILE = {
             "if self._owners else plain)\n",
             "if self._owners else plain, self._env.now() - self._window)\n",
         ),
-        (
-            "the first subscriber's backfill request is not forwarded",
-            "if link != hop:\n                    self.on_needed(link, subscription, since)",
-            "if link != hop:\n                    self.on_needed(link, subscription)",
-        ),
-        (
-            "the second subscriber's backfill request is not forwarded",
-            "self.on_needed(only, subscription, since)",
-            "self.on_needed(only, subscription)",
-        ),
         ("announced filters request no backfill", "announcer.request_backfill(subscription.hash, since)", "pass"),
         ("a repeated SUB gets no backfill", " or link in self.table.hops_of(subscription.hash)", ""),
         ("a snapshot triggers no backfill", "self.flush()\n        self.backfill(link, added, since)", "self.flush()"),
@@ -214,6 +204,29 @@ _BY_FILE = {
 
 MUTANTS = [
     *listed(_BY_FILE),
+    Mutant(
+        "a backfill request is not forwarded",
+        "node/routing/subscription.py",
+        "if self.add_entry(link, subscription, since) or",
+        "if self.add_entry(link, subscription) or",
+        "only the first broker sends missed events",
+    ),
+    Mutant(
+        "the first subscriber's backfill request is not forwarded",
+        "node/routing/subscription.py",
+        "if link != hop:\n                    self.on_needed(link, subscription, since)",
+        "if link != hop:\n                    self.on_needed(link, subscription)",
+        "the SUB requests no missed events",
+        "add_entry repeats the request on every link that needs the filter",
+    ),
+    Mutant(
+        "the second subscriber's backfill request is not forwarded",
+        "node/routing/subscription.py",
+        "self.on_needed(only, subscription, since)",
+        "self.on_needed(only, subscription)",
+        "the SUB requests no missed events",
+        "add_entry repeats the request on every link that needs the filter",
+    ),
     Mutant(
         "children need their parent's filters",
         "node/routing/hierarchical.py",

@@ -256,6 +256,10 @@ def untouched_history(seed, faults, **config):
     assert [world.delivered[one] for one in due] == [1] * 40, seed
 
 
+def test_a_merger_is_not_withdrawn_before_the_corrupt_entry_that_covers_it_is_announced():
+    untouched_history(105, faults=True, forwarding="merging", variant=1)
+
+
 # ---- random histories
 
 
