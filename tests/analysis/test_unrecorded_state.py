@@ -96,7 +96,7 @@ def test_clients_side_by_side_are_no_hidden_terminals(tmp_path):
 
 
 def test_a_denial_is_a_control_message():
-    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 13
+    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 15  # with older nodes' KNOCK and INVITE
 
 
 @pytest.mark.extended_after(3)

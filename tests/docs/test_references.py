@@ -52,6 +52,7 @@ def test_files_that_code_names_exist():
     assert wrong == []
 
 
+@pytest.mark.needs("git")
 def test_commits_that_pages_name_are_in_the_history():
     if (
         not (ROOT / ".git").exists()
