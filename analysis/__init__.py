@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.notes import merge
+from roamcast.analysis.quality.notes import merge
 
 if TYPE_CHECKING:
-    from roamcast.analysis.run import Run
-    from roamcast.analysis.summary import Summary
+    from roamcast.analysis.io.run import Run
+    from roamcast.analysis.report.text import Summary
 
 __all__ = ["AnalysisError", "analyse", "prepare"]
 RULES = 9  # of counting, in summary.json: a comparison takes no numbers that were counted by others
@@ -40,24 +40,24 @@ def analyse(
     paths = [run_dirs] if isinstance(run_dirs, str | Path) else list(run_dirs)
     if not paths:
         raise AnalysisError("no run directory given; give one or several, as `roamcast run` writes them")
-    from roamcast.analysis import run as runs  # Spark and its kin are heavy: only who analyses loads them
-    from roamcast.analysis.seeds import samples
+    from roamcast.analysis.io import run as runs  # Spark and its kin are heavy: only who analyses loads them
+    from roamcast.analysis.stats.seeds import samples
 
     read, about = samples([runs.read(path) for path in paths])
     read = [replace(run, notes=(*run.notes, *runs.version_notes(run, version))) for run in read]
     for run in read:
         for name in ("report.html", "summary.json"):
             _may_write(run.path / name)
-    from roamcast.analysis import machine
-    from roamcast.analysis.session import begin, check_master, reaching, watched
+    from roamcast.analysis.spark import requirements
+    from roamcast.analysis.spark.session import begin, check_master, reaching, watched
 
     check_master(master)
-    machine.check()
+    requirements.check()
     say(f"Analysing {f'{len(paths)} runs ' if len(paths) > 1 else ''}(Spark) ...")
     started = begin(master)
     from roamcast.analysis.findings import findings
-    from roamcast.analysis.report import write
-    from roamcast.analysis.summary import Summary
+    from roamcast.analysis.report.html import write
+    from roamcast.analysis.report.text import Summary
     from roamcast.util.stages import stage
 
     with stage("start Spark"):
@@ -90,7 +90,7 @@ def prepare(master: str | None = None) -> None:
     from threading import Thread
 
     def start() -> None:
-        from roamcast.analysis.session import begin
+        from roamcast.analysis.spark.session import begin
 
         begin(master)
 
@@ -109,7 +109,7 @@ def _may_write(path: Path) -> None:
 
 def title(run: Run) -> str:
     """One line that identifies the run and its measurement settings."""
-    from roamcast.analysis.setting import hosts, lasted
+    from roamcast.analysis.report.setting import hosts, lasted
 
     return (
         f"{run.name}: {hosts(run)}, {lasted(run)}, seed {run.seed}; events published "
@@ -118,7 +118,7 @@ def title(run: Run) -> str:
 
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
-    from roamcast.analysis.sides import captures, inputs
+    from roamcast.analysis.stats.groups import captures, inputs
     from roamcast.util.atomic_write import write_atomic
     from roamcast.util.checksums import with_checksum
 

@@ -13,35 +13,20 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis import (
-    correctness,
-    events,
-    evidence,
-    fades,
-    healing,
-    incidents,
-    intervals,
-    lives,
-    metrics,
-    order,
-    outages,
-    overhead,
-    recovery,
-    remarks,
-    roaming,
-    signals,
-    stored,
-    tree,
-    unrecorded,
-)
-from roamcast.analysis.bound import ContactGraph
-from roamcast.analysis.breakdown import Breakdown
-from roamcast.analysis.churn import measure_churn
-from roamcast.analysis.constraints import OPERATORS, Filters, fits
-from roamcast.analysis.correctness import Ends
-from roamcast.analysis.devices import Attached
-from roamcast.analysis.expected import Wishes
-from roamcast.analysis.facts import (
+from roamcast.analysis.captures import fades, signal
+from roamcast.analysis.delivery import evidence, safety
+from roamcast.analysis.delivery import ordering as order
+from roamcast.analysis.delivery.constraints import OPERATORS, Filters, fits
+from roamcast.analysis.delivery.expected import Wishes
+from roamcast.analysis.delivery.loss_causes import WITHOUT_RADIO
+from roamcast.analysis.delivery.outcomes import Known
+from roamcast.analysis.delivery.safety import Ends
+from roamcast.analysis.io import warehouse
+from roamcast.analysis.io.ingest import Ingest
+from roamcast.analysis.io.run import Run, some, with_end
+from roamcast.analysis.metrics import overhead, recovery, registry
+from roamcast.analysis.metrics.aggregate import Breakdown
+from roamcast.analysis.metrics.facts import (
     AllPairs,
     Beside,
     Breaches,
@@ -61,13 +46,18 @@ from roamcast.analysis.facts import (
     Tree,
     Waits,
 )
-from roamcast.analysis.fragments import Forest, Standings
-from roamcast.analysis.ingest import Ingest
-from roamcast.analysis.judge import Known
-from roamcast.analysis.local import Context
-from roamcast.analysis.losses import WITHOUT_RADIO
-from roamcast.analysis.outsiders import Outsiders, outsiders
-from roamcast.analysis.run import Run, some, with_end
+from roamcast.analysis.network import intervals, outages, roaming, tree
+from roamcast.analysis.network import uptime as lives
+from roamcast.analysis.network.attachments import Attached
+from roamcast.analysis.network.churn import measure_churn
+from roamcast.analysis.network.fragments import Forest, Standings
+from roamcast.analysis.network.reachability import ContactGraph
+from roamcast.analysis.quality import incidents, unrecorded
+from roamcast.analysis.quality import messages as remarks
+from roamcast.analysis.quality.outsiders import Outsiders, outsiders
+from roamcast.analysis.spark import pipeline
+from roamcast.analysis.spark.local import Context
+from roamcast.analysis.stabilization import recovery_time
 from roamcast.util.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
@@ -81,7 +71,7 @@ class Findings:
     run: Run
     ingest: Ingest
     parts: Breakdown
-    violations: list[correctness.Violation]
+    violations: list[safety.Violation]
     order: order.Order | None  # None where the scenario asks for none
     sent: pd.DataFrame  # overhead.by_type, and `cost`: overhead.normalized
     misrouted: dict[str, int]  # messages of events over tree links: sent, misrouted
@@ -100,10 +90,10 @@ class Findings:
     standings: pd.DataFrame  # tree_state: t, node, leader, seeking
     moves: pd.DataFrame | None  # roaming.moves; None where no client roams
     recoveries: pd.DataFrame  # recovery.recoveries
-    heard: signals.Heard | None  # by radios; None where no capture tells
+    heard: signal.Heard | None  # by radios; None where no capture tells
     unrecorded: pd.DataFrame  # unrecorded.unrecorded
     odd: dict[str, Any]  # _odd
-    episodes: list[healing.Episode]  # of corruption
+    episodes: list[recovery_time.Episode]  # of corruption
     healed: Healing | None
     outsiders: Outsiders
     notes: list[str]
@@ -111,22 +101,22 @@ class Findings:
     @property
     def numbers(self) -> dict[str, float]:
         """The headline numbers by key (metrics.METRICS); nan where there is nothing to divide."""
-        return metrics.numbers(*_facts(self), unknown=MAY_LACK)
+        return registry.numbers(*_facts(self), unknown=MAY_LACK)
 
 
 def findings(context: Context, run: Run) -> Findings:
     """Analyse one run: write its tables, all or none, and return what they say. Raises AnalysisError."""
-    with stored.growing(run) as folder:
+    with warehouse.growing(run) as folder:
         found = _findings(context, run, folder)
-        stored.seal(folder)
+        warehouse.seal(folder)
         return found
 
 
 def _findings(context: Context, run: Run, folder: Path) -> Findings:
     """`folder`: where the tables are written."""
-    frames = stored.notes(run)
+    frames = warehouse.notes(run)
     with stage("read the records"):
-        found = stored.records(context, run, folder)
+        found = warehouse.records(context, run, folder)
     run = with_end(run, found.last)
     tables, end = found.tables, max(run.ended, found.last)
     if run.links_unknown:  # any that were recorded have turned out to be wrong
@@ -141,25 +131,25 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     attached = roaming.attachments(tables, spans.lives, end) if run.roaming or devices else None
     outside = outsiders(run, found.nodes, spans.tree_ends["far"].tolist(), devices)
     living, contacts = _brokers(spans, {*run.roaming, *devices, *outside.bystanders})
-    audit = healing.audit(run, found, spans)
+    audit = recovery_time.audit(run, found, spans)
     with stage("judge events, follow the tree"), ThreadPoolExecutor(1) as pool:  # tasks are at work meanwhile
         known = _known(run, found, spans, cut, hosts, attached, end, outside)._replace(gaps=audit.gaps)
-        judging = pool.submit(events.judge, context, known, found.counts, folder)
+        judging = pool.submit(pipeline.judge, context, known, found.counts, folder)
         shape = tree.over_time(living, contacts, spans.tree_links, run.ended, hosts)
         waits = outages.outages(spans.tree_links, contacts, living, end)
         ordered = None if run.order is None else order.check(run.order, order.steps(folder))
         judged, counted = judging.result()
-    sums, named, came = events.added(judged)
+    sums, named, came = pipeline.added(judged)
     sent = overhead.by_type(found.sums)
     sent["cost"] = overhead.normalized(sent, sums["misrouted"])
     moves = None if attached is None else roaming.moves(run, tables, attached, _came(came))
     heard, unread = _signals(context, run, folder)
-    episodes = healing.episodes(run, tables["corrupted"], audit, [at for one in judged for at in one.spoiled])
+    episodes = recovery_time.episodes(run, tables["corrupted"], audit, [at for one in judged for at in one.spoiled])
     whole = Findings(
         run=run,
         ingest=found,
         parts=counted,
-        violations=correctness.violations(one.breaches for one in judged),
+        violations=safety.violations(one.breaches for one in judged),
         order=ordered,
         sent=sent,
         misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},
@@ -182,7 +172,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         unrecorded=unrecorded.unrecorded(named, known.ends.numbers),
         odd=_odd(tables, sums),
         episodes=episodes,
-        healed=healing.facts(episodes, audit),
+        healed=recovery_time.facts(episodes, audit),
         outsiders=outside,
         notes=[],
     )
@@ -210,7 +200,7 @@ def _all_notes(whole: Findings, cut: pd.DataFrame, of_captures: list[str]) -> li
         *lives.unheard(run, found, whole.lives, cut),
         *unrecorded.notes(whole.unrecorded, run.hosts),
         *_notes(whole),
-        *healing.notes(run.scenario, found.tables["corrupted"], whole.episodes),
+        *recovery_time.notes(run.scenario, found.tables["corrupted"], whole.episodes),
         *of_captures,
         *overhead.notes(whole.sent),
         *incidents.incidents(found.sums | {"event_rejected": found.tables["event_rejected"]}, run.hosts),
@@ -282,15 +272,15 @@ def _brokers(spans: intervals.Intervals, others: set[int]) -> tuple[pd.DataFrame
     return lives[~lives["node"].isin(others)], contacts[~contacts["i"].isin(others) & ~contacts["j"].isin(others)]
 
 
-def _signals(context: Context, run: Run, folder: Path) -> tuple[signals.Heard | None, list[str]]:
+def _signals(context: Context, run: Run, folder: Path) -> tuple[signal.Heard | None, list[str]]:
     """Write the table of signals where captures have any; what they told, and notes on what was not read."""
-    captures, notes = signals.captured(run)
+    captures, notes = signal.captured(run)
     if not captures:
         return None, notes
     with stage("read signals from captures"):
         model, unread = fades.model(run)
-        found = signals.signals(context, run, captures, folder, model)
-    return found, [*notes, *unread, *signals.broken_off(found, run.ended)]
+        found = signal.signals(context, run, captures, folder, model)
+    return found, [*notes, *unread, *signal.broken_off(found, run.ended)]
 
 
 def _standings(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
@@ -500,8 +490,8 @@ def _facts(whole: Findings) -> list[object]:
         ),
         whole.healed,
         incidents.protocol_facts(whole.ingest.counts, whole.sent),
-        signals.facts(whole.heard),
-        signals.fade_facts(whole.heard),
+        signal.facts(whole.heard),
+        signal.fade_facts(whole.heard),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
         recovery.facts(whole.recoveries, whole.sent),
     ]

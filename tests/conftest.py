@@ -149,7 +149,7 @@ def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
 @pytest.fixture(scope="session")
 def spark():
     """The embedded Spark of this process, which takes longer to start than most tests run."""
-    from roamcast.analysis.session import context
+    from roamcast.analysis.spark.session import context
 
     return context()
 

@@ -19,7 +19,7 @@ from roamcast.cli.bootstrap import SetupError, debian, log
 MIN_VERSION = 17
 PACKAGES = ["openjdk-17-jre-headless", "openjdk-21-jre-headless"]  # Debian 12 has the first, 13 the second
 JVMS = Path("/usr/lib/jvm")
-CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/session.py hands it to Java
+CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/spark/session.py hands it to Java
 ARCHIVE_TIMEOUT = 600.0  # s
 
 
@@ -50,7 +50,7 @@ def archive_classes(venv: Path) -> None:
     archive.unlink(missing_ok=True)  # an archive fits only the Java that wrote it
     try:
         subprocess.run(
-            [venv / "bin/python", "-P", "-m", "roamcast.analysis.classes", partial],
+            [venv / "bin/python", "-P", "-m", "roamcast.analysis.spark.class_archive", partial],
             env={**os.environ, "JAVA_HOME": str(venv / "java")},
             cwd=venv,
             stdin=subprocess.DEVNULL,

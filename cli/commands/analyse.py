@@ -11,7 +11,7 @@ from roamcast.cli.console import hint, info, warn
 from roamcast.cli.errors import INVALID, UserError
 
 if TYPE_CHECKING:
-    from roamcast.analysis.summary import Summary
+    from roamcast.analysis.report.text import Summary
 
 HELP = "analyse recorded runs, print the results and write reports"
 MAX_WARNINGS = 10
@@ -61,7 +61,7 @@ def run(args: Arguments) -> int:
 def analyse(paths: list[Path], master: str | None, full: bool, out: Path | None = None) -> int:
     """Analyse run directories, print the results, and write `out` if given. Return 0 or INVALID."""
     from roamcast import analysis
-    from roamcast.analysis import means
+    from roamcast.analysis.io import means
     from roamcast.node import __version__
 
     try:
@@ -69,7 +69,7 @@ def analyse(paths: list[Path], master: str | None, full: bool, out: Path | None 
             means.check_name(out, (*means.FORMATS, means.PAGE))
         summary = analysis.analyse(paths, master, info, __version__)
         if out is not None and out.suffix == means.PAGE:
-            from roamcast.analysis import several
+            from roamcast.analysis.report import several
 
             several.write_runs(summary, out)
         elif out is not None:
@@ -99,12 +99,13 @@ def print_summary(summary: Summary, full: bool) -> None:
 
 def check_analysis(master: str | None) -> None:
     """Raise UserError if Spark could not start. Commands check this before a long run."""
-    from roamcast.analysis import AnalysisError, machine
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis.spark import requirements
 
     try:
-        machine.check()
+        requirements.check()
         if master is not None:
-            from roamcast.analysis.session import check_master
+            from roamcast.analysis.spark.session import check_master
 
             check_master(master)
     except AnalysisError as error:

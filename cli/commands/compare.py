@@ -45,7 +45,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis import AnalysisError, compare, means
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis.io import means
+    from roamcast.analysis.stats import compare
     from roamcast.node import __version__
 
     try:
@@ -54,7 +56,7 @@ def run(args: Arguments) -> int:
         comparisons = compare.compare(args.runs, args.right, info, __version__)
         print_report("\n\n".join(map(compare.table, comparisons)))
         if args.out is not None and args.out.suffix == means.PAGE:
-            from roamcast.analysis import several
+            from roamcast.analysis.report import several
 
             several.write_sides(comparisons, args.out)
         elif args.out is not None:

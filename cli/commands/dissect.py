@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 from roamcast.cli.console import info
 
 if TYPE_CHECKING:
-    from roamcast.analysis.frames.packet import Packet
-    from roamcast.analysis.frames.reassembly import Reassembler
+    from roamcast.analysis.captures.packet import Packet
+    from roamcast.analysis.captures.reassembly import Reassembler
 
 HELP = "print a capture, or write the dissector for Wireshark"
 
@@ -64,8 +64,9 @@ def lines(path: Path) -> Iterator[str]:
 
     Raises OSError. Raises ValueError for an empty, truncated or damaged capture, after yielding the readable frames.
     """
-    from roamcast.analysis.frames import capture, pcapng
-    from roamcast.analysis.frames.reassembly import Reassembler
+    from roamcast.analysis.captures import pcap as capture
+    from roamcast.analysis.captures import pcapng
+    from roamcast.analysis.captures.reassembly import Reassembler
 
     part = capture.parts(path, sys.maxsize)[0]
     if part.form not in ("pcap", "pcapng"):
@@ -89,15 +90,15 @@ def lines(path: Path) -> Iterator[str]:
 
 
 def _format_frame(packet: Packet, link: int, reassembler: Reassembler) -> str:
-    from roamcast.analysis.frames import datagrams, layers
-    from roamcast.analysis.frames.table import datagram_of
+    from roamcast.analysis.captures import datagrams, headers
+    from roamcast.analysis.captures.decode import datagram_of
     from roamcast.emulation.capture import dissect
     from roamcast.topologies.errors import one_line
 
     timestamp = "(no time)"
     if packet.time is not None:
         timestamp = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
-    frame = layers.read(link, packet.length or 0, packet.data, packet.checked, reassembler)
+    frame = headers.read(link, packet.length or 0, packet.data, packet.checked, reassembler)
     # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
     datagram = frame.payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(frame.payload)
     summary = f"{frame.source} > {frame.destination} {datagram}" if datagram else dissect.summary(link, packet.data)

@@ -41,14 +41,15 @@ def run(args: Arguments) -> int:
 
 def _check_analysis() -> list[str]:
     """Return the missing prerequisites of Spark."""
-    from roamcast.analysis import AnalysisError, machine
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis.spark import requirements
     from roamcast.cli.bootstrap import java
 
     problems = []
     if java.find() is None:
         problems.append(f"Spark needs Java {java.MIN_VERSION} or later; {java.install_hint()}")
     try:
-        machine.check()
+        requirements.check()
     except AnalysisError as error:
         problems.append(str(error))
     return problems

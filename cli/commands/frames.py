@@ -36,11 +36,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis import AnalysisError, frames
+    from roamcast.analysis import AnalysisError, captures
     from roamcast.node import __version__
 
     try:
-        for text in frames.tell(args.paths, __version__, args.out, args.master, info):
+        for text in captures.tell(args.paths, __version__, args.out, args.master, info):
             print_report(text)
     except AnalysisError as error:
         raise UserError(str(error)) from None

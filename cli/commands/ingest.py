@@ -30,11 +30,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis import AnalysisError, frames
+    from roamcast.analysis import AnalysisError, captures
     from roamcast.node import __version__
 
     try:
-        for report in frames.ingest(args.runs, __version__, args.master, info):
+        for report in captures.ingest(args.runs, __version__, args.master, info):
             print_report(report)
     except AnalysisError as error:
         raise UserError(str(error)) from None

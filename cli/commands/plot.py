@@ -63,7 +63,9 @@ def run(args: Arguments) -> int:
 
 def _plot_runs(args: Arguments, axis: str) -> int:
     """Plot deliveries against `axis`, with one line per setting."""
-    from roamcast.analysis import AnalysisError, over, plot
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis.report import figures
+    from roamcast.analysis.sql import over
 
     for option, given in (("--x", args.x), ("--against", args.against)):
         if given is not None:
@@ -73,7 +75,7 @@ def _plot_runs(args: Arguments, axis: str) -> int:
     try:
         charts = over.charts(args.study, axis, tuple(dict.fromkeys(args.metric or ["ratio"])))
         for chart in charts:
-            paths = plot.draw(chart, args.out / f"figure-{chart.metric.key}-over-{axis}")
+            paths = figures.draw(chart, args.out / f"figure-{chart.metric.key}-over-{axis}")
             seeds = sorted({point.runs for points in chart.lines.values() for point in points})
             print(
                 f"{chart.metric.name} over {chart.xlabel}: "
@@ -91,18 +93,19 @@ def _plot_runs(args: Arguments, axis: str) -> int:
 
 
 def _plot_study(args: Arguments, study: Path) -> int:
-    from roamcast.analysis import AnalysisError, plot, table
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis.io import study_table
 
     folder = args.out or study
     try:
         if not study.is_dir():
             raise AnalysisError(f"{study}: no such folder; give one that `roamcast sweep` wrote")
-        results = table.read(study)
+        results = study_table.read(study)
         metrics = dict.fromkeys(args.metric or ["ratio"])
-        charts = [plot.chart(results, metric, args.x, args.against) for metric in metrics]
+        charts = [figures.chart(results, metric, args.x, args.against) for metric in metrics]
         for chart in charts:
             stem = f"figure-{chart.metric.key}{'-difference' if args.against else ''}"
-            paths = plot.draw(chart, folder / stem)
+            paths = figures.draw(chart, folder / stem)
             runs = sorted({point.runs for points in chart.lines.values() for point in points})
             drawn = sum(map(len, chart.lines.values()))
             print(
@@ -121,7 +124,7 @@ def _plot_study(args: Arguments, study: Path) -> int:
 
 
 def _print_notes(notes: tuple[str, ...]) -> None:
-    from roamcast.analysis.notes import format_note
+    from roamcast.analysis.quality.notes import format_note
 
     for note in notes:
         print_report(format_note(note))

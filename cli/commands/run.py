@@ -197,7 +197,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
 
 
 def _measure(args: Arguments) -> int:
-    from roamcast.analysis.summary import Summary
+    from roamcast.analysis.report.text import Summary
     from roamcast.emulation.studies.backends import Measure, warnings
 
     scenario = _load(args, args.seed)
@@ -244,7 +244,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
 
 def _run_once(args: Arguments) -> int:
     from roamcast import analysis
-    from roamcast.analysis.notes import of_fidelity, warnings
+    from roamcast.analysis.quality.notes import of_fidelity, warnings
     from roamcast.emulation import rundir
     from roamcast.emulation.realtime import virtual
 

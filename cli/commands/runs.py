@@ -63,7 +63,7 @@ class RunInfo:
     @property
     def notes(self) -> list[str]:
         """The manifest's warnings, and its reasons why the run is not valid."""
-        from roamcast.analysis.intact import edits
+        from roamcast.analysis.io.fingerprints import edits
         from roamcast.diagnostics import format_stored
 
         sources = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))

@@ -39,7 +39,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.analysis import AnalysisError
-    from roamcast.analysis.serve import HOST, listed, server
+    from roamcast.analysis.report.server import HOST, listed, server
 
     try:
         httpd = server(args.folder, args.port)

@@ -10,8 +10,9 @@ from typing import Any
 from pydantic import BaseModel
 
 from roamcast import diagnostics, mobility
-from roamcast.analysis import columns, metrics
-from roamcast.analysis.frames import table as frames
+from roamcast.analysis.captures import decode as frames
+from roamcast.analysis.io import schema as columns
+from roamcast.analysis.metrics import registry
 from roamcast.cli import arguments, main
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
@@ -120,9 +121,9 @@ def _commands() -> Iterator[str]:
 
 
 def _metrics() -> Iterator[str]:
-    for section in dict.fromkeys(metric.section for metric in metrics.OURS):
-        members = (metric for metric in metrics.OURS if metric.section == section)
-        rows = ((one.key, one.label, metrics.UNITS[one.form], one.better, one.says) for one in members)
+    for section in dict.fromkeys(metric.section for metric in registry.OURS):
+        members = (metric for metric in registry.OURS if metric.section == section)
+        rows = ((one.key, one.label, registry.UNITS[one.form], one.better, one.says) for one in members)
         yield f"## {section}"
         yield _table("Key | Label | Unit | Better | Meaning", rows)
 

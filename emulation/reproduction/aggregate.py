@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from roamcast.analysis.summary import UNSAFE
+from roamcast.analysis.report.text import UNSAFE
 from roamcast.emulation.reproduction import simulators
 from roamcast.emulation.reproduction.evaluation import Evaluation, Panel, Series, run_params
 from roamcast.emulation.reproduction.points import Swept, Tables, mean, reduction

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.analysis.statistics import estimate
+from roamcast.analysis.stats.confidence import estimate
 
 Swept = str | float  # a value of the parameter that a figure sweeps
 

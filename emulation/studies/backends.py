@@ -1,6 +1,6 @@
 """Backends execute one run, and keep its metrics instead of a run directory.
 
-MEASURE counts the main metrics during the simulation (analysis/tally.py). ANALYSE records the run in a temporary folder
+MEASURE counts the main metrics during the simulation (analysis/metrics/streaming.py). ANALYSE records the run in a temporary folder
 and computes every metric. The evaluations add their own backends.
 """
 
@@ -24,8 +24,8 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcast import topologies
-from roamcast.analysis import notes
-from roamcast.analysis.tally import Known, Tally
+from roamcast.analysis.metrics.streaming import Known, Tally
+from roamcast.analysis.quality import notes
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.engine import Params, Result
@@ -165,9 +165,11 @@ def tables_of(values: dict[str, Any]) -> dict[str, Any]:
 
 def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     """Run the tables in params["scenario"]. Return every metric as `numbers` (None for NaN), and `notes`."""
-    from roamcast.analysis import metrics, run, sides
     from roamcast.analysis.findings import findings
-    from roamcast.analysis.local import Local
+    from roamcast.analysis.io import run
+    from roamcast.analysis.metrics import registry as metrics
+    from roamcast.analysis.spark.local import Local
+    from roamcast.analysis.stats import groups
 
     scenario = topologies.build(params["scenario"])
     with _scratch_folder() as folder:
@@ -175,7 +177,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         if (reason := failure_reason(path)) is not None:
             raise OSError(reason)
         analysis = findings(Local(), run.read(path))
-        numbers = analysis.numbers | metrics.numbers(sides.families_sent(analysis.run, analysis.deliveries["remote"]))
+        numbers = analysis.numbers | metrics.numbers(groups.families_sent(analysis.run, analysis.deliveries["remote"]))
     return {
         "numbers": {
             metric.key: None if math.isnan(value := numbers[metric.key]) else value for metric in metrics.METRICS

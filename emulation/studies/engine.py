@@ -40,7 +40,7 @@ def run_all(
     """
     if not runs:
         return
-    from roamcast.analysis import session
+    from roamcast.analysis.spark import session
 
     # A session that is already running has other users, so its size is left alone.
     embedded = jobs and master is None and not session.runs()
@@ -67,7 +67,7 @@ def run_all(
 
 
 def _submit(context: SparkContext, run: Callable[[Params], Result], params: Params) -> Result:
-    from roamcast.analysis.session import reaching
+    from roamcast.analysis.spark.session import reaching
 
     try:
         with reaching(context.master):

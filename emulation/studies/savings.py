@@ -15,8 +15,8 @@ import numpy as np
 from scipy.sparse import csr_array
 from scipy.sparse.csgraph import breadth_first_order
 
-from roamcast.analysis.markov.recursive import Array, Traffic, Tree
 from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.studies.markov.recursive import Array, Traffic, Tree
 from roamcast.emulation.workload import schedule
 from roamcast.emulation.workload.plan import MAX_COUNTED_EVENTS, all_events, generate
 from roamcast.mobility import Movement, TraceError

@@ -1,6 +1,6 @@
 """Execution of a study (topologies/study.py): its runs, its stopping rule and its table.
 
-The output folder holds `study` (the name), results/ (one file per run) and the table (analysis/table.py). A run is
+The output folder holds `study` (the name), results/ (one file per run) and the table (analysis/io/study_table.py). A run is
 identified by the content of its scenario and input files. Results from the same code are reused.
 """
 
@@ -16,10 +16,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcast.analysis import table
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.metrics import BY_KEY
-from roamcast.analysis.statistics import estimate
+from roamcast.analysis.io import study_table as table
+from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, engine, store
 from roamcast.emulation.studies.engine import Progress

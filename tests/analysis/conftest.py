@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
-from roamcast.analysis.run import read
+from roamcast.analysis.io.run import read
+from roamcast.analysis.spark.local import Local
 
 
 @pytest.fixture(scope="session")

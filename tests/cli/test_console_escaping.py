@@ -9,8 +9,8 @@ import pytest
 from scapy.all import wrpcap
 
 from roamcast import topologies
-from roamcast.analysis.metrics import METRICS
-from roamcast.analysis.summary import Summary
+from roamcast.analysis.metrics.registry import METRICS
+from roamcast.analysis.report.text import Summary
 from roamcast.cli.console import escape, raw, safe_stdout
 from roamcast.node import wire
 from roamcast.node.types import Peer

@@ -14,9 +14,10 @@ from pathlib import Path
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.analysis import AnalysisError, sides
-from roamcast.analysis.run import read
-from roamcast.analysis.seeds import samples
+from roamcast.analysis import AnalysisError
+from roamcast.analysis.io.run import read
+from roamcast.analysis.stats import groups
+from roamcast.analysis.stats.seeds import samples
 from roamcast.emulation import runner
 from roamcast.emulation.studies import study
 from roamcast.mobility import plugins
@@ -243,9 +244,9 @@ def test_the_cache_keys_cover_the_modules_of_a_metric(site, monkeypatch):
     folder = site(PACKAGE | {"mine.py": "import my_helper\nMETRICS = []\n"})
     run = read(runner.run(topologies.load(folder / "circle.toml", SHORT), folder / "run"))
     monkeypatch.setenv("ROAMCAST_METRICS", str(folder / "mine.py"))
-    key, inputs = key_of(folder), sides.inputs(run)
+    key, inputs = key_of(folder), groups.inputs(run)
     site({"my_helper.py": "A = 1\n"})
-    assert key_of(folder) != key and sides.inputs(run) != inputs
+    assert key_of(folder) != key and groups.inputs(run) != inputs
 
 
 def test_runs_with_different_plugin_code_are_not_pooled(site):
@@ -254,7 +255,7 @@ def test_runs_with_different_plugin_code_are_not_pooled(site):
         folder = site(PACKAGE | {"my_helper.py": f"A = {seed}\n"})
         scenario = topologies.load(folder / "circle.toml", SHORT | {"run.seed": seed})
         runs.append(read(runner.run(scenario, folder / f"s{seed}")))
-    assert sides.unlike_parts(runs)
+    assert groups.unlike_parts(runs)
     with pytest.raises(AnalysisError, match="mobility.name: found circle"):
         samples(runs)
 

@@ -116,7 +116,7 @@ TESTS = {
     ),
     "wrapper": ("tests/node/stabilizing/test_wrapper.py",),
     "forwardings": ("tests/node/routing/test_simple_merging.py",),
-    "faults": ("tests/analysis/test_probes.py", "tests/system/test_corruption.py"),
+    "faults": ("tests/analysis/stabilization/test_probes.py", "tests/system/test_corruption.py"),
     "associativity": ("tests/node/filters/test_zones.py", "tests/node/optimize/test_associativity.py"),
     "turn": ("tests/node/overlay/test_reroot.py",),
     "fading": ("tests/node/exchange/test_make_before_break.py",),

@@ -20,7 +20,7 @@ FILES = {
     "members": "node/routing/announcer.py",
     "wrapper": "node/stabilizing/wrapper.py",
     "forwardings": "node/filters/merging.py",
-    "faults": "analysis/flaws.py",
+    "faults": "analysis/stabilization/table_audit.py",
     "key": "node/auth/challenge.py",
     "associativity": "node/optimize/associativity.py",
     "turn": "node/overlay/maodv/reroot.py",

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis import analyse, compare
-from roamcast.analysis.summary import Summary
-from tests.analysis.rundirs import network
+from roamcast.analysis import analyse
+from roamcast.analysis.report.text import Summary
+from roamcast.analysis.stats import compare
+from tests.analysis.support.rundirs import network
 from tests.support.command import ENVIRONMENT, ROOT
 from tests.support.mounts import own_mounts
 

@@ -8,13 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis import run as runs
-from roamcast.analysis import signals
-from roamcast.analysis.frames import show
-from roamcast.analysis.local import Local
+from roamcast.analysis.captures import show, signal
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
 from roamcast.node import schema
-from tests.analysis.rundirs import Log
-from tests.analysis.test_signals import FRAMES, ROWS, capture, heard, pcapng
+from tests.analysis.captures.test_signals import FRAMES, ROWS, capture, heard, pcapng
+from tests.analysis.support.rundirs import Log
 from tests.support.command import here
 
 CASES = Path(__file__).parents[1] / "data" / "cases"
@@ -28,7 +27,7 @@ def test_case_20_the_format_is_detected_from_the_content(tmp_path, form, compres
     data = capture(tmp_path / "any", FRAMES).read_bytes() if form == "pcap" else pcapng(FRAMES)
     (run.path / "captures").mkdir()
     (run.path / "captures" / name).write_bytes(gzip.compress(data) if compressed else data)
-    captures, notes = signals.captured(run)
+    captures, notes = signal.captured(run)
     assert not notes and list(captures) == [1]
     assert [(row[1], round(row[2], 6), row[3]) for row in heard(1, captures[1], 90.0)] == ROWS
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis import run as analysed
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
+from roamcast.analysis.io import run as analysed
+from roamcast.analysis.spark.local import Local
 from roamcast.emulation import runner
 from roamcast.emulation.workload.validation import WorkloadError
 from tests.support import runs

@@ -11,11 +11,14 @@ import pytest
 from pyarrow import csv
 
 from roamcast import mobility, topologies
-from roamcast.analysis import AnalysisError, over, report, sides
-from roamcast.analysis import run as analysed
+from roamcast.analysis import AnalysisError
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
-from roamcast.analysis.summary import Summary
+from roamcast.analysis.io import run as analysed
+from roamcast.analysis.report import html
+from roamcast.analysis.report.text import Summary
+from roamcast.analysis.spark.local import Local
+from roamcast.analysis.sql import over
+from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends
 from roamcast.mobility import Trajectory
@@ -58,7 +61,7 @@ def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_
     assert len(found.moves) and found.moves["speed"].isna().all()
     numbers = backends.run_and_analyse({"scenario": tomllib.loads(meeting.to_toml())})["numbers"]
     assert numbers["delivered"] == found.numbers["delivered"] > 0
-    page = report.write(found, Summary("contacts", [found.numbers], found.notes)).read_text()
+    page = html.write(found, Summary("contacts", [found.numbers], found.notes)).read_text()
     assert "no positions, so there is no map" in page and '<canvas id="map"' not in page and "range 150 m" not in page
     with pytest.raises(AnalysisError, match="a contact trace has no speeds"):
         over._speed(found.run, pd.DataFrame())
@@ -72,7 +75,7 @@ def test_any_part_of_a_trace_can_be_run_again_and_is_told_from_other_parts(tmp_p
         assert [row["t"] for row in runs.of_kind(path, "radio_up", "radio_down")] == changes
         assert runs.contents(runs.run(path / "scenario.toml", tmp_path / f"again-{start}")) == runs.contents(path)
     with pytest.raises(AnalysisError, match="the contacts differ"):
-        sides.must_replay_alike(list(map(analysed.read, paths)), "")
+        groups.must_replay_alike(list(map(analysed.read, paths)), "")
 
 
 @pytest.mark.parametrize(

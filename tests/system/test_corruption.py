@@ -8,18 +8,20 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis import flaws, healing, report, run
 from roamcast.analysis.findings import findings
-from roamcast.analysis.healing import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
-from roamcast.analysis.local import Local
-from roamcast.analysis.routing import Place, Routing
-from roamcast.analysis.summary import Summary
+from roamcast.analysis.io import run
+from roamcast.analysis.report import html
+from roamcast.analysis.report.text import Summary
+from roamcast.analysis.spark.local import Local
+from roamcast.analysis.stabilization import recovery_time, table_audit
+from roamcast.analysis.stabilization.recovery_time import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
+from roamcast.analysis.stabilization.routing import Place, Routing
 from roamcast.emulation import records, runner
 from roamcast.node.host import journal_replay
 from roamcast.node.host.record_kinds import is_host_record
 from roamcast.node.schema import config
 from roamcast.topologies.validation.stabilization import corruptible_state
-from tests.analysis.test_causes import LIMITS
+from tests.analysis.delivery.test_causes import LIMITS
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS
 
@@ -153,7 +155,7 @@ def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
     summary = Summary("chain", [found.numbers], found.notes)
     assert summary["heal_never"] == 1 and math.isnan(summary["heal_tables"]) and math.isnan(summary["heal_deliveries"])
     assert "faults[0] at 8.0 s: never healed" in summary.table()
-    assert "<td>never healed</td>" in report.write(found, summary).read_text()
+    assert "<td>never healed</td>" in html.write(found, summary).read_text()
 
 
 @pytest.mark.extended
@@ -289,7 +291,7 @@ def test_a_restart_without_effect_says_why(tmp_path):
 @pytest.mark.parametrize(("later", "blamed"), [(0.01, False), (0.1, False), (1.0, True)])
 def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(later, blamed):
     routing = Routing(config.defaults(), {"f": 1})
-    network, link, client = flaws._Network(routing), Place(0, "0-1.1"), Place(1, client="app")
+    network, link, client = table_audit._Network(routing), Place(0, "0-1.1"), Place(1, client="app")
     network.count(routing.subscriptions, (client, "f"), 1)
     for place in (link, client):
         network.edit(place, ["f"], [])
@@ -305,13 +307,15 @@ def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(l
     "tree, what, noted", [("colored", "flags", True), ("colored", "tables", False), ("maodv", "flags", False)]
 )
 def test_a_note_says_that_damage_to_the_colored_tree_itself_is_not_seen(tree, what, noted):
-    episode = healing.Episode("faults[0]", [what], 1, 1, 8.0, 8.0)
-    notes = healing.notes({"node": {"tree": tree}}, pd.DataFrame({"fault": [0]}), [episode])
+    episode = recovery_time.Episode("faults[0]", [what], 1, 1, 8.0, 8.0)
+    notes = recovery_time.notes({"node": {"tree": tree}}, pd.DataFrame({"fault": [0]}), [episode])
     assert any("colors and pointers are not recorded" in note for note in notes) == noted
 
 
 @pytest.mark.parametrize("last, when", [(25.02, "at 25.0 s"), (26.0, "from 25.0 to 26.0 s")])
 def test_a_note_names_the_injection_that_its_times_count_from(last, when):
-    episode = healing.Episode("faults[0]", ["tables"], 1, 1, 25.0, last, healing.HEALED, "right after 9.8 s")
-    [note] = healing.notes({}, pd.DataFrame({"fault": [0]}), [episode])
+    episode = recovery_time.Episode(
+        "faults[0]", ["tables"], 1, 1, 25.0, last, recovery_time.HEALED, "right after 9.8 s"
+    )
+    [note] = recovery_time.notes({}, pd.DataFrame({"fault": [0]}), [episode])
     assert note.startswith(f"faults[0] {when}") and ("from the last injection" in note) == (last == 26.0)

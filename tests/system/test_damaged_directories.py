@@ -11,8 +11,10 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis import ingest, local, serve, stored, table
-from roamcast.analysis.run import Run
+from roamcast.analysis.io import ingest, study_table, warehouse
+from roamcast.analysis.io.run import Run
+from roamcast.analysis.report import server
+from roamcast.analysis.spark import local
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.emulation.studies import store
@@ -55,7 +57,9 @@ def write_study(key):
 
 
 def write_table(*rows):
-    table.write(Path(), table.Table([], [table.Row(label, {}, 1, {"ratio": ratio}) for label, ratio in rows]))
+    study_table.write(
+        Path(), study_table.Table([], [study_table.Row(label, {}, 1, {"ratio": ratio}) for label, ratio in rows])
+    )
 
 
 @pytest.mark.extended
@@ -93,7 +97,7 @@ def test_a_damaged_summary_is_written_again(run, cli):
 @pytest.mark.extended
 def test_one_damaged_run_does_not_break_a_list(run, cli):
     change(run / "summary.json", numbers={"ratio": 10**400})
-    assert serve.listed(run.parent)[0][0].ratio == "–"
+    assert server.listed(run.parent)[0][0].ratio == "–"
     change(run / "manifest.json", started="0001-01-01T00:00:00+10:00")
     cli(0, "runs --folder .")
 
@@ -144,7 +148,7 @@ def test_new_tables_replace_ours_and_keep_those_of_the_user(tmp_path):
     run.tables.mkdir()
     for name in ("mine.parquet", "notes.txt", "moves.parquet", "delivered.parquet", "frames.parquet"):
         (run.tables / name).touch()
-    with stored.growing(run) as new:
+    with warehouse.growing(run) as new:
         (new / "outcomes.parquet").touch()
     assert {path.name for path in run.tables.iterdir()} == {"mine.parquet", "notes.txt", "outcomes.parquet"}
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis import notes
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
-from roamcast.analysis.run import read
+from roamcast.analysis.io.run import read
+from roamcast.analysis.quality import notes
+from roamcast.analysis.spark.local import Local
 from tests.regressions.test_traces import write_walk
 from tests.support.command import ROOT, here
 

@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis import run as analysis_run
-from roamcast.analysis import sides
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.place import place
+from roamcast.analysis.io import run as analysis_run
+from roamcast.analysis.report.place import place
+from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.studies import study
@@ -113,7 +113,7 @@ def test_a_run_directory_runs_again_and_draws_its_map_without_the_original_file(
     (second / "footprints").write_text("{")
     assert "the map shows no footprints" in place(analysis_run.read(second), [0, 0, 700, 400])[1][0]
     with pytest.raises(AnalysisError, match="the obstacles differ"):
-        sides.sides([first], [second], [])
+        groups.sides([first], [second], [])
 
 
 def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(example, tmp_path):

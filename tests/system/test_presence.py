@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.analysis import playback
-from roamcast.analysis import run as analysed
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
-from roamcast.analysis.setting import headline
-from roamcast.analysis.tally import Tally
+from roamcast.analysis.io import run as analysed
+from roamcast.analysis.metrics.streaming import Tally
+from roamcast.analysis.report import map as playback
+from roamcast.analysis.report.setting import headline
+from roamcast.analysis.spark.local import Local
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from tests.emulation.worlds.netns import test_world

@@ -8,7 +8,7 @@ from dataclasses import asdict
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis import run as analysis_run
+from roamcast.analysis.io import run as analysis_run
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.topologies import lint, summary

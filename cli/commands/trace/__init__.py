@@ -180,7 +180,7 @@ def _contacts(args: Arguments) -> None:
 
 
 def _plot(args: Arguments) -> None:
-    from roamcast.analysis import traceplot
+    from roamcast.analysis.report import trace_figures
     from roamcast.mobility.io.textfile import base_name
 
     if not args.out.is_dir():
@@ -189,7 +189,7 @@ def _plot(args: Arguments) -> None:
     legs, network = _statistics(args, movement)
     if not legs and not (network and network.hosts.any()):
         raise UserError(f"{args.source}: no host is present for any length of time; give another trace")
-    paths = traceplot.draw(legs, network, args.out / (Path(base_name(args.source.absolute())).stem or "trace"))
+    paths = trace_figures.draw(legs, network, args.out / (Path(base_name(args.source.absolute())).stem or "trace"))
     for line in _describe(movement, args.source):
         print(line)
     if network is None:

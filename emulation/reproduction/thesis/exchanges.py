@@ -12,7 +12,7 @@ from functools import lru_cache, partial
 from itertools import count
 from typing import Any, NamedTuple
 
-from roamcast.analysis import order
+from roamcast.analysis.delivery import ordering
 from roamcast.emulation.radio.keyed_random import stream
 from roamcast.emulation.reproduction.overlay import graph
 from roamcast.emulation.reproduction.overlay.events import CLIENT, Text, pattern
@@ -83,7 +83,7 @@ class Experiment:
         self._ends: set[NodeId] = set()  # of the old and the new link
         self._busy_until = 0.0  # s, when the last control message arrives
         self._counts: dict[str, float] = {}
-        self._steps: list[order.Step] = []
+        self._steps: list[ordering.Step] = []
 
     def exchange(self, number: int) -> dict[str, float]:
         """Replace a random link by a random other one that reconnects the tree. RuntimeError if that fails."""
@@ -142,7 +142,7 @@ class Experiment:
             job, sequence = chance.randrange(len(self._jobs)), next(self._sequence)
             node, subscribers = self._jobs[job]
             self._counts["due"] += len(subscribers)
-            self._steps.append(order.Step(clock.time, (node, 0, CLIENT), str(sequence), True))
+            self._steps.append(ordering.Step(clock.time, (node, 0, CLIENT), str(sequence), True))
             text = Text(clock.time, node, [job])
             self.world.brokers[node].routing.publish(wire.Event(node, 1, sequence, clock.time, 0, text, b""))
 
@@ -162,7 +162,7 @@ class Experiment:
     def _delivered(self, node: NodeId, event: AnyEvent) -> None:
         # All clients of a broker count as one. Otherwise no publisher would receive anything, and causal order
         # would ask no more than FIFO order does.
-        self._steps.append(order.Step(self.world.clock.time, (node, 0, CLIENT), str(event.sequence), False))
+        self._steps.append(ordering.Step(self.world.clock.time, (node, 0, CLIENT), str(event.sequence), False))
 
     def _recorded(self, node: NodeId, kind: str, fields: dict[str, Any]) -> None:
         if kind in ("dropped", "order_given_up") or fields.get("outcome", "done") != "done":
@@ -177,7 +177,7 @@ class Experiment:
         return {
             "lost": self._counts["due"] - len(copies),
             "duplicates": copies.total() - len(copies),
-            "misordered": len(order.check(self.order, self._steps).violations) if copies else 0,
+            "misordered": len(ordering.check(self.order, self._steps).violations) if copies else 0,
         }
 
     def wrong(self) -> int:

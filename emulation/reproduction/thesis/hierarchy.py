@@ -13,10 +13,10 @@ from collections.abc import Callable, Sequence
 from functools import cache, cached_property, partial
 from typing import Any, NamedTuple
 
-from roamcast.analysis.markov import CompleteTree
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.reproduction.overlay.events import PatternTable, Text, pattern
 from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.studies.markov import CompleteTree
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Filter

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection
 from functools import partial
 from typing import Any, NamedTuple
 
-from roamcast.analysis import order
+from roamcast.analysis.delivery import ordering as order
 from roamcast.emulation.reproduction.thesis.colored_overlay import CLIENT, CURRENT, Broker, Overlay
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig

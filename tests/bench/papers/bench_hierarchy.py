@@ -14,8 +14,8 @@ from collections import Counter
 from pathlib import Path
 from types import FrameType
 
-from roamcast.analysis.markov import CompleteTree
 from roamcast.emulation.reproduction.thesis.hierarchy import Hierarchy, Parameters
+from roamcast.emulation.studies.markov import CompleteTree
 from roamcast.emulation.worlds.sim.world import reduced_gc
 from tests.bench import measured
 

@@ -12,7 +12,7 @@ import random
 from collections import Counter
 from pathlib import Path
 
-from roamcast.analysis.statistics import estimate
+from roamcast.analysis.stats.confidence import estimate
 from tests.bench import measured
 from tests.node.optimize.test_associativity import VARIANTS, Network
 from tests.node.support.optimize_world import paths_from

@@ -1,7 +1,7 @@
 """Each cause of loss injected alone, and the share that the analysis names rightly; in `sim`, or another world.
 
 Run by name: python -m tests.bench.protocols.bench_causes [--write] [--world netns] [--seeds N] [INJECTION ...]
-The default is all injections in sim; tests/analysis/test_causes.py defines the right answers. --write puts the world's
+The default is all injections in sim; tests/analysis/delivery/test_causes.py defines the right answers. --write puts the world's
 table into docs/results/losses.md. netns runs in real time, up to a minute and a half for each injection and seed.
 """
 
@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis import run as runs
 from roamcast.analysis.findings import Findings, findings
-from roamcast.analysis.local import Local
-from tests.analysis.injections import INJECTIONS
-from tests.analysis.test_causes import TIMES, lost, named
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
+from tests.analysis.delivery.test_causes import TIMES, lost, named
+from tests.analysis.support.injections import INJECTIONS
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]

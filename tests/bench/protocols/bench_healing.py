@@ -11,8 +11,8 @@ import math
 import time
 from pathlib import Path
 
-from roamcast.analysis.statistics import estimate
-from roamcast.analysis.summary import show
+from roamcast.analysis.report.text import show
+from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation.studies.backends import run_and_analyse
 from tests.bench import measured
 

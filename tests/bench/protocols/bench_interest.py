@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from roamcast import topologies
-from roamcast.analysis import statistics
-from roamcast.analysis.tally import Known, Tally
+from roamcast.analysis.metrics.streaming import Known, Tally
+from roamcast.analysis.stats import confidence
 from roamcast.emulation.observe import observe
 from roamcast.node import schema
 from tests.bench import measured
@@ -112,12 +112,12 @@ def line(label: str, optimize: str, runs: dict[int, Numbers], base: dict[int, Nu
     for key, decimals in COMPARED.items():
         left, right = ({seed: one[key] for seed, one in side.items()} for side in (base, runs))
         if runs is base:
-            cells.append(f"{statistics.estimate(left.values()).mean:.{decimals}f}")
+            cells.append(f"{confidence.estimate(left.values()).mean:.{decimals}f}")
             continue
-        change = statistics.difference(left, right, paired=True)
+        change = confidence.difference(left, right, paired=True)
         text = f"{change.mean:+.{decimals}f} ± {change.high - change.mean:.{decimals}f}"
         cells.append(f"**{text}**" if change.low > 0 or change.high < 0 else text)
-    cells += [f"{statistics.estimate(one[key] for one in runs.values()).mean:.0f}" for key in PLAIN]
+    cells += [f"{confidence.estimate(one[key] for one in runs.values()).mean:.0f}" for key in PLAIN]
     return f"| {' | '.join(cells)} |"
 
 

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pandas as pd
 
-from roamcast.analysis import run as runs
+from roamcast.analysis.delivery.loss_causes import REASONS
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
-from roamcast.analysis.losses import REASONS
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 
 from roamcast import topologies
-from roamcast.analysis.roaming import CONTROL
+from roamcast.analysis.network.roaming import CONTROL
 from roamcast.emulation.observe import observe
 from tests.bench import measured
 

@@ -18,10 +18,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from roamcast.analysis import run
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
-from roamcast.analysis.statistics import estimate
+from roamcast.analysis.io import run
+from roamcast.analysis.spark.local import Local
+from roamcast.analysis.stats.confidence import estimate
 from tests.bench import measured
 from tests.support.guest import ordinary_user, roamcast
 

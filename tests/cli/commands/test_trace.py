@@ -11,7 +11,8 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
-from roamcast.analysis import run, setting, traceplot
+from roamcast.analysis.io import run
+from roamcast.analysis.report import setting, trace_figures
 from roamcast.cli.commands import sweep
 from roamcast.cli.commands._batch import run_batch
 from roamcast.cli.commands.trace.text import distributions, facts, with_flags
@@ -196,13 +197,13 @@ def test_plot_writes_three_figures_in_three_formats(trace, tmp_path):
 def test_the_figures_show_the_statistics(trace, tmp_path):
     movement = mobility.read(tmp_path / "late.csv", time_zero="first", absent="down")
     network = statistics.network(movement, 10.0, 0.0, 40.0)
-    assert {axes.get_ylabel(): list(axes.lines[0].get_ydata()) for axes in traceplot.over_time(network).axes} == {
+    assert {axes.get_ylabel(): list(axes.lines[0].get_ydata()) for axes in trace_figures.over_time(network).axes} == {
         "mean node degree": [0, 0, 1, 0, 0, 0],
         "partitions": [1, 2, 1, 2, 1, 1],
         "hosts present": [1, 2, 2, 2, 1, 1],
     }
-    assert traceplot.durations(network).axes[0].lines[0].get_xydata().tolist() == [[0, 0], [10, 100]]
-    bob = traceplot.paths(statistics.legs(movement, 0.0, 40.0)).axes[0].lines[2]
+    assert trace_figures.durations(network).axes[0].lines[0].get_xydata().tolist() == [[0, 0], [10, 100]]
+    bob = trace_figures.paths(statistics.legs(movement, 0.0, 40.0)).axes[0].lines[2]
     assert bob.get_xydata()[:2].tolist() == [[-20, 0], [20, 0]]
 
 

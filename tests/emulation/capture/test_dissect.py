@@ -17,7 +17,7 @@ from roamcast.emulation.capture import dissect
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.node import filters, schema, wire
 from roamcast.node.types import Peer
-from tests.analysis import captures
+from tests.analysis.support import captures
 from tests.node.support.mac import MAC_CONTEXT
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/captures.md"

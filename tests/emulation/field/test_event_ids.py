@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis import run as runs
 from roamcast.analysis.findings import Findings, findings
-from roamcast.analysis.local import Local
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
 from roamcast.emulation import records
 from roamcast.emulation.field.collect import collect
 from roamcast.node import schema

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.config import shared_settings

@@ -8,9 +8,10 @@ import pyarrow.parquet as pq
 import pytest
 import trio
 
-from roamcast.analysis import ingest, portion, remarks
-from roamcast.analysis import run as runs
-from roamcast.analysis.local import Local
+from roamcast.analysis.io import ingest, splits
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.quality import messages
+from roamcast.analysis.spark.local import Local
 from roamcast.emulation import records
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.field.logs import scan
@@ -159,7 +160,7 @@ def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[
     context = Local()
     context.defaultParallelism = tasks
     monkeypatch.setattr(ingest, "LEAST", 1)
-    monkeypatch.setattr(portion, "BLOCK", 1000)
+    monkeypatch.setattr(splits, "BLOCK", 1000)
     folder.mkdir(exist_ok=True)
     (folder / "0.jsonl").write_bytes(b"".join(map(line_of, lines)))
     result = ingest.ingest(context, [folder / "0.jsonl"], folder)
@@ -194,7 +195,7 @@ def test_two_deliveries_in_one_instant_both_count_and_are_reported(tmp_path, mon
     lines = with_records(LIFE, delivery(4.2, "1.100.4", 4), LIFE[TRAFFIC])
     result, tables = ingested(tmp_path / "in", lines, 1, monkeypatch)
     collect([tmp_path / "in" / "0.jsonl"], tmp_path / "run")
-    output = "\n".join(remarks.about_logs(runs.read(tmp_path / "run"), result))
+    output = "\n".join(messages.about_logs(runs.read(tmp_path / "run"), result))
     assert tables["delivered"] == [4.2, 4.2] and "deliveries stand twice at one instant in 0.jsonl (1)" in output
     assert "as after a bad copy, were left out: 0.jsonl (1)" in output
 

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
-from roamcast.analysis.local import Local
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
 from roamcast.cli.main import main
 from roamcast.emulation.guest import GuestError, cache, machine
 from roamcast.emulation.guest.relay import Mailbox

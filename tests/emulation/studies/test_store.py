@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from tests.analysis.test_outputs import ROOT, as_installed, poisoned
+from tests.analysis.report.test_outputs import ROOT, as_installed, poisoned
 from tests.support.command import ENVIRONMENT, here
 from tests.support.study import STUDY, write_study
 

@@ -12,8 +12,9 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis import AnalysisError, analyse, table
-from roamcast.analysis.metrics import METRICS
+from roamcast.analysis import AnalysisError, analyse
+from roamcast.analysis.io import study_table
+from roamcast.analysis.metrics.registry import METRICS
 from roamcast.cli.commands import sweep as sweep_command
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, seeds, store, study
@@ -33,7 +34,7 @@ def test_the_command_sweeps_on_spark_and_reuses_its_results(tmp_path):
     write_study(tmp_path, STUDY.replace('"1-2"', '"1"'))
     done = here("sweep", "mine.toml", "--out", "out", "-j", 1, cwd=tmp_path)
     assert done.returncode == 0, done.stderr
-    rows = table.read(tmp_path / "out").rows
+    rows = study_table.read(tmp_path / "out").rows
     assert [row.values["node.reconcile"] for row in rows] == ["path", "strawman"]
     assert all(row.numbers["delivered"] > 0 for row in rows)
     again = study.sweep(studies.load(tmp_path / "mine.toml"), tmp_path / "out")
@@ -47,7 +48,7 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
     first = study.sweep(given, out, lambda *counts: told.append(counts))
     assert (first.done, first.reused, first.other_code) == (4, 0, 0) and told == [(done, 4, 0) for done in range(5)]
     whole = contents(out)
-    rows = table.read(out).rows
+    rows = study_table.read(out).rows
     assert [(row.values["node.reconcile"], row.seed) for row in rows] == [
         ("path", 1),
         ("path", 2),

@@ -14,10 +14,10 @@ import pytest
 import tomli_w
 
 from roamcast import mobility, topologies
-from roamcast.analysis import run as analysed
+from roamcast.analysis.captures import decode, pcap
 from roamcast.analysis.findings import findings
-from roamcast.analysis.frames import capture, table
-from roamcast.analysis.local import Local
+from roamcast.analysis.io import run as analysed
+from roamcast.analysis.spark.local import Local
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.medium import propagation_of
 from tests.support import runs
@@ -81,7 +81,7 @@ def run(request):
 
 
 def frames(run: Path, name: str) -> pd.DataFrame:
-    found = pd.concat(batch.to_pandas() for batch in table.batches(capture.parts(run / name)[0], name))
+    found = pd.concat(batch.to_pandas() for batch in decode.batches(pcap.parts(run / name)[0], name))
     assert found["malformed"].isna().all()
     return found.assign(t=found["time"] / 1e9 - runs.manifest(run)["epoch"])
 

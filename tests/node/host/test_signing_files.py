@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.frames import datagrams
+from roamcast.analysis.captures import datagrams
 from roamcast.emulation import runner
 from roamcast.emulation.capture.dissect import Roamcast
 from roamcast.node import wire

@@ -1,14 +1,14 @@
 """The paper's measures of a run: normalized cost, misrouted events and dispatchers involved.
 
 cugola-frey-murphy-picco-dynamic-topology, section V-C.1. The cost per reconfiguration is the traffic from the first one
-on, divided by their number. Table II's weights are in analysis/weights.toml.
+on, divided by their number. Table II's weights are in analysis/metrics/weights.toml.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcast.analysis.weights import weights
+from roamcast.analysis.metrics.weights import weights
 from roamcast.emulation.reproduction.evaluation import counts, parameter
 from roamcast.emulation.studies.engine import Result
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from roamcast.analysis.weights import weights
+from roamcast.analysis.metrics.weights import weights
 from roamcast.emulation.reproduction.evaluation import Quantities, counts, parameter
 from roamcast.emulation.reproduction.papers.dynamic_topology import cost
 from roamcast.emulation.studies.engine import Result

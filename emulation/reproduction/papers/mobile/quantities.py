@@ -1,4 +1,4 @@
-"""The study's quantities, from the result of `roamcast run --measure` (analysis/tally.py).
+"""The study's quantities, from the result of `roamcast run --measure` (analysis/metrics/streaming.py).
 
 Costs exclude the warm-up, in which the first subscriptions flood the tree.
 """

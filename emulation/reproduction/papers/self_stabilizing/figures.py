@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from roamcast.analysis.markov import CompleteTree
 from roamcast.emulation.reproduction.evaluation import Formula, Panel, Series
 from roamcast.emulation.reproduction.thesis.hierarchy import TREE
 from roamcast.emulation.studies.engine import Params, Result
+from roamcast.emulation.studies.markov import CompleteTree
 
 SIZES = (0, 25_000, 50_000, 100_000, 150_000, 200_000, 300_000, 400_000, 500_000)
 RATES = (1000, 100)  # publications per second

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
-from roamcast.analysis.run import read
+from roamcast.analysis.io.run import read
 from roamcast.emulation.field.clocks.alignment import Observations
 from roamcast.emulation.field.clocks.suspend import Jump, Suspensions
 from roamcast.emulation.field.collect import CollectResult, collect

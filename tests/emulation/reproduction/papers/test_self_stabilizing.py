@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 from pytest import approx
 
-from roamcast.analysis.markov import CompleteTree
 from roamcast.emulation.reproduction import aggregate, plots, simulators, verdicts
 from roamcast.emulation.reproduction.evaluation import required_runs
 from roamcast.emulation.reproduction.papers.self_stabilizing import SELF_STABILIZING as EVALUATION
@@ -21,6 +20,7 @@ from roamcast.emulation.reproduction.points import Point, Tables
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.reproduction.thesis.hierarchy import Hierarchy, Parameters
 from roamcast.emulation.studies import store
+from roamcast.emulation.studies.markov import CompleteTree
 from tests.support.command import here
 
 SMALL = Parameters(subscriptions=20_000, lifetime=60, refresh=60, classes=2, events=5, seed=1)

@@ -11,8 +11,8 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.findings import Findings, findings
-from roamcast.analysis.local import Local
-from roamcast.analysis.run import read
+from roamcast.analysis.io.run import read
+from roamcast.analysis.spark.local import Local
 from roamcast.emulation.worlds.mininet import driver
 from tests.support import runs
 from tests.support.guest import CLI, environment, require_mininet

@@ -1,0 +1,1 @@
+"""Expected deliveries, their outcomes, loss causes and safety."""

@@ -1,0 +1,202 @@
+"""Did every client get its events in the order that the scenario asks for?
+
+jaeger-self-managing-thesis, section 4.3.3. With `fifo`, a client gets each publisher's events in the order of their
+publication. With `causal`, an event also comes after everything that its publisher had published or received before,
+directly or through others (Lamport's happened-before). A lost event breaks neither order, and only the first delivery
+of an event counts. The check uses the order of the lines in each host's file and never compares two hosts' clocks.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+import pyarrow as pa
+import pyarrow.parquet as pq
+
+from roamcast.analysis.delivery.safety import EXAMPLES
+from roamcast.analysis.metrics.facts import Ordered
+
+NAMES = {"fifo": "FIFO-publisher order", "causal": "causal order"}
+COLUMNS = {
+    "t": "float64",
+    "node": "int64",
+    "client": "string",
+    "event": "string",
+    "after": "string",
+    "order": "string",
+    "recovered": "bool",
+}
+Client = tuple[int, int, str]  # node, how often it had started, name: a restart makes new clients
+
+
+class Step(NamedTuple):
+    """A client published an event, or received one."""
+
+    t: float  # s
+    client: Client
+    event: str
+    publishes: bool
+    recovered: bool = False
+
+
+class Order(NamedTuple):
+    """What the check found."""
+
+    asked: str  # a key of NAMES
+    checked: int  # first deliveries
+    unchecked: int  # first deliveries whose publication is not on record, or follows its own delivery
+    violations: pd.DataFrame  # COLUMNS, in the order of time
+    trivial: bool = False  # FIFO order was asked for, but no client has published twice
+
+    @property
+    def name(self) -> str:
+        return NAMES[self.asked]
+
+    @property
+    def facts(self) -> Ordered:
+        return Ordered(self.checked, len(self.violations), int(self.violations["recovered"].sum()))
+
+    @property
+    def examples(self) -> list[str]:
+        return [
+            f"event {one.event} at client {one.client} of host {one.node}, t = {one.t:.3f} s, came after {one.after}"
+            for one in self.violations.head(EXAMPLES).itertuples()
+        ]
+
+    def notes(self) -> list[str]:
+        said = []
+        if len(self.violations):
+            said.append(
+                f"{self.name} is VIOLATED by {len(self.violations):,} of {self.checked:,} deliveries, "
+                f"{self.facts.recovered:,} of them replayed or recovered after a loss; the first: "
+                f"{self.examples[0]}; the table `misordered` names them all"
+            )
+        if self.unchecked:
+            said.append(
+                f"the order of {self.unchecked:,} deliveries was not checked: their publication is not on record, or "
+                "the records contradict each other"
+            )
+        if self.trivial:
+            said.append(
+                f"{self.name} cannot be violated here: no client has published twice, and each connection to a "
+                "node is a client of its own"
+            )
+        return said
+
+
+def steps(folder: Path) -> Iterator[Step]:
+    """The publications and deliveries of the tables in `folder`, host by host in the order of its file."""
+    kinds = [kind for kind in ("node_started", "published", "delivered") if (folder / f"{kind}.parquet").is_dir()]
+    if not kinds:
+        return
+    table = pa.concat_tables([part for kind in kinds for part in _parts(folder, kind)], promote_options="default")
+    table = table.sort_by([("node", "ascending"), ("line.block", "ascending"), ("line.row", "ascending")])
+    starts: dict[int, int] = defaultdict(int)
+    for batch in table.drop_columns(["line.block", "line.row"]).to_batches(50_000):
+        for row in batch.to_pylist():
+            node, kind = row["node"], row["kind"]
+            if kind == "node_started":
+                starts[node] += 1
+            else:
+                client = (node, starts[node], row["client"])
+                yield Step(row["t"], client, row["event"], kind == "published", bool(row.get("recovered")))
+
+
+def _parts(folder: Path, kind: str) -> Iterator[pa.Table]:
+    for path in sorted((folder / f"{kind}.parquet").iterdir()):
+        with open(path, "rb") as file:
+            stored = pq.ParquetFile(file)
+            wanted = {"t", "node", "line", "client", "event", "recovered"}.intersection(stored.schema_arrow.names)
+            part = stored.read(sorted(wanted)).flatten()
+        yield part.append_column("kind", pa.repeat(kind, len(part)))
+
+
+def check(asked: str, history: Iterable[Step]) -> Order:
+    """Judge all deliveries by the order `asked`. Each client's steps must come in the order in which it took them."""
+    todo: dict[Client, deque[Step]] = defaultdict(deque)
+    seen: set[tuple[Client | None, str]] = set()
+    for step in history:
+        key = (None if step.publishes else step.client, step.event)
+        if key not in seen:
+            seen.add(key)
+            todo[step.client].append(step)
+    publishers = [client for client, own in todo.items() if any(step.publishes for step in own)]
+    clocks = _Clocks(publishers, causal=asked == "causal")
+    for step in _in_causal_order(todo, {event for client, event in seen if client is None}):
+        clocks.take(step)
+    rows = pd.DataFrame(sorted(clocks.violations), columns=list(COLUMNS)).astype(COLUMNS)
+    events = sum(client is None for client, _ in seen)
+    trivial = asked == "fifo" and 1 < events == len(publishers)
+    return Order(asked, clocks.checked, len(seen) - events - clocks.checked, rows, trivial)
+
+
+def _in_causal_order(todo: dict[Client, deque[Step]], unpublished: set[str]) -> Iterator[Step]:
+    """The steps, each delivery after its publication, if that is among `unpublished`. Empties both arguments."""
+    ready = list(todo)
+    waiting: dict[str, list[Client]] = {}
+    while ready or waiting:
+        if not ready:  # only damaged records make clients wait for each other
+            ready = waiting.pop(next(iter(waiting)))
+            yield from [todo[client].popleft() for client in ready]
+        client = ready.pop()
+        own = todo[client]
+        while own and (own[0].publishes or own[0].event not in unpublished):
+            step = own.popleft()
+            yield step
+            if step.publishes:
+                unpublished.remove(step.event)
+                ready += waiting.pop(step.event, ())
+        if own:
+            waiting.setdefault(own[0].event, []).append(client)
+
+
+class _Stamp(NamedTuple):
+    publisher: int  # position in the vectors
+    number: int  # among all events, from 1; it grows with each publication of a client
+    past: np.ndarray | None  # what the publisher had received; shared between events, and never changed
+
+
+class _Clocks:
+    """Vector clocks. For each client and publisher: the latest event that the client knows of, and which delivery
+    told it."""
+
+    def __init__(self, publishers: list[Client], causal: bool) -> None:
+        self._place = {client: at for at, client in enumerate(publishers)}
+        self._causal = causal
+        self._stamps: dict[str, _Stamp] = {}
+        self._names = [""]  # of events, by number
+        self._known: dict[Client, np.ndarray] = defaultdict(lambda: np.zeros((2, len(publishers)), dtype=np.int32))
+        self._past: dict[Client, np.ndarray] = {}  # a copy of the first row, until the next delivery
+        self.checked = 0
+        self.violations: list[tuple[float, int, str, str, str, str, bool]] = []
+
+    def take(self, step: Step) -> None:
+        if step.publishes:
+            self._publish(step)
+        elif step.event in self._stamps:
+            self._deliver(step, self._stamps[step.event])
+
+    def _publish(self, step: Step) -> None:
+        if self._causal and step.client in self._known and step.client not in self._past:
+            self._past[step.client] = self._known[step.client][0].copy()
+        self._stamps[step.event] = _Stamp(self._place[step.client], len(self._names), self._past.get(step.client))
+        self._names.append(step.event)
+
+    def _deliver(self, step: Step, stamp: _Stamp) -> None:
+        self.checked += 1
+        self._past.pop(step.client, None)
+        latest, told_by = self._known[step.client]
+        if latest[stamp.publisher] >= stamp.number:
+            after = self._names[told_by[stamp.publisher]]
+            order = "fifo" if self._stamps[after].publisher == stamp.publisher else "causal"
+            self.violations.append((step.t, step.client[0], step.client[2], step.event, after, order, step.recovered))
+            return  # the event that overtook it has told the client all that it would
+        latest[stamp.publisher] = told_by[stamp.publisher] = stamp.number
+        if stamp.past is not None:
+            told_by[stamp.past > latest] = stamp.number
+            np.maximum(latest, stamp.past, out=latest)

@@ -1,0 +1,1 @@
+"""Run directories, record parsing and the warehouse."""

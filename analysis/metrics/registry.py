@@ -1,0 +1,456 @@
+"""Every metric, in one table: its name, unit and meaning, which direction is better, and how it is computed.
+
+`roamcast analyse`, `compare` and `run --measure`, the report, the files of `--out` and the table of
+docs/reference/metrics.md all read it. To add a metric, add a row here (docs/development/extending.md).
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, replace
+from typing import Any, Literal, NamedTuple, TypeVar
+
+import numpy as np
+
+from roamcast.analysis.delivery.loss_causes import REASONS
+from roamcast.analysis.metrics.facts import (
+    AllPairs,
+    Beside,
+    Breaches,
+    Churn,
+    Cost,
+    Delivered,
+    Exchanges,
+    Fades,
+    Families,
+    Healing,
+    Lost,
+    Ordered,
+    Protocol,
+    Recovery,
+    Repairs,
+    Roaming,
+    Sent,
+    Shape,
+    Signals,
+    Tree,
+    Waits,
+    percentile,
+    share,
+)
+from roamcast.mobility import plugins
+from roamcast.node.schema import messages
+
+F = TypeVar("F")
+Better = Literal["higher", "lower", ""]  # "": neither
+# when the printed table has the line: `known`, if not nan; `some`, if above 0
+Shown = Literal["always", "known", "some", "never"]
+HIGHER: Better = "higher"
+LOWER: Better = "lower"
+NEITHER: Better = ""
+
+
+class Form(NamedTuple):
+    """A number format: scaled by `factor`, with `unit` and `digits` decimals (`of_mean` decimals for a mean)."""
+
+    factor: float
+    unit: str
+    digits: int
+    of_mean: int
+
+
+FORMS = {
+    "count": Form(1, "", 0, 1),
+    "number": Form(1, "", 2, 2),
+    "share": Form(100, " %", 1, 1),
+    "bytes": Form(1, " B", 0, 0),
+    "rate": Form(1, " B/s", 0, 0),
+    "frequency": Form(1, " /min", 2, 2),
+    "power": Form(1, " dBm", 0, 1),
+    "gain": Form(1, " dB", 1, 1),
+    "seconds": Form(1, " s", 2, 2),  # but summary.seconds chooses between s and ms
+}
+
+
+class Computed(NamedTuple):
+    """How a metric is computed, and from which group of facts."""
+
+    facts: type
+    by: Callable[[Any], float]
+
+
+def of(facts: type[F], by: Callable[[F], float]) -> Computed:
+    return Computed(facts, by)
+
+
+@dataclass(frozen=True)
+class Metric:
+    key: str
+    section: str
+    label: str
+    form: str  # a key of FORMS
+    better: Better
+    computed: Computed
+    says: str  # a clause; the docs have it, and the printed table unless the label is `plain`
+    shown: Shown = "always"
+    compared: bool = False  # whether `roamcast compare` has it
+    by_seed: bool = False  # whether the table of several runs has it for each
+    plain: bool = False
+
+    @property
+    def name(self) -> str:
+        """The name to show when the metric appears without its section."""
+        if self.section == "Latency" and self.form == "seconds":
+            return f"{self.label} latency"
+        return f"lost, {self.label}" if self.section == "Lost" else self.label.rstrip(".")
+
+
+FAMILIES = (*dict.fromkeys(message.family for message in messages().values()), "other")
+
+
+def _lost(reason: str, says: str) -> Metric:
+    return Metric(
+        f"lost_{reason}",
+        "Lost",
+        reason.replace("_", " "),
+        "count",
+        LOWER,
+        of(Lost, lambda f: f.reasons.get(reason, 0)),
+        says,
+        shown="some",
+        compared=True,
+        plain=True,
+    )
+
+
+def _of_family(family: str, what: str, form: str, by: Callable[[Sent], float]) -> Metric:
+    return Metric(
+        f"{what}_{family}",
+        "Overhead",
+        f"{what}, {family}",
+        form,
+        LOWER,
+        of(Families, lambda f: by(f.sent[family])),
+        f"{what} per delivery for the {family} family",
+        shown="never",
+        compared=True,
+    )
+
+
+def _messages_per_delivery(sent: Sent) -> float:
+    return share(sent.messages, sent.deliveries)
+
+
+def _bytes_per_delivery(sent: Sent) -> float:
+    return share(sent.bytes, sent.deliveries)
+
+
+def _level(signals: Signals, place: int) -> float:
+    return float(np.percentile(signals.levels, place))
+
+
+METRICS: list[Metric] = [
+    Metric("expected", "Delivery", "expected", "count", NEITHER, of(Delivered, lambda f: f.expected),
+           "event-subscriber pairs whose hosts stayed up", compared=True),
+    Metric("delivered", "Delivery", "delivered in time", "count", HIGHER,
+           of(Delivered, lambda f: f.delivered), "expected pairs whose client received the event by the deadline",
+           plain=True),
+    Metric("ratio", "Delivery", "delivery ratio", "share", HIGHER,
+           of(Delivered, lambda f: share(f.delivered, f.expected)),
+           "share of expected pairs delivered in time", compared=True, by_seed=True, plain=True),
+    Metric("bound", "Delivery", "physical bound", "share", NEITHER,
+           of(Delivered, lambda f: share(f.reachable, f.expected)), "a path over space and time existed",
+           compared=True, by_seed=True),
+    Metric("ratio_to_bound", "Delivery", "ratio to the bound", "share", HIGHER,
+           of(Delivered, lambda f: share(f.delivered, f.reachable)),
+           "pairs delivered in time, divided by the pairs within the physical bound", compared=True, by_seed=True,
+           plain=True),
+    Metric("ratio_all", "Delivery", "ratio, all subscribers", "share", HIGHER,
+           of(AllPairs, lambda f: share(f.delivered, f.pairs)), "includes subscribers whose host was down",
+           compared=True),
+    Metric("beyond_bound", "Delivery", "beyond the bound", "count", LOWER, of(Delivered, lambda f: f.beyond),
+           "deliveries that no recorded radio link explains", shown="some"),
+    Metric("recovered_in_time", "Delivery", "recovered or replayed", "count", NEITHER,
+           of(Delivered, lambda f: f.recovered),
+           "included in those delivered in time", shown="some"),
+    Metric("local_ratio", "Delivery", "local, delivered", "share", HIGHER,
+           of(Beside, lambda f: share(f.local_delivered, f.local_expected)),
+           "clients at the publisher's own host, not counted above"),
+    Metric("node_down", "Delivery", "not counted: host down", "count", NEITHER,
+           of(Beside, lambda f: f.node_down), "pairs whose subscriber's host was down"),
+    Metric("unrecorded", "Delivery", "not counted: no record", "count", NEITHER,
+           of(Beside, lambda f: f.unrecorded), "publications known only by their sequence numbers", shown="some"),
+
+    Metric("host_churn", "Churn", "host churn", "frequency", NEITHER,
+           of(Churn, lambda f: share(60 * f.departures, f.uptime)), "times a host goes down, per minute of uptime"),
+    Metric("link_churn", "Churn", "link churn", "frequency", NEITHER,
+           of(Churn, lambda f: share(60 * 2 * f.link_breaks, f.uptime)),
+           "radio links a host loses, per minute of uptime", shown="known"),
+    Metric("availability", "Churn", "availability", "share", NEITHER,
+           of(Churn, lambda f: share(f.uptime, f.host_seconds)), "share of the time that hosts were up"),
+
+    Metric("latency_median", "Latency", "median", "seconds", LOWER,
+           of(Delivered, lambda f: percentile(f.latency, 50)),
+           "time from publication to delivery, for deliveries in time", compared=True, by_seed=True,
+           plain=True),
+    Metric("latency_p95", "Latency", "95th percentile", "seconds", LOWER,
+           of(Delivered, lambda f: percentile(f.latency, 95)), "the same time, at this percentile", compared=True,
+           plain=True),
+    Metric("latency_p99", "Latency", "99th percentile", "seconds", LOWER,
+           of(Delivered, lambda f: percentile(f.latency, 99)), "the same time, at this percentile", compared=True,
+           plain=True),
+    Metric("latency_withheld", "Latency", "withheld", "count", LOWER, of(Delivered, lambda f: f.withheld),
+           "deliveries in time whose clock error may exceed the delay; excluded from the latencies above",
+           shown="some"),
+    Metric("hops_mean", "Latency", "hops, mean", "number", LOWER,
+           of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links crossed per delivery in time",
+           compared=True, plain=True),
+
+    *(_lost(reason, says) for reason, says in REASONS.items()),
+
+    Metric("twice", "Correctness", "delivered twice", "count", LOWER, of(Breaches, lambda f: f.twice),
+           "deliveries of an event that the client already had", plain=True),
+    Metric("unpublished", "Correctness", "not published", "count", LOWER,
+           of(Breaches, lambda f: f.unpublished), "deliveries of an event that was not published before",
+           plain=True),
+    Metric("unsubscribed", "Correctness", "not subscribed", "count", LOWER,
+           of(Breaches, lambda f: f.unsubscribed),
+           "deliveries to a client that had not subscribed to the event", plain=True),
+
+    Metric("order_checked", "Order", "deliveries checked", "count", NEITHER, of(Ordered, lambda f: f.checked),
+           "against node.order, in the whole run", shown="known"),
+    Metric("misordered", "Order", "out of order", "count", LOWER, of(Ordered, lambda f: f.misordered),
+           "deliveries after an event that should have followed them", shown="known", compared=True),
+    Metric("misordered_recovered", "Order", "out of order after a loss", "count", LOWER,
+           of(Ordered, lambda f: f.recovered), "those of them that replay or recovery brought late", shown="some"),
+
+    Metric("messages_per_delivery", "Overhead", "messages per delivery", "number", LOWER,
+           of(Sent, _messages_per_delivery),
+           "messages sent in the whole run, per delivery to a host other than the publisher's", compared=True,
+           plain=True),
+    Metric("bytes_per_delivery", "Overhead", "bytes per delivery", "bytes", LOWER,
+           of(Sent, _bytes_per_delivery),
+           "bytes sent in the whole run, per delivery to a host other than the publisher's", compared=True,
+           plain=True),
+    *(_of_family(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
+    *(_of_family(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
+    Metric("normalized_cost", "Overhead", "normalized cost", "number", LOWER,
+           of(Cost, lambda f: f.normalized), "table II: subscriptions, reconciliation, misrouted events",
+           shown="known"),
+    Metric("cost_per_loss", "Overhead", "normalized cost per lost link", "number", LOWER,
+           of(Cost, lambda f: share(f.normalized, f.lost_links)), "cost of the whole run, divided by tree links lost",
+           shown="known"),
+    Metric("misrouted_share", "Overhead", "events misrouted", "share", LOWER,
+           of(Cost, lambda f: share(f.misrouted, f.event_messages)),
+           "event messages over tree links that led to no delivery", shown="known"),
+    Metric("bytes_per_host_second", "Overhead", "bytes sent per host", "rate", LOWER,
+           of(Sent, lambda f: share(f.bytes, f.host_seconds)), "bytes sent per host per second of uptime",
+           plain=True),
+    Metric("duplicates", "Overhead", "duplicates on arrival", "count", LOWER,
+           of(Cost, lambda f: f.duplicates), "events that arrived again and were discarded"),
+    Metric("airtime_share", "Overhead", "radio busy", "share", LOWER,
+           of(Cost, lambda f: share(f.airtime, f.seconds)), "total airtime, divided by the run's duration",
+           compared=True),
+
+    Metric("signal_median", "Radio", "signal, median", "power", HIGHER, of(Signals, lambda f: _level(f, 50)),
+           "strength of received frames, if captures record it", shown="known"),
+    Metric("signal_weak", "Radio", "signal, weakest 5 %", "power", HIGHER,
+           of(Signals, lambda f: _level(f, 5)), "5th percentile of the signal strength", shown="known", plain=True),
+    Metric("fade_mean", "Radio", "fade, mean", "gain", NEITHER, of(Fades, lambda f: f.mean),
+           "signal of received frames minus the model's mean for the distance", shown="known"),
+    Metric("fade_deviation", "Radio", "fade, deviation", "gain", NEITHER, of(Fades, lambda f: f.deviation),
+           "standard deviation of the fades", shown="known", plain=True),
+
+    Metric("roam_attachments", "Roaming", "attachments", "count", NEITHER,
+           of(Roaming, lambda f: len(f.attachments)), "times a roaming client attached to a broker",
+           shown="known"),
+    Metric("roam_moves", "Roaming", "moves", "count", NEITHER, of(Roaming, lambda f: len(f.moves)),
+           "attachments that came from a different broker", shown="known"),
+    Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.attachments["away"].dropna().median())),
+           "time detached before each attachment except the first", shown="known"),
+    Metric("roam_let_in", "Roaming", "let in, median", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.moves["let_in"].dropna().median())),
+           "time from a move until the former brokers have handed over", shown="known"),
+    Metric("roam_waited", "Roaming", "waited in vain", "count", LOWER,
+           of(Roaming, lambda f: int(f.attachments["waited"].sum())),
+           "a former broker did not hand over within handoff_wait", shown="known"),
+    Metric("roam_first", "Roaming", "first event, median", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.moves["first"].dropna().median())),
+           "time from attachment to the first event, of the moves that had one", shown="known"),
+    Metric("roam_first_p95", "Roaming", "first event, 95th perc.", "seconds", LOWER,
+           of(Roaming, lambda f: float(f.moves["first"].quantile(0.95))),
+           "95th percentile of the time to the first event", shown="known", plain=True),
+    Metric("roam_fetched", "Roaming", "events fetched", "number", NEITHER,
+           of(Roaming, lambda f: float(f.moves["fetched"].mean())), "from former brokers, per move",
+           shown="known"),
+    Metric("roam_duplicates", "Roaming", "duplicates suppressed", "number", LOWER,
+           of(Roaming, lambda f: float(f.moves["duplicates"].mean())), "per move", shown="known"),
+    Metric("roam_control", "Roaming", "control messages", "number", LOWER,
+           of(Roaming, lambda f: share(f.control, len(f.attachments))),
+           "per attachment, all brokers together", shown="known"),
+    Metric("roam_dropped", "Roaming", "events given up", "count", LOWER, of(Roaming, lambda f: f.dropped),
+           "dropped from full or expired broker and client buffers", shown="known"),
+
+    Metric("heal_tables", "Healing", "tables right again", "seconds", LOWER, of(Healing, lambda f: f.tables),
+           "longest time from a corruption until every table was right", shown="known", compared=True),
+    Metric("heal_deliveries", "Healing", "deliveries right again", "seconds", LOWER,
+           of(Healing, lambda f: f.deliveries), "longest time from a corruption to a delivery that it spoiled",
+           shown="known", compared=True),
+    Metric("heal_bound", "Healing", "stabilization bound", "seconds", NEITHER, of(Healing, lambda f: f.bound),
+           "the time within which the strategy promises to heal", shown="known"),
+    Metric("heal_healed", "Healing", "corruptions healed", "count", HIGHER, of(Healing, lambda f: f.healed),
+           "within the bound, if there is one", shown="known", compared=True),
+    Metric("heal_late", "Healing", "bound exceeded", "count", LOWER, of(Healing, lambda f: f.late),
+           "corruptions that took longer to heal than the bound", shown="some", compared=True),
+    Metric("heal_never", "Healing", "never healed", "count", LOWER, of(Healing, lambda f: f.never),
+           "corruptions that left a table wrong until the run ended", shown="some", compared=True),
+    Metric("heal_unjudged", "Healing", "cannot be judged", "count", NEITHER, of(Healing, lambda f: f.unjudged),
+           "corruptions without a verdict; a note says why", shown="some", compared=True),
+
+    Metric("recovered_events", "Recovery", "events recovered", "count", NEITHER,
+           of(Recovery, lambda f: len(f.found)), "from another host's cache, in the whole run",
+           shown="known"),
+    Metric("recovered_from_source", "Recovery", "from the publisher itself", "share", NEITHER,
+           of(Recovery, lambda f: float((f.found["giver"] == f.found["source"]).mean())),
+           "share of recovered events that came from the publisher's cache", shown="known", plain=True),
+    Metric("recovered_rounds", "Recovery", "gossip rounds, mean", "number", LOWER,
+           of(Recovery, lambda f: float(f.found["rounds"].mean())), "rounds needed to recover an event",
+           shown="known", plain=True),
+    Metric("recovered_median", "Recovery", "noticed to recovered, median", "seconds", LOWER,
+           of(Recovery, lambda f: float(f.found["seconds"].median())),
+           "time from noticing a missing event to receiving it", shown="known", plain=True),
+    Metric("recovered_p95", "Recovery", "95th percentile", "seconds", LOWER,
+           of(Recovery, lambda f: float(f.found["seconds"].quantile(0.95))), "the same time, at this percentile",
+           shown="known", plain=True),
+    Metric("recovery_share", "Recovery", "share of all bytes", "share", LOWER,
+           of(Recovery, lambda f: share(f.spent, f.bytes) if f.spent else 0.0),
+           "gossip, requests, answers and counters; excludes event tags", shown="known"),
+
+    Metric("repairs", "Tree", "repairs", "count", NEITHER, of(Repairs, lambda f: f.joined),
+           "repairs of lost links that ended in a join", shown="known", compared=True),
+    Metric("seeking_median", "Tree", "seeking, median", "seconds", LOWER,
+           of(Tree, lambda f: percentile(f.seeking, 50)), "time from noticing the loss to joining", shown="known",
+           compared=True),
+    Metric("seeking_p95", "Tree", "seeking, 95th percentile", "seconds", LOWER,
+           of(Tree, lambda f: percentile(f.seeking, 95)), "the same time, at this percentile", shown="known",
+           compared=True, plain=True),
+    Metric("outage_count", "Tree", "radio losses of tree links", "count", NEITHER,
+           of(Waits, lambda f: f.counted), "losses where another radio path still connected the ends",
+           shown="known", compared=True),
+    Metric("outage_noticed", "Tree", "noticed, median", "seconds", LOWER, of(Waits, lambda f: f.noticed),
+           "time from the radio loss until an end closed the link", shown="known", compared=True),
+    Metric("outage_median", "Tree", "one tree again, median", "seconds", LOWER, of(Waits, lambda f: f.median),
+           "time from the radio loss until the ends share a tree", shown="known", compared=True),
+    Metric("outage_p95", "Tree", "one tree again, 95th perc.", "seconds", LOWER, of(Waits, lambda f: f.p95),
+           "95th percentile of the time until the ends share a tree", shown="known", compared=True, plain=True),
+    Metric("outage_worst", "Tree", "one tree again, worst", "seconds", LOWER, of(Waits, lambda f: f.worst),
+           "including waits that were cut short", shown="known"),
+    Metric("outage_prompt", "Tree", "one tree again within 2 s", "share", HIGHER,
+           of(Waits, lambda f: f.prompt), "share of tree link radio losses repaired within 2 s", shown="known",
+           compared=True, plain=True),
+    Metric("outage_cut_short", "Tree", "waits cut short", "count", NEITHER, of(Waits, lambda f: f.cut_short),
+           "the ends lost their last radio path, or the run ended", shown="some"),
+    Metric("outage_apart", "Tree", "losses that parted the ends", "count", NEITHER,
+           of(Waits, lambda f: f.apart), "no other radio path existed; excluded from the waits", shown="some"),
+    Metric("outage_returned", "Tree", "losses that went by", "count", NEITHER,
+           of(Waits, lambda f: f.returned), "radio contact returned before an end closed the link", shown="some"),
+    Metric("merges", "Tree", "merges", "count", NEITHER, of(Tree, lambda f: f.merges),
+           "times two trees merged into one", shown="known", compared=True, plain=True),
+    Metric("elections", "Tree", "elections", "count", NEITHER, of(Tree, lambda f: f.elections),
+           "leader elections", shown="known", compared=True, plain=True),
+    Metric("links_gained", "Tree", "links opened", "count", NEITHER, of(Tree, lambda f: f.gained),
+           "tree links opened, counting each incarnation", shown="known", compared=True, plain=True),
+    Metric("tree_share", "Tree", "connected pairs in one tree", "share", HIGHER,
+           of(Shape, lambda f: share(f.tree_pairs.sum(), f.radio_pairs.sum())),
+           "share of the host pairs connected by radio", shown="known", compared=True),
+    Metric("whole_share", "Tree", "one tree per partition", "share", HIGHER,
+           of(Shape, lambda f: share((f.tree_pairs == f.radio_pairs).sum(), len(f.radio_pairs))),
+           "share of the time", shown="known"),
+
+    Metric("exchanges", "Exchanges", "links exchanged", "count", NEITHER, of(Exchanges, lambda f: f.done),
+           "tree links replaced on purpose, while they still worked", shown="known", compared=True),
+    Metric("exchange_time", "Exchanges", "duration, mean", "seconds", LOWER,
+           of(Exchanges, lambda f: share(f.seconds, f.done)), "from LOCK to UNLOCK at the initiator", shown="known"),
+    Metric("exchanges_refused", "Exchanges", "attempts refused", "count", LOWER, of(Exchanges, lambda f: f.refused),
+           "the cycle was locked already, or had changed", shown="some"),
+    Metric("exchanges_fell_back", "Exchanges", "fell back", "count", LOWER, of(Exchanges, lambda f: f.fell_back),
+           "a link or a broker of the cycle failed during the exchange", shown="known", compared=True),
+    Metric("exchanges_unfinished", "Exchanges", "unfinished", "count", LOWER, of(Exchanges, lambda f: f.unfinished),
+           "the initiator went down during the exchange, or the run ended", shown="some"),
+    Metric("exchange_queued", "Exchanges", "events held back", "count", LOWER, of(Exchanges, lambda f: f.queued),
+           "events that waited at the new link", shown="some"),
+    Metric("exchange_queue_time", "Exchanges", "time held back, mean", "seconds", LOWER,
+           of(Exchanges, lambda f: share(f.queued_seconds, f.queued)), "their wait", shown="known", plain=True),
+
+    Metric("links_abandoned", "Protocol", "lost links not replaced", "count", NEITHER,
+           of(Protocol, lambda f: f.links_abandoned), "times a node stopped looking for a replacement", shown="some"),
+    Metric("tables_repaired", "Protocol", "tables repaired", "count", NEITHER,
+           of(Protocol, lambda f: f.tables_repaired), "times a digest revealed a wrong subscription table",
+           shown="some"),
+    Metric("order_given_up", "Protocol", "ordering given up", "count", LOWER, of(Protocol, lambda f: f.order_given_up),
+           "times a broker released events early during a link exchange", shown="some"),
+    Metric("message_fragments", "Protocol", "message fragments", "count", NEITHER, of(Protocol, lambda f: f.fragments),
+           "parts of large messages; they count as link traffic, even for events", shown="some"),
+
+    Metric("local_expected", "Totals", "local expected", "count", NEITHER,
+           of(Beside, lambda f: f.local_expected), "event-subscriber pairs at the publisher's own host",
+           shown="never"),
+    Metric("deliveries", "Totals", "deliveries", "count", NEITHER, of(Sent, lambda f: f.deliveries),
+           "deliveries to hosts other than the publisher's, in the whole run", shown="never"),
+    Metric("messages", "Totals", "messages", "count", LOWER, of(Sent, lambda f: f.messages),
+           "sent in the whole run", shown="never"),
+    Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent in the whole run",
+           shown="never"),
+]  # fmt: skip
+OURS = tuple(METRICS)  # without those from outside the checkout
+
+
+def _from_outside() -> list[Metric]:
+    """The metrics of others (docs/how-to/plugins.md). Raises PluginError."""
+    found: list[Metric] = []
+    for part in plugins.discover(plugins.METRICS):
+        for metric in part.value if isinstance(part.value, list | tuple) else [part.value]:
+            if not isinstance(metric, Metric):
+                raise plugins.PluginError(
+                    f"{part.source}: found {type(metric).__name__} among its metrics; expected Metric"
+                )
+            if metric.form not in FORMS or metric.key in (known.key for known in (*OURS, *found)):
+                raise plugins.PluginError(
+                    f"{part.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
+                    f"forms {', '.join(FORMS)} and another key"
+                )
+            if (group := metric.computed.facts) not in (groups := {known.computed.facts for known in OURS}):
+                raise plugins.PluginError(
+                    f"{part.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group of "
+                    f"facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
+                )
+            found.append(replace(metric, says=f"{metric.says} (from {part.source}, sha256 {part.sha256[:12]})"))
+    return found
+
+
+METRICS += _from_outside()
+BY_KEY = {metric.key: metric for metric in METRICS}
+UNITS = {
+    "count": "",
+    "number": "",
+    "share": "0 to 1",
+    "seconds": "s",
+    "bytes": "B",
+    "rate": "B/s",
+    "frequency": "1/min",
+    "power": "dBm",
+    "gain": "dB",
+}
+
+
+def numbers(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
+    """The metrics of these facts, by key, in the order of METRICS; nan for those of `unknown` kinds of facts."""
+    known = {type(group): group for group in facts}
+    there = [
+        (metric, metric.computed.facts)
+        for metric in METRICS
+        if metric.computed.facts in known or metric.computed.facts in unknown
+    ]
+    return {metric.key: metric.computed.by(known[kind]) if kind in known else math.nan for metric, kind in there}

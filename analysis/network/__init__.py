@@ -1,0 +1,1 @@
+"""The network over time: uptime, contacts, reachability and the overlay tree."""

@@ -1,0 +1,1 @@
+"""Spark sessions, the analysis plan and the pcap data source."""

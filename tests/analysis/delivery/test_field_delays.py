@@ -1,0 +1,131 @@
+"""One-way delays of a field run whose clocks are known: what the clocks may be wrong by is withheld, and all else is
+right within it."""
+
+from __future__ import annotations
+
+import json
+import math
+
+import pandas as pd
+import pytest
+
+from roamcast.analysis import analyse
+from roamcast.analysis.io.run import Rules
+from roamcast.emulation.field.collect import collect
+from roamcast.node.config import NodeConfig
+from tests.support.field_logs import HASH, WALK, WANTED, record, write
+
+BORN = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest
+SECONDS = 40
+
+
+def delay(source: int, to: int, k: int) -> float:
+    """True s from the k-th publication to its delivery: 20 ms and more to and from node 1, 8 ms and more between 0 and
+    2, and not the same both ways."""
+    return (0.02 if 1 in (source, to) else 0.008) + 0.002 * (k % 30) + (0.001 if source < to else 0.0)
+
+
+def cards(folder, wanted=(0, 1, 2)):
+    lives = {
+        node: [
+            record(0, node, "node_started", epoch=100, version="1"),
+            record(0, node, "clock", wall=WALK + BORN[node] + node),
+            record(0.1, node, "subscribed", client="a", filter='kind = "walk"', hash=HASH, constraints=WANTED),
+        ]
+        for node in wanted
+    }
+    for k in range(10, 10 + SECONDS):
+        for source in wanted:
+            t, event = k + source / 4, f"{source}.100.{k - 9}"
+            lives[source].append(
+                record(
+                    t - BORN[source],
+                    source,
+                    "published",
+                    client="a",
+                    event=event,
+                    bytes=0,
+                    attributes=[{"name": "kind", "value": {"s": "walk"}}],
+                )
+            )
+            for node in set(wanted) - {source}:
+                lives[node].append(
+                    record(
+                        t + delay(source, node, k) - BORN[node],
+                        node,
+                        "delivered",
+                        client="a",
+                        event=event,
+                        hops=1,
+                        published=t - BORN[source],
+                        recovered=False,
+                    )
+                )
+    for node in wanted:
+        lives[node] = [
+            *sorted(lives[node], key=lambda one: one["t"]),
+            record(70 - BORN[node] + (node == 1), node, "node_stopped", epoch=100),
+        ]
+    return write(folder, **{f"n{node}": life for node, life in lives.items()})
+
+
+def outcomes(run):
+    pairs = pd.read_parquet(run / "tables" / "outcomes.parquet")
+    return pairs[~pairs.local & ~pairs.node_down]
+
+
+@pytest.mark.extended
+def test_what_clocks_may_be_wrong_by_is_withheld_and_the_rest_is_true_within_it(spark, tmp_path):
+    collect([cards(tmp_path / "cards")], tmp_path / "run", NodeConfig())
+    wrong = {
+        clock["node"]: clock["wrong"]
+        for clock in json.loads((tmp_path / "run" / "manifest.json").read_text())["clocks"]
+    }
+    assert wrong[1] == 0.0 and 0.015 < wrong[0] < 0.025 and 0.015 < wrong[2] < 0.025
+    summary = analyse(tmp_path / "run")
+    pairs = outcomes(tmp_path / "run")
+    assert len(pairs) > 100 and pairs.in_time.all()
+    ways = zip(pairs.source, pairs.node, pairs.event, strict=True)
+    true = pd.Series(
+        [delay(source, node, int(event.split(".")[2]) + 9) for source, node, event in ways], index=pairs.index
+    )
+    measured = pairs.delivered - pairs.published
+    assert pairs.clocks_apart.tolist() == pytest.approx(
+        [wrong[source] + wrong[node] for source, node in zip(pairs.source, pairs.node, strict=True)]
+    )
+    # as bounded, and not by luck
+    assert ((measured - true).abs() <= pairs.clocks_apart + 1e-6).all() and (measured - true).abs().max() > 1e-4
+    withheld = pairs.latency.isna()
+    assert (withheld == (pairs.clocks_apart > measured)).all() and 10 < withheld.sum() < len(pairs) / 2
+    assert set(zip(pairs[withheld].source, pairs[withheld].node, strict=True)) >= {(0, 2), (2, 0)}
+    numbers = summary.numbers[0]
+    assert numbers["latency_withheld"] == withheld.sum() and numbers["delivered"] == len(pairs)
+    assert numbers["latency_median"] == pytest.approx(measured[~withheld].median(), abs=1e-9)
+    [note] = [note for note in summary.notes if "withheld" in note]
+    assert note.startswith(f"the one-way delays of {withheld.sum()} of {len(pairs)} deliveries in time are withheld")
+    assert "two clocks may differ by up to" in note and "the other, slower deliveries" in note
+    assert note.partition(" (")[0] in (tmp_path / "run" / "report.html").read_text()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("spoiled", [{"by": "wall clock", "wrong": None}, {"by": "one way", "wrong": 0.001}])
+def test_a_clock_without_a_bound_leaves_no_delay_of_its_node(spark, tmp_path, spoiled):
+    collect([cards(tmp_path / "cards")], tmp_path / "run", NodeConfig())
+    path = tmp_path / "run" / "manifest.json"
+    manifest = json.loads(path.read_text())
+    [clock] = [clock for clock in manifest["clocks"] if clock["node"] == 2]
+    clock |= spoiled
+    path.write_text(json.dumps(manifest))
+    notes = analyse(tmp_path / "run").notes
+    pairs = outcomes(tmp_path / "run")
+    of_two = (pairs.source == 2) | (pairs.node == 2)
+    assert pairs.latency[of_two].isna().all() and pairs.latency[~of_two].notna().any() and pairs.in_time.all()
+    assert any("the clocks of nodes 2 have no bound" in note for note in notes)
+
+
+def test_the_clocks_of_one_machine_withhold_nothing():
+    rules = Rules((0.0, 1.0), 0.0, 1.0, True, False, True)
+    assert rules.apart(0, 1) is None and rules._replace(clocks={0: 0.1, 1: 0.2}).apart(0, 1) == pytest.approx(0.3)
+    assert (
+        math.isinf(rules._replace(clocks={0: 0.1}).apart(0, 1)) and rules._replace(clocks={0: 0.1}).apart(0, 0) is None
+    )

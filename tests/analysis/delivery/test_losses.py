@@ -1,0 +1,252 @@
+"""Where an event ended in the tree, and which reason that is."""
+
+from __future__ import annotations
+
+import ast
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from roamcast.analysis.delivery.loss_causes import DROPS
+from roamcast.analysis.findings import findings
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
+from tests.analysis.support.rundirs import Log
+
+ROOT = Path(__file__).resolve().parents[3]
+
+
+@pytest.fixture(scope="module")
+def outcomes(tmp_path_factory, study):
+    """Hosts 0-1-2-3 in a row and 4 beside 1; all links stay. Clients at 3 and 4."""
+    log = Log(5, 60.0)
+    log.up(*range(5))
+    links = {}
+    for i, j in ((0, 1), (1, 2), (2, 3), (1, 4)):
+        log.contact(i, j, 0.0)
+        links[i, j] = log.link(i, j, 1.0)
+    for host in (3, 4):
+        log.subscribe(host, 2.0, "app", [], "00")
+
+    def event(number: int, *to: tuple[int, int], came: tuple[int, ...] = ()) -> str:
+        name, t = f"0.1.{number}", 10.0 + number
+        log.publish(0, t, name, {})
+        log.add(0, t, "forwarded", event=name, to=[links[0, 1]], **{"from": None})
+        log.add(1, t, "forwarded", event=name, to=[links[pair] for pair in to], **{"from": links[0, 1]})
+        for host in came:
+            log.deliver(host, t + 0.1, name, 2, t)
+        return name
+
+    event(1, (1, 4), came=(4,))  # 1 does not know that 3 wants it
+    event(2)  # 1 knows of nobody, and says so
+    third = event(3, (1, 2), (1, 4), came=(4,))
+    log.add(1, 13.1, "event_dropped", event=third, link=links[1, 2], reason="link_lost")
+    log.add(1, 13.2, "event_dropped", event=third, link=links[1, 2], reason="overflow")  # the later one is no cause
+    event(4, (1, 2), (1, 4), came=(4,))  # came to 2, which says nothing of it
+    fifth = "0.1.5"  # too many hops at 1, which forwards it to nobody
+    log.publish(0, 15.0, fifth, {})
+    log.add(0, 15.0, "forwarded", event=fifth, to=[links[0, 1]], **{"from": None})
+    for pair in ((1, 2), (1, 4)):
+        log.add(1, 15.0, "event_dropped", event=fifth, link=links[pair], reason="hops")
+    sixth = event(6, (1, 2), (1, 4), came=(4,))  # came to 3, whose client did not read
+    log.add(2, 16.1, "forwarded", event=sixth, to=[links[2, 3]], **{"from": links[1, 2]})
+    log.add(3, 16.1, "undelivered", client="app", event=sixth)
+    found = study(log.write(tmp_path_factory.mktemp("losses") / "run"))
+    return pd.read_parquet(found.run.tables / "outcomes.parquet").set_index(["event", "node"]).sort_index()
+
+
+@pytest.mark.parametrize(
+    "number, node, reason, detail, hop",
+    [
+        (1, 3, "stale_route", "did not know that it was wanted", (1, 2)),
+        (2, 3, "stale_route", "did not know that it was wanted", (1, 2)),
+        (2, 4, "stale_route", "did not know that it was wanted", (1, 4)),
+        (3, 3, "link_broke", "a link broke while it carried the event", (1, 2)),
+        (4, 3, "stale_route", "had no route onward", (1, 2)),
+        (5, 3, "stale_route", "limit of hops", (1, 2)),
+        (5, 4, "stale_route", "limit of hops", (1, 4)),
+    ],
+)
+def test_where_an_event_ended(outcomes, number, node, reason, detail, hop):
+    row = outcomes.loc[(f"0.1.{number}", node)]
+    assert row["reason"] == reason and detail in row["detail"] and (row["near"], row["far"]) == hop
+
+
+def chain(hosts: int = 3) -> tuple[Log, list[str]]:
+    """Hosts 0-1-2 with a client at 2, and their links."""
+    log = Log(hosts, 30.0, deadline=2.0)
+    log.up(*range(hosts))
+    for i in (0, 1):
+        log.contact(i, i + 1, 0.0)
+    log.subscribe(2, 2.0, "app", [], "00")
+    return log, [log.link(i, i + 1, 1.0) for i in (0, 1)]
+
+
+def reasons(log: Log, path: Path) -> dict[str, str]:
+    pairs = pd.read_parquet(findings(Local(), runs.read(log.write(path))).run.tables / "outcomes.parquet")
+    return dict(zip(pairs["event"], pairs["reason"], strict=True))
+
+
+@pytest.mark.extended
+def test_a_host_that_recovered_an_event_for_itself_is_not_blamed_for_keeping_it(tmp_path):
+    log, links = chain()
+    log.publish(0, 20.0, "0.1.1", {})
+    log.add(0, 20.0, "forwarded", event="0.1.1", to=links[:1], **{"from": None})
+    log.add(0, 20.0, "event_dropped", event="0.1.1", link=links[0], reason="overflow")
+    log.add(1, 21.0, "event_recovered", event="0.1.1", giver=0, rounds=1, seconds=0.5)
+    log.deliver(1, 21.0, "0.1.1", 1, 20.0)
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "overflow"}
+
+
+@pytest.mark.extended
+def test_an_event_that_still_waits_for_a_link_at_the_end_met_no_stale_route(tmp_path):
+    log, links = chain()
+    for number in (1, 2, 3):
+        log.publish(0, 20.0 + number, f"0.1.{number}", {})
+        log.add(0, 20.0 + number, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
+    log.add(1, 29.0, "forwarded", event="0.1.2", to=links[1:], published=22.0, **{"from": links[0]})
+    log.deliver(2, 29.1, "0.1.2", 2, 22.0)
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "stale_route", "0.1.2": "late", "0.1.3": "radio"}
+
+
+def sent(log: Log, links: list[str], number: int, t: float, passed: float | None = None) -> None:
+    """Host 0 publishes and queues an event, which host 1 passes on to its subscriber at `passed`, or never."""
+    name = f"0.1.{number}"
+    log.publish(0, t, name, {})
+    log.add(0, t, "forwarded", event=name, to=links[:1], published=t, **{"from": None})
+    if passed is not None:
+        log.add(1, passed, "forwarded", event=name, to=links[1:], published=t, **{"from": links[0]})
+        log.deliver(2, passed, name, 2, t)
+
+
+@pytest.mark.extended
+def test_an_event_behind_older_ones_that_stop_before_its_deadline_may_never_have_arrived(tmp_path):
+    log, links = chain()
+    sent(log, links, 1, 26.0, passed=29.9)
+    sent(log, links, 2, 28.0)
+    assert reasons(log, tmp_path / "run")["0.1.2"] == "unknown"
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "closed, other, reason",
+    [
+        (20.3, None, "unknown"),  # it may have come after that
+        (20.3, (20.1, 20.2), "stale_route"),  # a later event found the link open
+        (21.5, None, "stale_route"),
+        (21.5, (19.9, 21.4), "unknown"),  # behind an older one
+    ],
+)
+def test_an_event_may_find_the_next_link_closed(tmp_path, closed, other, reason):
+    log, links = chain()
+    log.add(1, closed, "link_lost", link=links[1], neighbor=2, reason="unanswered")
+    sent(log, links, 2, 20.0)
+    if other:
+        sent(log, links, 3 if other[0] > 20 else 1, *other)
+    assert reasons(log, tmp_path / "run")["0.1.2"] == reason
+
+
+@pytest.mark.extended
+def test_a_next_link_that_closed_before_the_event_was_queued_broke(tmp_path):
+    log, links = chain()
+    log.publish(0, 20.0, "0.1.1", {})
+    log.add(1, 20.1, "link_lost", link=links[1], neighbor=2, reason="unanswered")
+    log.add(0, 20.2, "forwarded", event="0.1.1", to=links[:1], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "link_broke"}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("fault, reason", [("radio", "link_broke"), ("host", "node_down")])
+def test_a_run_may_end_before_a_channel_gives_up(tmp_path, fault, reason):
+    log, links = chain()
+    log.contact(0, 2, 0.0)  # no link of the tree
+    if fault == "radio":
+        log.add(-1, 27.9, "radio_down", **{"from": 0, "to": 1})
+    else:
+        log.add(-1, 27.9, "host_down", host=1, how="crash")
+    sent(log, links, 1, 28.0)
+    assert reasons(log, tmp_path / "run") == {"0.1.1": reason}
+
+
+@pytest.mark.extended
+def test_a_sender_that_crashes_takes_no_event_with_it_that_had_arrived(tmp_path):
+    log, links = chain()
+    sent(log, links, 1, 20.0)
+    sent(log, links, 2, 20.5, passed=20.6)
+    sent(log, links, 3, 20.9)
+    log.add(-1, 21.0, "host_down", host=0, how="crash")
+    found = reasons(log, tmp_path / "run")
+    assert (found["0.1.1"], found["0.1.3"]) == ("stale_route", "node_down")
+
+
+@pytest.mark.extended
+def test_a_large_event_is_never_sent_only_once(tmp_path):
+    log, links = chain()
+    log.scenario["node"]["retransmission"] = False
+    for number, size in ((1, 0), (2, 3000)):
+        log.add(0, 20.0, "published", client="app", event=f"0.1.{number}", bytes=size, attributes=[])
+        log.add(0, 20.0, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "radio", "0.1.2": "stale_route"}
+
+
+@pytest.mark.extended
+def test_an_event_that_a_roaming_publisher_did_not_get_to_its_broker_met_no_stale_route(tmp_path):
+    """Host 3 is with broker 0 until 21 s, then with 1."""
+    log, links = chain(4)
+    log.scenario["workload"] = {"roam": [3]}
+    for turn, t in enumerate((5.0, 21.0)):
+        log.contact(3, turn, 0.0)
+        log.add(3, t, "moved_in", broker=turn, turn=turn, holders=[], away=None)
+    for number, t in ((1, 10.0), (2, 18.0), (3, 20.0)):
+        log.publish(3, t, f"3.1.{number}", {})
+    log.add(1, 21.1, "forwarded", event="3.1.2", to=links[1:], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"3.1.1": "stale_route", "3.1.2": "handoff", "3.1.3": "handoff"}
+
+
+@pytest.mark.extended
+def test_a_loss_at_the_publishers_own_host_is_not_blamed_on_the_tree(tmp_path):
+    log, _ = chain()
+    log.publish(2, 20.0, "2.1.1", {})
+    assert reasons(log, tmp_path / "run") == {"2.1.1": "unknown"}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("detour", "broken", "crashed"), [(True, "link_broke", "node_down"), (False, "apart", "partitioned")]
+)
+def test_a_fault_in_the_instant_of_sending_is_no_loss_of_the_radio(tmp_path, detour, broken, crashed):
+    log, links = chain()
+    if detour:
+        log.contact(0, 2, 0.0)
+    log.scenario["node"]["retransmission"] = False
+    log.add(-1, 20.0, "radio_down", **{"from": 0, "to": 1})
+    log.add(-1, 21.0, "radio_up", **{"from": 0, "to": 1})
+    log.add(-1, 25.0, "host_down", host=1, how="crash")
+    for number, t in ((1, 20.0), (2, 25.0)):
+        log.publish(0, t, f"0.1.{number}", {})
+        log.add(0, t, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"0.1.1": broken, "0.1.2": crashed}
+
+
+def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):
+    row = outcomes.loc[("0.1.6", 3)]
+    assert row["reason"] == "overflow" and "read too slowly" in row["detail"] and pd.isna(row["near"])
+
+
+def test_what_was_delivered_has_no_reason(outcomes):
+    assert outcomes["in_time"].sum() == 4 and outcomes[outcomes["in_time"]]["reason"].isna().all()
+
+
+@pytest.mark.extended
+def test_every_word_of_the_node_for_a_drop_has_its_reason():
+    calls = [
+        call
+        for path in (ROOT / "node").rglob("*.py")
+        for call in ast.walk(ast.parse(path.read_text()))
+        if isinstance(call, ast.Call) and call.args
+    ]
+    records = [call for call in calls if ast.unparse(call.args[0]) == "'event_dropped'"]
+    reasons = [keyword.value for call in records for keyword in call.keywords if keyword.arg == "reason"]
+    reasons += [call.args[-1] for call in calls if ast.unparse(call.func) == "self._record_drop"]
+    assert {reason.value for reason in reasons if isinstance(reason, ast.Constant)} == set(DROPS)

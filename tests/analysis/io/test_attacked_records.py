@@ -1,0 +1,93 @@
+"""Whatever a hostile datagram can make a node write is a record: it is collected, read and analysed."""
+
+from __future__ import annotations
+
+import json
+import sys
+
+import numpy as np
+import pytest
+
+from roamcast.analysis.findings import findings
+from roamcast.analysis.io import records, run
+from roamcast.analysis.report import html
+from roamcast.analysis.report.text import Summary
+from roamcast.analysis.spark.local import Local
+from roamcast.emulation.field import logs
+from roamcast.node import schema
+from roamcast.node.optimize.consensus import MAX_ESTIMATE
+from roamcast.node.schema.record_values import HOST_FIELDS
+from tests.analysis.support.rundirs import Log
+
+TOP = 2**32 - 1
+OF_THE_WORLD = ("radio_", "host_")
+# what the wire can bring into a field; the ends of a link that a message names need not be in order
+BROUGHT = {
+    **dict.fromkeys((*HOST_FIELDS, "holders", "cycle", "path", "epoch", "epochs", "turn", "counter"), TOP),
+    **dict.fromkeys(("cost", "expected"), 2 * MAX_ESTIMATE),
+    **dict.fromkeys(("hops", "depth"), 255),
+    "published": sys.float_info.max,
+}
+TEXTS = {
+    **dict.fromkeys(("link", "from", "to"), f"0-{TOP}.ffffffff"),
+    "rid": f"{TOP}-0.00000000",
+    "lost": "5-5.00000000",
+    "new": f"{TOP}-{TOP}.ffffffff",
+    "event": f"{TOP}.{TOP}.{TOP}",
+}
+KINDS = [kind for kind in schema.records() if not kind.startswith(OF_THE_WORLD)]
+
+
+def extreme(name: str, of: schema.RecordType) -> object:
+    if of.kind == "list":
+        return [] if of.items[0].kind == "struct" else [extreme(name, of.items[0])]
+    return TEXTS.get(name, "a") if of.kind == "text" else True if of.kind == "bool" else BROUGHT.get(name, 1)
+
+
+def fields(kind: str) -> dict:
+    return {name: extreme(name, of) for name, of in schema.records()[kind].fields.items()}
+
+
+def read(found: list[dict], owner: int = 0) -> list[str | None]:
+    lines = [json.dumps({"t": 1.0, "node": owner, **record}).encode() for record in found]
+    zeros = np.zeros(len(lines), dtype=np.int64)
+    return list(records.parse(records.Lines(lines, zeros + owner, zeros, zeros)).kind)
+
+
+def test_the_analysis_reads_the_extremes_of_every_kind():
+    assert read([{"kind": kind, **fields(kind)} for kind in KINDS]) == KINDS
+
+
+def test_collect_reads_the_extremes_of_every_kind(tmp_path):
+    lines = [json.dumps({"t": 1.0, "node": 0, "kind": kind, **fields(kind)}) + "\n" for kind in KINDS]
+    for text in lines:  # each alone, because `continued` makes claims about the lines around it
+        (tmp_path / "0.jsonl").write_text(text)
+        assert not [line for line in logs.read(tmp_path / "0.jsonl") if line.record is None]
+
+
+@pytest.mark.parametrize("kind", [kind for kind in schema.records() if kind not in KINDS and kind != "radio_traffic"])
+def test_the_world_names_only_its_hosts(kind):
+    """Tables are indexed by these."""
+    small = {name: 1 if name in HOST_FIELDS else value for name, value in fields(kind).items()}
+    assert read([{"kind": kind, **small}, {"kind": kind, **fields(kind)}], -1) == [kind, None]
+
+
+@pytest.mark.extended
+def test_strangers_change_no_delivery_and_size_no_table(tmp_path):
+    log = Log(3, 20.0, deadline=5.0)
+    log.up(0, 1, 2)
+    log.contact(0, 1, 0.0)
+    log.link(0, 1, 0.5)
+    for host in (1, 2):
+        log.subscribe(host, 1.0, "app", [], "00")
+    log.publish(0, 10.0, "0.1.1", {})
+    log.deliver(1, 10.1, "0.1.1", 1, 10.0)
+    log.add(0, 10.0, "forwarded", event="0.1.1", **{"from": None, "to": [TEXTS["link"]]})
+    own = ("node_started", "node_stopped", "published", "subscribed", "corrupted", "table_watched")
+    for kind in (kind for kind in KINDS if kind not in own):
+        ends = kind in ("link_lost", "moved_out", "session_closed")
+        log.add(2 if kind in ("moved_in", "moved_out", "let_in") else 0, 15.0 if ends else 5.0, kind, **fields(kind))
+    found = findings(Local(), run.read(log.write(tmp_path / "run")))
+    assert not found.ingest.malformed
+    assert (found.numbers["expected"], found.numbers["delivered"], found.numbers["unpublished"]) == (2, 1, 2)
+    assert str(TOP) in html.write(found, Summary("", [found.numbers], found.notes)).read_text()

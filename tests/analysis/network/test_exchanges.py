@@ -1,0 +1,73 @@
+"""A planned exchange is counted as such, and never as a lost link."""
+
+from __future__ import annotations
+
+import math
+from pathlib import Path
+
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis.findings import findings
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
+from tests.analysis.support.rundirs import Log
+from tests.support.command import here
+
+
+def triangle() -> Log:
+    log = Log(3, 30.0)
+    log.up(0, 1, 2)
+    for i, j in ((0, 1), (1, 2), (0, 2)):
+        log.contact(i, j, 0.0)
+    log.link(0, 1, 1.0, down=20.0, reason="silent")
+    return log
+
+
+@pytest.mark.extended
+def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
+    log = triangle()
+    log.link(1, 2, 1.0, down=10.0, reason="exchanged")
+    new = log.link(0, 2, 10.01)
+    for t, outcome, seconds in ((4.0, "busy", 0.1), (5.0, "no_path", 0.1), (8.0, "timeout", 3.0), (10.0, "done", 0.25)):
+        for host in range(3):
+            waits = {"queued": host, "queued_seconds": 0.5 * host}
+            log.add(host, t, "exchange_ended", new=new, initiator=host == 0, outcome=outcome, seconds=seconds, **waits)
+    for t in (3.9, 4.9, 5.0, 9.75, 29.9):
+        log.add(0, t, "exchange_started", new=new, cycle=[0, 1, 2], old=1, attempt=1)
+    log.add(2, 8.0, "order_given_up", new=new, reason="timeout", events=2)
+    whole = findings(Local(), runs.read(log.write(tmp_path / "run")))
+    assert {key: value for key, value in whole.numbers.items() if key.startswith("exchange")} == pytest.approx(
+        {
+            "exchanges": 1,
+            "exchange_time": 0.25,
+            "exchanges_refused": 2,
+            "exchanges_fell_back": 1,
+            "exchanges_unfinished": 1,
+            "exchange_queued": 12,
+            "exchange_queue_time": 0.5,
+        }
+    )
+    assert whole.links.lost == {"exchanged": 1, "silent": 1} and whole.links.broken == 1 and whole.outages.empty
+    assert whole.numbers["order_given_up"] == 1
+
+
+def test_a_run_without_exchanges_says_nothing_of_them(tmp_path):
+    assert math.isnan(findings(Local(), runs.read(triangle().write(tmp_path / "run"))).numbers["exchanges"])
+
+
+@pytest.mark.extended
+def test_a_run_that_could_have_exchanged_counts_zero_so_that_means_over_seeds_are_right(tmp_path):
+    log = triangle()
+    log.scenario["node"]["optimize"] = "mst"
+    assert findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["exchanges"] == 0
+
+
+def test_check_goes_on_after_a_wrong_file_and_warns_about_a_short_timer(tmp_path):
+    base = f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\n'
+    (tmp_path / "a.toml").write_text(base + 'order = "casual"\n')
+    (tmp_path / "b.toml").write_text(base + 'optimize = "ci"\nexchange_wait = 0.001\n')
+    (tmp_path / "c.toml").write_text(base + 'keys = "walk.keys"\n')
+    done = here("check", "a.toml", "b.toml", "c.toml", cwd=tmp_path)
+    assert done.returncode == 2 and "a.toml: node.order" in done.stderr and 'secret = "emulated"' in done.stderr
+    assert all(said in done.stdout + done.stderr for said in ("b.toml: OK", "exchange_wait: 0.001"))

@@ -1,0 +1,98 @@
+"""Means over seeds, their confidence intervals, and the printed table."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from roamcast.analysis.metrics.registry import METRICS
+from roamcast.analysis.quality.notes import Info, merge, of_fidelity
+from roamcast.analysis.report.text import Summary, seconds, show
+from roamcast.emulation.realtime import virtual
+
+
+def numbers(**some: float) -> dict[str, float]:
+    return {**{metric.key: 0 for metric in METRICS}, **some}
+
+
+def test_one_run_shows_its_numbers():
+    table = Summary(
+        "park", [numbers(expected=1200, ratio=0.5, latency_median=0.0123, lost_radio=3, bound=math.nan)]
+    ).table()
+    lines = table.splitlines()
+    assert lines[0] == "park"
+    assert any("1,200" in line for line in lines) and any("50.0 %" in line for line in lines)
+    assert any("12.3 ms" in line for line in lines)
+    assert any("Lost" in line and "radio" in line for line in lines) and "overflow" not in table
+    assert any("physical bound" in line and " - " in line for line in lines)
+
+
+def test_several_runs_show_mean_and_interval():
+    summary = Summary("park", [numbers(ratio=0.8), numbers(ratio=0.9), numbers(ratio=1.0)])
+    mean, half, runs = summary.estimate("ratio")
+    # t quantile of 2 degrees of freedom, 4.3027, times 0.1 / sqrt(3)
+    assert (mean, runs) == (pytest.approx(0.9), 3) and half == pytest.approx(4.30265 * 0.1 / math.sqrt(3), rel=1e-4)
+    assert show(summary.estimate("ratio"), "share") == "90.0 [65.2, 100.0] %"  # no share is above 1
+    lines = Summary("park", summary.numbers, seeds=[4, 7, 12]).table().splitlines()
+    assert [line for line in lines if " 7: delivery ratio 90.0 %" in line]
+
+
+@pytest.mark.parametrize(
+    "time, text",
+    [
+        (0.00125, "1.25 ms"),
+        (0.0123, "12.3 ms"),
+        (0.1234, "123 ms"),
+        (0.9996, "1.00 s"),
+        (1.234, "1.23 s"),
+        (61.25, "61.2 s"),
+        (1234.4, "1,234 s"),
+        (0.0, "0 ms"),
+        (0.00000125, "0.001 ms"),
+    ],
+)
+def test_a_time_has_three_significant_digits(time, text):
+    assert seconds(time) == text
+
+
+def test_runs_that_lack_a_number_do_not_count_in_its_mean():
+    summary = Summary("park", [numbers(latency_median=0.2), numbers(latency_median=math.nan)])
+    assert summary.estimate("latency_median") == (0.2, 0.0, 1)
+    assert summary["latency_median"] == 0.2
+
+
+def test_a_broken_safety_property_is_said():
+    assert "VIOLATED" in Summary("park", [numbers(), numbers(twice=1)]).table()
+    assert "holds" in Summary("park", [numbers()]).table()
+
+
+def test_the_brief_table_accounts_for_all_losses_and_shows_violations():
+    reasons = [metric for metric in METRICS if metric.section == "Lost"][:5]
+    losses = {metric.key: count for metric, count in zip(reasons, (1, 50, 2, 70, 4), strict=True)}
+    rows = Summary("park", [numbers(twice=1, **losses)]).brief_rows()
+    assert [row[1:3] for row in rows if row[0] in ("Correctness", "Lost")] == [
+        ("delivered twice", "1"),
+        (reasons[3].label, "70"),
+        (reasons[1].label, "50"),
+        ("3 other reasons", "7"),
+    ]
+
+
+def test_churn_changes_the_rows_of_the_brief_table_but_not_their_number():
+    calm, churning = (
+        {row[1] for row in Summary("park", [{m.key: 1.0 for m in METRICS} | {"host_churn": rate}]).brief_rows()}
+        for rate in (0.0, 0.5)
+    )
+    assert churning - calm == {"ratio, all subscribers", "host churn", "link churn"} and len(churning) == len(calm)
+
+
+def test_notes_of_several_runs_keep_their_level_and_are_not_repeated():
+    summary = Summary("park", [numbers()], merge([("a", ["shared", Info("fine")]), ("b", ["shared", "own"])]))
+    assert summary.warnings == ["shared", "b: own"]
+    assert "note: a: fine" in summary.table() and "fine" not in summary.table(brief=True)
+
+
+def test_virtual_time_is_not_a_warning():
+    notes = of_fidelity(virtual.annotate({"notes": ["wlan0 was removed"]}, "uml"))
+    assert Summary("park", [numbers()], notes).warnings == ["wlan0 was removed"]

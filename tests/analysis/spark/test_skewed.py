@@ -1,0 +1,70 @@
+"""Numbers that follow the rules, but mislead because of how a walk's programs and nodes come and go."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis.delivery.ordering import Step, check
+from roamcast.analysis.findings import findings
+from roamcast.analysis.io import run as runs
+from roamcast.analysis.spark.local import Local
+from tests.analysis.support.rundirs import Log
+
+
+def notes(log: Log, tmp_path, word: str) -> list[str]:
+    return [note for note in findings(Local(), runs.read(log.write(tmp_path / "run"))).notes if word in note]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("stays", "leaves", "ratio"), [(True, False, 25), (False, True, 75), (True, True, None)])
+def test_brief_subscriptions_get_a_note_if_they_would_change_the_ratio(tmp_path, stays, leaves, ratio):
+    """`stays`, `leaves`: whether the event reaches the client that stays, and the three that leave."""
+    log = Log(2, 30.0)
+    log.up(0, 1)
+    log.publish(0, 5.0, "0.1.1", {})
+    for client in "abcd":
+        log.subscribe(1, 1.0, client, [], "*")
+        if stays if client == "a" else leaves:
+            log.deliver(1, 5.1, "0.1.1", 1, 5.0, client)
+        if client != "a":
+            log.add(1, 6.0, "unsubscribed", client=client, filter="*", hash="*")
+    said = notes(log, tmp_path, "3 pairs do not count")
+    assert [note.rpartition(" be ")[2] for note in said] == ([f"{ratio}.0 %"] if ratio else [])
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("world", "lost", "noted"), [("field", 29.0, True), ("field", 20.0, False), ("sim", 29.0, False)]
+)
+def test_links_that_end_with_a_walk_get_a_note(tmp_path, world, lost, noted):
+    log = Log(2, 30.0, world=world)
+    log.manifest["clocks"] = [{"node": node, "epoch": 1, "by": "machine", "wrong": 0.0} for node in (0, 1)]
+    log.up(0, 1)
+    log.link(0, 1, 1.0, 10.0)
+    log.link(0, 1, 11.0, lost, nonce=2)
+    for node in 0, 1:
+        log.add(node, 29.0 + node, "node_stopped", epoch=1)
+    assert [note[:6] for note in notes(log, tmp_path, "stopped for good")] == ["1 of 2"] * noted
+
+
+@pytest.mark.parametrize(
+    ("asked", "clients", "noted"), [("fifo", "ab", True), ("fifo", "aa", False), ("causal", "ab", False)]
+)
+def test_an_order_that_cannot_be_violated_gets_a_note(asked, clients, noted):
+    steps = [Step(t, (0, 1, client), f"e{t}", True) for t, client in enumerate(clients)]
+    assert bool(check(asked, steps).notes()) == noted
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("delivered", "ratios"), [(15.0, []), (15.1, ["50.0 %"])])
+def test_a_client_that_left_and_came_back_is_served_only_by_the_deadline(tmp_path, delivered, ratios):
+    log = Log(2, 30.0)
+    log.up(0, 1)
+    log.publish(0, 5.0, "0.1.1", {})
+    for client in "ab":
+        log.subscribe(1, 1.0, client, [], "*")
+    log.deliver(1, 5.1, "0.1.1", 1, 5.0, "a")
+    log.add(1, 6.0, "unsubscribed", client="b", filter="*", hash="*")
+    log.subscribe(1, 14.0, "b", [], "*")
+    log.deliver(1, delivered, "0.1.1", 1, 5.0, "b")
+    assert [note.rpartition(" be ")[2] for note in notes(log, tmp_path, "not count")] == ratios

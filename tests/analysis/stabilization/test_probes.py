@@ -1,0 +1,31 @@
+"""Probes tell sets of filters apart exactly when they match different events."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis.stabilization.probes import matched
+from roamcast.node.filters import parse
+
+
+@pytest.mark.parametrize(
+    "whole, first, second, same",
+    [
+        ("x > 1", "x > 1 and x < 5", "x >= 5", True),
+        ("x > 1", "x > 1 and x < 5", "x > 5", False),
+        ("x > 1 and x < 1.001", "x > 2 and x < 1", "x > 3 and x < 1", False),
+        ("x > 1 and y = 2", "x > 1 and y = 2 and z = true", "x > 3 and y = 2", False),
+        ("s prefix 'a'", "s = 'a'", "s prefix 'ab'", False),
+        ("s prefix 'a'", "s prefix 'a' and s suffix 'z'", "s prefix 'a'", True),
+        ("*", "x > 1", "x <= 1", False),
+    ],
+)
+def test_two_filters_against_one(whole, first, second, same):
+    found = matched({text: parse(text).as_record() for text in (whole, first, second)})
+    assert (found[whole] == found[first] | found[second]) == same
+
+
+def test_an_overlap_across_attributes_gets_a_probe():
+    filters = {text: parse(text).as_record() for text in ("x > 1", "y = 2", "x < 0")}
+    found = matched(filters, [("x > 1", "y = 2"), ("x > 1", "x < 0")])
+    assert found["x > 1"] & found["y = 2"] and not found["x > 1"] & found["x < 0"]
