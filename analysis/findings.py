@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,46 +11,28 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
+import pyarrow as pa
+import pyarrow.parquet as pq
 
+from roamcast import mobility
 from roamcast.analysis.captures import fades, signal
-from roamcast.analysis.delivery import evidence, safety
 from roamcast.analysis.delivery import ordering as order
-from roamcast.analysis.delivery.constraints import OPERATORS, Filters, fits
-from roamcast.analysis.delivery.expected import Wishes
+from roamcast.analysis.delivery import safety
+from roamcast.analysis.delivery.constraints import OPERATORS, fits
 from roamcast.analysis.delivery.loss_causes import WITHOUT_RADIO
-from roamcast.analysis.delivery.outcomes import Known
-from roamcast.analysis.delivery.safety import Ends
+from roamcast.analysis.delivery.outcomes import EventTotals
+from roamcast.analysis.delivery.state import build_state
 from roamcast.analysis.io import warehouse
 from roamcast.analysis.io.ingest import Ingest
 from roamcast.analysis.io.run import Run, some, with_end
-from roamcast.analysis.metrics import overhead, recovery, registry
+from roamcast.analysis.metrics import overhead, recovery
 from roamcast.analysis.metrics.aggregate import Breakdown
+from roamcast.analysis.metrics.collect import class_totals, run_metrics
 from roamcast.analysis.metrics.facts import (
-    AllPairs,
-    Beside,
-    Breaches,
-    Cost,
-    Delivered,
-    Exchanges,
-    Fades,
     Healing,
-    Lost,
-    Ordered,
-    Recovery,
-    Repairs,
-    Roaming,
-    Sent,
-    Shape,
-    Signals,
-    Tree,
-    Waits,
 )
 from roamcast.analysis.network import intervals, outages, roaming, tree
 from roamcast.analysis.network import uptime as lives
-from roamcast.analysis.network.attachments import Attached
-from roamcast.analysis.network.churn import measure_churn
-from roamcast.analysis.network.fragments import Forest, Standings
-from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.quality import incidents, unrecorded
 from roamcast.analysis.quality import messages as remarks
 from roamcast.analysis.quality.outsiders import Outsiders, outsiders
@@ -59,9 +40,6 @@ from roamcast.analysis.spark import pipeline
 from roamcast.analysis.spark.local import Context
 from roamcast.analysis.stabilization import recovery_time
 from roamcast.util.stages import stage
-
-# kinds of facts that a run may lack; their metrics are nan then
-MAY_LACK = (Exchanges, Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
 
 
 @dataclass
@@ -101,7 +79,7 @@ class Findings:
     @property
     def numbers(self) -> dict[str, float]:
         """The headline numbers by key (metrics.METRICS); nan where there is nothing to divide."""
-        return registry.numbers(*_facts(self), unknown=MAY_LACK)
+        return run_metrics(self)
 
 
 def findings(context: Context, run: Run) -> Findings:
@@ -133,23 +111,25 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     living, contacts = _brokers(spans, {*run.roaming, *devices, *outside.bystanders})
     audit = recovery_time.audit(run, found, spans)
     with stage("judge events, follow the tree"), ThreadPoolExecutor(1) as pool:  # tasks are at work meanwhile
-        known = _known(run, found, spans, cut, hosts, attached, end, outside)._replace(gaps=audit.gaps)
+        movement = _movement(run)
+        known = build_state(run, found, spans, cut, hosts, attached, end, outside, audit.gaps, movement)
         judging = pool.submit(pipeline.judge, context, known, found.counts, folder)
         shape = tree.over_time(living, contacts, spans.tree_links, run.ended, hosts)
         waits = outages.outages(spans.tree_links, contacts, living, end)
-        ordered = None if run.order is None else order.check(run.order, order.steps(folder))
+        ordered = None if run.order is None else order.check(run.order, order.steps(_order_tables(folder)))
         judged, counted = judging.result()
-    sums, named, came = pipeline.added(judged)
+    totals = EventTotals.merge(judged)
+    sums, named = totals.sums, totals.lives
     sent = overhead.by_type(found.sums)
     sent["cost"] = overhead.normalized(sent, sums["misrouted"])
-    moves = None if attached is None else roaming.moves(run, tables, attached, _came(came))
+    moves = None if attached is None else roaming.moves(movement, tables, attached, totals.attachments)
     heard, unread = _signals(context, run, folder)
-    episodes = recovery_time.episodes(run, tables["corrupted"], audit, [at for one in judged for at in one.spoiled])
+    episodes = recovery_time.episodes(run, tables["corrupted"], audit, list(totals.spoiled))
     whole = Findings(
         run=run,
         ingest=found,
         parts=counted,
-        violations=safety.violations(one.breaches for one in judged),
+        violations=safety.violations([totals.breaches]),
         order=ordered,
         sent=sent,
         misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},
@@ -207,63 +187,10 @@ def _all_notes(whole: Findings, cut: pd.DataFrame, of_captures: list[str]) -> li
     ]
 
 
-def _came(came: Mapping[int, tuple[float, int]]) -> pd.DataFrame:
-    """What came to clients that roam, a row an attachment: events.added."""
-    firsts = [first if first < math.inf else math.nan for first, _ in came.values()]  # only duplicates came
-    return pd.DataFrame(
-        {"first": firsts, "duplicates": [again for _, again in came.values()]},
-        index=list(came),
-    )
-
-
-def _known(
-    run: Run,
-    found: Ingest,
-    spans: intervals.Intervals,
-    cut: pd.DataFrame,
-    hosts: int,
-    attached: pd.DataFrame | None,
-    end: float,
-    outside: Outsiders,
-) -> Known:
-    """What every task that judges events has a copy of."""
-    tables, links = found.tables, spans.tree_links
-    sessions = None if attached is None else roaming.sessions(tables, spans.lives, end)
-    if attached is not None:  # an event's way begins or ends with one
-        links = pd.concat([links, roaming.as_links(attached)], ignore_index=True)
-    filters = tables["subscribed"].drop_duplicates("hash")
-    stopped = tables["node_stopped"]
-    numbers = found.sums["numbers"]
-    ends = Ends(
-        _lossy(run),
-        {f"{node}.{epoch}" for node, epoch in zip(stopped["node"], stopped["epoch"], strict=True)},
-        {} if numbers.empty else numbers.groupby("life")["number"].max().to_dict(),
-        {} if numbers.empty else numbers.groupby("life")["first"].min().to_dict(),
-    )
-    return Known(
-        run.rules,
-        Wishes(spans.wants, spans.held, spans.lives),
-        Filters(dict(zip(filters["hash"], filters["constraints"], strict=True))),
-        ContactGraph.of(outside.without_bystanders(spans.radio_links), spans.lives, hosts),
-        Forest(links, spans.tree_ends),
-        Standings(_standings(tables)),
-        evidence.evidence(run, found, spans, cut),
-        ends,
-        None if attached is None else Attached(attached, run.roaming),
-        None if sessions is None else Attached(sessions),
-        unseen=outside.brokers | outside.devices,
-    )
-
-
 def _keep(frame: pd.DataFrame, folder: Path, name: str) -> None:
     """Write a table. Handed over as a file, since no letter of a path means anything then."""
     with (folder / f"{name}.parquet").open("wb") as file:
         frame.to_parquet(file, index=False)
-
-
-def _lossy(run: Run) -> Collection[int] | None:
-    """Hosts of whose records the last may be lost; None for all."""
-    return run.silent if run.in_order and run.world != "field" else None
 
 
 def _brokers(spans: intervals.Intervals, others: set[int]) -> tuple[pd.DataFrame, pd.DataFrame]:
@@ -323,13 +250,13 @@ def _notes(whole: Findings) -> list[str]:
     if not sum(found.counts.values()):
         notes.append("the run left no records")
     notes += _contradictions(whole)
-    counted = _class(whole.parts, "counted")
+    counted = class_totals(whole.parts, "counted")
     if not counted["expected"]:
         notes.append(remarks.NOTHING_EXPECTED)
     notes += remarks.left_early(whole.odd["left"], whole.odd["left_served"], counted["expected"], counted["delivered"])
     if whole.run.world == "field":
         notes += tree.switched_off(found.tables["link_lost"], whole.lives)
-    early = int(counted["early"] + _class(whole.parts, "local")["early"])
+    early = int(counted["early"] + class_totals(whole.parts, "local")["early"])
     if early:
         notes.append(
             f"{early} deliveries are recorded before their publication: clocks or records are wrong, and so "
@@ -431,97 +358,12 @@ def _apart(whole: Findings) -> list[str]:
     return notes
 
 
-def _class(parts: Breakdown, name: str) -> dict[str, Any]:
-    rows = parts.classes[parts.classes["class"] == name]
-    empty: dict[str, Any] = {
-        "expected": 0,
-        "delivered": 0,
-        "reachable": 0,
-        "repeats": 0,
-        "impossible": 0,
-        "recovered": 0,
-        "early": 0,
-        "withheld": 0,
-        "hops_sum": math.nan,
-        "percentiles": None,
-    }
-    return rows.iloc[0].to_dict() if len(rows) else empty
+def _movement(run: Run) -> mobility.Movement | None:
+    try:
+        return mobility.read(run.path / "trace.movements.gz", "bonnmotion")
+    except (OSError, mobility.TraceError):
+        return None
 
 
-def _host_seconds(whole: Findings) -> float:
-    """The uptime of the hosts that left records. Without a start record, a host's traffic is spread over the run."""
-    recorded = whole.lives[~whole.lives["node"].isin(whole.run.silent)]
-    unknown = set(whole.ingest.nodes) - set(recorded["node"])
-    return overhead.uptime(recorded, 0.0, whole.run.ended) + len(unknown) * whole.run.ended
-
-
-def _facts(whole: Findings) -> list[object]:
-    """The groups that metrics are computed from; what this run cannot give is left out."""
-    run, known, counted = whole.run, whole.run.radio_known, _class(whole.parts, "counted")
-    local, reasons = _class(whole.parts, "local"), whole.parts.reasons.groupby("reason")["expected"].sum()
-    told = whole.ingest.counts.get("traffic", 0) > 0
-    messages, octets = (int(whole.sent[column].sum()) if told else math.nan for column in ("messages", "bytes"))
-    down, hosts = _class(whole.parts, "node_down"), len({*run.hosts, *whole.lives["node"]})
-    groups: list[object] = [
-        delivered(counted, known),
-        AllPairs(int(counted["expected"] + down["expected"]), int(counted["delivered"] + down["delivered"])),
-        measure_churn(whole.lives, whole.contacts if known else None, hosts, run.rules.window),
-        Beside(
-            int(local["expected"]),
-            int(local["delivered"]),
-            int(down["expected"] + _class(whole.parts, "local_down")["expected"]),
-            int(whole.unrecorded["missing"].sum()),
-        ),
-        Lost({str(reason): int(pairs) for reason, pairs in reasons.items()}),
-        Breaches(**{violation.name: violation.deliveries for violation in whole.violations}),
-        Sent(whole.deliveries["remote"], messages, octets, _host_seconds(whole)),
-        Cost(
-            overhead.cost(whole.sent, run.treeless),
-            whole.links.broken,
-            whole.misrouted["sent"],
-            whole.misrouted["misrouted"],
-            math.nan if run.treeless else whole.deliveries["duplicates"],
-            whole.traffic["airtime"],
-            run.ended,
-        ),
-        whole.order.facts if whole.order else None,
-        tree.exchanges(
-            whole.ingest.sums["exchange_ended"], whole.ingest.counts.get("exchange_started", 0), run.exchanges
-        ),
-        whole.healed,
-        incidents.protocol_facts(whole.ingest.counts, whole.sent),
-        signal.facts(whole.heard),
-        signal.fade_facts(whole.heard),
-        roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
-        recovery.facts(whole.recoveries, whole.sent),
-    ]
-    if not run.treeless and run.scenario.get("node", {}).get("tree") != "colored":  # which records no repairs
-        groups += [
-            Repairs(_ended(whole.repairs, "repair")),
-            Tree(_ended(whole.repairs, "merge"), whole.links.elections, whole.links.gained, whole.seeking_times),
-        ]
-    if not run.treeless and known and not whole.outsiders.brokers:
-        groups += [
-            outages.waits(whole.outages),
-            Shape(whole.shape["radio_pairs"].to_numpy(), whole.shape["tree_pairs"].to_numpy()),
-        ]
-    return [group for group in groups if group is not None]
-
-
-def delivered(counts: Mapping[str, Any], radio_known: bool) -> Delivered:
-    """From a row of one of the frames of Breakdown."""
-    return Delivered(
-        int(counts["expected"]),
-        int(counts["delivered"]),
-        counts["reachable"] if radio_known else math.nan,
-        int(counts["impossible"]) if radio_known else 0,
-        counts["percentiles"],
-        counts.get("hops_sum", math.nan),
-        int(counts.get("recovered", 0)),
-        int(counts.get("withheld", 0)),
-    )
-
-
-def _ended(repairs: pd.DataFrame, cause: str) -> int:
-    """How many by joining."""
-    return int(repairs[(repairs["cause"] == cause) & (repairs["outcome"] == "joined")]["count"].sum())
+def _order_tables(folder: Path) -> dict[str, pa.Table]:
+    return {kind: pq.read_table(path) for kind in order.KINDS if (path := folder / f"{kind}.parquet").is_dir()}

@@ -9,7 +9,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 # The kinds of records that name an event, and what of each is needed to judge it, in this order.
-TOLD = {
+EVENT_FIELDS = {
     "published": ["t", "node", "client", "attributes", "bytes"],
     "forwarded": ["t", "node", "from", "to"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
@@ -34,7 +34,7 @@ class Event:
 
     def __init__(self, name: str, told: dict[str, list[tuple[Any, ...]]]) -> None:
         self.name = name
-        self.told = told  # kind -> a tuple of what TOLD names, a record
+        self.told = told  # kind -> a tuple of what EVENT_FIELDS names, a record
         first = min(self.of("published"), key=lambda record: record[:3], default=(None, None, None, None))
         # the first publication on record: s, and the host that it is of; None where there is none
         self.at: float | None = first[0]
@@ -81,14 +81,14 @@ class Published(Event):
     source: int
 
 
-def named(table: pa.Table, kind: str) -> pa.Table:
+def event_columns(table: pa.Table, kind: str) -> pa.Table:
     """The columns of a kind's table that are needed, `event` first; without rows that name no event."""
     if kind == "refused":
         found = pc.struct_field(pc.extract_regex(table["what"], _REFUSED), "event")
         table = table.append_column("event", found).filter(pc.is_valid(found))
     elif kind == "limit_reached":
         table = table.filter(pc.is_valid(table["event"]))
-    return table.select(["event", *TOLD[kind]])
+    return table.select(["event", *EVENT_FIELDS[kind]])
 
 
 def events(tables: Iterable[tuple[str, pa.Table]]) -> Iterator[Event]:

@@ -13,7 +13,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from roamcast.analysis.delivery.event import SIGNS, TOLD, Event, Published
+from roamcast.analysis.delivery.event import EVENT_FIELDS, SIGNS, Event, Published
 from roamcast.analysis.delivery.expected import Pair
 from roamcast.analysis.delivery.pairs import Outcome
 from roamcast.analysis.io.run import Rules
@@ -132,7 +132,7 @@ class Signs:
         # a recovered event goes to the host's own clients and no further, so it is no sign of its way through the tree
         recovered = {(node, kind) for (node,) in event.of("event_recovered") for kind in ("delivered", "undelivered")}
         for kind in SIGNS:
-            t, node = TOLD[kind].index("t"), TOLD[kind].index("node")
+            t, node = EVENT_FIELDS[kind].index("t"), EVENT_FIELDS[kind].index("node")
             for record in (one for one in event.of(kind) if (one[node], kind) not in recovered):
                 self.seen[record[node]] = min(record[t], self.seen.get(record[node], math.inf))
         self.queued: dict[tuple[int, str], float] = {}  # (near, link) -> when first

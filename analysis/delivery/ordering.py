@@ -9,18 +9,18 @@ of an event counts. The check uses the order of the lines in each host's file an
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterable, Iterator
-from pathlib import Path
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
 import pyarrow as pa
-import pyarrow.parquet as pq
 
 from roamcast.analysis.delivery.safety import EXAMPLES
 from roamcast.analysis.metrics.facts import Ordered
 
+KINDS = ("node_started", "published", "delivered")
+FIELDS = ("t", "node", "line", "client", "event", "recovered")
 NAMES = {"fifo": "FIFO-publisher order", "causal": "causal order"}
 COLUMNS = {
     "t": "float64",
@@ -89,12 +89,18 @@ class Order(NamedTuple):
         return said
 
 
-def steps(folder: Path) -> Iterator[Step]:
-    """The publications and deliveries of the tables in `folder`, host by host in the order of its file."""
-    kinds = [kind for kind in ("node_started", "published", "delivered") if (folder / f"{kind}.parquet").is_dir()]
-    if not kinds:
+def steps(tables: Mapping[str, pa.Table]) -> Iterator[Step]:
+    """Yield each host's publications and deliveries in file order. `tables` has the records of KINDS."""
+    parts = [
+        table.select([name for name in FIELDS if name in table.column_names])
+        .flatten()
+        .append_column("kind", pa.repeat(kind, len(table)))
+        for kind, table in tables.items()
+        if kind in KINDS
+    ]
+    if not parts:
         return
-    table = pa.concat_tables([part for kind in kinds for part in _parts(folder, kind)], promote_options="default")
+    table = pa.concat_tables(parts, promote_options="default")
     table = table.sort_by([("node", "ascending"), ("line.block", "ascending"), ("line.row", "ascending")])
     starts: dict[int, int] = defaultdict(int)
     for batch in table.drop_columns(["line.block", "line.row"]).to_batches(50_000):
@@ -105,15 +111,6 @@ def steps(folder: Path) -> Iterator[Step]:
             else:
                 client = (node, starts[node], row["client"])
                 yield Step(row["t"], client, row["event"], kind == "published", bool(row.get("recovered")))
-
-
-def _parts(folder: Path, kind: str) -> Iterator[pa.Table]:
-    for path in sorted((folder / f"{kind}.parquet").iterdir()):
-        with open(path, "rb") as file:
-            stored = pq.ParquetFile(file)
-            wanted = {"t", "node", "line", "client", "event", "recovered"}.intersection(stored.schema_arrow.names)
-            part = stored.read(sorted(wanted)).flatten()
-        yield part.append_column("kind", pa.repeat(kind, len(part)))
 
 
 def check(asked: str, history: Iterable[Step]) -> Order:

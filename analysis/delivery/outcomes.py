@@ -1,6 +1,6 @@
 """A task's events judged whole: what was expected of each and what became of it, safety, misrouted messages.
 
-Runs where the tasks run, and so imports no more than it needs; every task has a copy of what is Known.
+Runs where the tasks run, and so imports no more than it needs; every task has a copy of what is NetworkState.
 """
 
 from __future__ import annotations
@@ -12,21 +12,18 @@ from typing import NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from roamcast.analysis.delivery.constraints import Filters
-from roamcast.analysis.delivery.event import Event, Published
-from roamcast.analysis.delivery.expected import Pair, Wishes
-from roamcast.analysis.delivery.loss_causes import Evidence, Loss, Losses, Signs, blamed
+from roamcast.analysis.delivery.event import Event, Published, events
+from roamcast.analysis.delivery.expected import Pair
+from roamcast.analysis.delivery.loss_causes import Loss, Losses, Signs, blamed
 from roamcast.analysis.delivery.pairs import Outcome, deliveries, outcome
-from roamcast.analysis.delivery.safety import Breach, Ends, Safety
-from roamcast.analysis.io.run import Rules
+from roamcast.analysis.delivery.safety import SAYS, Breach, Safety, _together
+from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.metrics import misrouted
 from roamcast.analysis.network.attachments import Attached
-from roamcast.analysis.network.fragments import Forest, Hop, Pieces, Standings
-from roamcast.analysis.network.reachability import ContactGraph
+from roamcast.analysis.network.fragments import Hop, Pieces
 from roamcast.analysis.network.routes import Routes
 from roamcast.analysis.network.timeline import moment
 from roamcast.analysis.quality.unrecorded import Numbered
-from roamcast.analysis.stabilization.table_audit import Gaps
 
 _TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
 OUTCOMES = pa.schema(
@@ -59,31 +56,14 @@ OUTCOMES = pa.schema(
 NO_LOSS = (None, None, None, None)  # in the place of a Loss
 
 
-class Known(NamedTuple):
-    """What is known of the run when its events are judged."""
-
-    rules: Rules
-    wishes: Wishes
-    filters: Filters
-    graph: ContactGraph  # what the radio connected
-    forest: Forest  # tree links, and attachments of clients that roam
-    standings: Standings
-    evidence: Evidence
-    ends: Ends
-    attached: Attached | None  # to brokers, where clients roam
-    sessions: Attached | None  # with brokers
-    gaps: Gaps | None = None  # where tables were corrupted
-    unseen: frozenset[int] = frozenset()  # nodes without records
-
-
-class Verdict(NamedTuple):
+class EventResults(NamedTuple):
     """Some events judged."""
 
     outcomes: pa.Table  # the table of that name
-    found: Found
+    totals: EventTotals
 
 
-class Found(NamedTuple):
+class EventTotals(NamedTuple):
     """What is told of some events beside their outcomes; it adds up."""
 
     breaches: dict[str, tuple[int, list[Breach]]]  # Safety.found
@@ -92,14 +72,35 @@ class Found(NamedTuple):
     sums: Counter[str]
     lives: dict[tuple[int, int], Numbered]  # by source and epoch
     # row of the attachments -> first event (s, inf for none) and duplicates meanwhile
-    came: dict[int, tuple[float, int]]
+    attachments: dict[int, tuple[float, int]]
     spoiled: set[float]  # s: when events were published that corruption lost, or reached the wrong client
+
+    @classmethod
+    def merge(cls, parts: Iterable[EventTotals]) -> EventTotals:
+        """Return the totals of several disjoint sets of events."""
+        total = cls({rule: (0, []) for rule in SAYS}, Counter(), {}, {}, set())
+        for part in parts:
+            total.sums.update(part.sums)
+            total.spoiled.update(part.spoiled)
+            for rule in SAYS:
+                total.breaches[rule] = _together(total.breaches[rule], part.breaches[rule])
+            for life, numbered in part.lives.items():
+                total.lives[life] = total.lives.get(life, Numbered()).plus(numbered)
+            for row, (first, again) in part.attachments.items():
+                before = total.attachments.get(row, (np.inf, 0))
+                total.attachments[row] = (min(before[0], first), before[1] + again)
+        return total
+
+
+def evaluate_events(state: NetworkState, tables: Iterable[tuple[str, pa.Table]]) -> EventResults:
+    """Evaluate the events whose records are in `tables`, given as (kind, result of `event_columns`)."""
+    return Judge(state).judge(events(tables))
 
 
 class Judge:
     """Judges events, given in the order of publication."""
 
-    def __init__(self, known: Known) -> None:
+    def __init__(self, known: NetworkState) -> None:
         self._known = known
         self._routes = Routes(known.graph, known.forest, known.rules.deadline)
         pieces = Pieces(known.forest, known.standings, known.evidence.ended)
@@ -111,7 +112,7 @@ class Judge:
         self._lives: dict[tuple[int, int], Numbered] = {}
         self._came: dict[int, tuple[float, int]] = {}
 
-    def judge(self, events: Iterable[Event]) -> Verdict:
+    def judge(self, events: Iterable[Event]) -> EventResults:
         known = self._known
         for event in events:
             filters = known.filters.matching(event.attributes) if event.at is not None else []
@@ -126,7 +127,9 @@ class Judge:
             [pa.array(column, field.type) for column, field in zip(columns, OUTCOMES, strict=True)], schema=OUTCOMES
         )
         self._sums["across_lives"] = self._safety.across_lives
-        return Verdict(outcomes, Found(self._safety.found, self._sums, self._lives, self._came, self._spoiled))
+        return EventResults(
+            outcomes, EventTotals(self._safety.found, self._sums, self._lives, self._came, self._spoiled)
+        )
 
     def _expect(self, event: Published, filters: list[str]) -> None:
         """The rows of an event in the window."""

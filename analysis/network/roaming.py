@@ -13,7 +13,6 @@ from typing import Any
 import pandas as pd
 
 from roamcast import mobility
-from roamcast.analysis.io.run import Run
 from roamcast.analysis.metrics.facts import Roaming
 from roamcast.node.schema.record_values import message_families
 
@@ -92,12 +91,20 @@ def as_links(attached: pd.DataFrame) -> pd.DataFrame:
     )
 
 
-def moves(run: Run, tables: dict[str, pd.DataFrame], attached: pd.DataFrame, came: pd.DataFrame) -> pd.DataFrame:
+def moves(
+    ways: mobility.Movement | None,
+    tables: dict[str, pd.DataFrame],
+    attached: pd.DataFrame,
+    arrivals: Mapping[int, tuple[float, int]],
+) -> pd.DataFrame:
     """A row an attachment: `device`, `broker`, `at` (s), `moved` (from another, in this life), `away` (s since that),
     `speed` (m/s, nan where it is not known), `let_in` (s until READY), `waited` (a former broker did not answer in
     time), `first` (s until the first event), `fetched` (events from former brokers), `duplicates` (that came twice).
 
     `came` has for rows of `attached` (its index) what came meanwhile: `first` (s, when) and `duplicates`."""
+    came = pd.DataFrame(list(arrivals.values()), list(arrivals), ["first", "duplicates"], float).replace(
+        math.inf, math.nan
+    )
     begun = tables["moved_in"][["node", "t", "turn", "away"]].rename(columns={"node": "device", "t": "at"})
     let = tables["let_in"][["node", "t", "turn", "seconds", "waited"]].rename(
         columns={"node": "device", "seconds": "let_in"}
@@ -116,7 +123,7 @@ def moves(run: Run, tables: dict[str, pd.DataFrame], attached: pd.DataFrame, cam
     same_life = found["device"].eq(found["device"].shift()) & found["away"].notna()
     found["moved"] = same_life & found["broker"].ne(found["broker"].shift())
     found["waited"] = found["waited"].eq(True)
-    taken, ways = tables["handoff"], _ways(run)
+    taken = tables["handoff"]
     # a broker may finish a handoff after the device has left, so a handoff counts for its latest attachment there
     found["again"] = found.groupby(["device", "broker"])["at"].shift(-1, fill_value=math.inf)
     rows = []
@@ -170,13 +177,6 @@ def by_speed(found: pd.DataFrame) -> list[dict[str, object]]:
             }
         )
     return rows
-
-
-def _ways(run: Run) -> mobility.Movement | None:
-    try:
-        return mobility.read(run.path / "trace.movements.gz", "bonnmotion")
-    except (OSError, mobility.TraceError):
-        return None
 
 
 def _speed(ways: mobility.Movement | None, device: int, at: float) -> float:

@@ -9,8 +9,9 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.findings import Findings, delivered
+from roamcast.analysis.findings import Findings
 from roamcast.analysis.metrics import recovery
+from roamcast.analysis.metrics.collect import delivered
 from roamcast.analysis.metrics.facts import Sent, share
 from roamcast.analysis.metrics.registry import METRICS, numbers
 from roamcast.analysis.network import roaming

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 from zlib import crc32
@@ -12,10 +11,10 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcast.analysis.delivery.event import TOLD, events, named
-from roamcast.analysis.delivery.outcomes import Found, Judge, Known
+from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
+from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
+from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.metrics import aggregate
-from roamcast.analysis.quality.unrecorded import Numbered
 from roamcast.analysis.spark.local import Context
 
 TOGETHER = 200_000  # records that name events, for a task that judges; it holds them in memory
@@ -24,18 +23,18 @@ ROWS = 50_000  # of a table that are read at once
 Told = tuple[str, pa.Table]  # a kind and some of its records, as event.named has them
 FOUND = "found"
 RESULTS = (FOUND, *aggregate.WAYS)
-Result = tuple[str, Any]  # one of these names, with a Found or a table of breakdown.count
+Result = tuple[str, Any]  # one of these names, with a EventTotals or a table of breakdown.count
 
 
 def judge(
-    context: Context, known: Known, counts: dict[str, int], folder: Path
-) -> tuple[list[Found], aggregate.Breakdown]:
+    context: Context, known: NetworkState, counts: dict[str, int], folder: Path
+) -> tuple[list[EventTotals], aggregate.Breakdown]:
     """Judge all events of the tables in `folder` and write `outcomes.parquet` there.
 
     Returns what each task found, and the counted outcomes. `counts`: records by kind.
     Every task has the whole of its events and a copy of `known`.
     """
-    kinds = [kind for kind in TOLD if counts.get(kind)]
+    kinds = [kind for kind in EVENT_FIELDS if counts.get(kind)]
     files = [(kind, str(path)) for kind in kinds for path in sorted((folder.resolve() / f"{kind}.parquet").iterdir())]
     out = folder.resolve() / "outcomes.parquet"
     out.mkdir()
@@ -43,9 +42,9 @@ def judge(
     tasks = -(-sum(counts[kind] for kind in kinds) // TOGETHER)
 
     def judged(part: int, told: Iterable[Told]) -> list[Result]:
-        verdict = Judge(shared.value).judge(events(told))
+        verdict = evaluate_events(shared.value, told)
         pq.write_table(verdict.outcomes, out / f"part-{part}.parquet")
-        return [(FOUND, verdict.found), *aggregate.count(verdict.outcomes, shared.value.rules.window).items()]
+        return [(FOUND, verdict.totals), *aggregate.count(verdict.outcomes, shared.value.rules.window).items()]
 
     if tasks <= 1:  # nothing to bring together
         told = context.parallelize([files], 1).flatMap(lambda few: (one for file in few for one in _read(*file)))
@@ -66,7 +65,7 @@ def judge(
 
 
 def _summed(_: int, results: Iterable[Result]) -> list[Result]:
-    """The results of all tasks by name: a list of Found, and one frame for each way to count."""
+    """The results of all tasks by name: a list of EventTotals, and one frame for each way to count."""
     parts: dict[str, list[Any]] = {}
     for name, part in results:
         parts.setdefault(name, []).append(part)
@@ -76,7 +75,7 @@ def _summed(_: int, results: Iterable[Result]) -> list[Result]:
 def _read(kind: str, path: str) -> Iterator[Told]:
     with open(path, "rb") as file:
         for batch in pq.ParquetFile(file).iter_batches(ROWS):
-            yield kind, named(pa.Table.from_batches([batch]), kind)
+            yield kind, event_columns(pa.Table.from_batches([batch]), kind)
 
 
 def _scattered(kind: str, path: str, tasks: int) -> Iterator[tuple[int, Told]]:
@@ -92,20 +91,3 @@ def _scattered(kind: str, path: str, tasks: int) -> Iterator[tuple[int, Told]]:
 def _task(event: str, tasks: int) -> int:
     """Which task judges an event; every process finds the same."""
     return crc32(event.encode()) % tasks
-
-
-def added(
-    found: Sequence[Found],
-) -> tuple[Counter[str], dict[tuple[int, int], Numbered], dict[int, tuple[float, int]]]:
-    """`sums`, `lives` and `came` of all tasks together."""
-    sums: Counter[str] = Counter()
-    lives: dict[tuple[int, int], Numbered] = {}
-    came: dict[int, tuple[float, int]] = {}
-    for one in found:
-        sums.update(one.sums)
-        for life, numbered in one.lives.items():
-            lives[life] = lives.get(life, Numbered()).plus(numbered)
-        for row, (first, again) in one.came.items():
-            before = came.get(row, (np.inf, 0))
-            came[row] = (min(before[0], first), before[1] + again)
-    return sums, lives, came

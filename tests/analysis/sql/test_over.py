@@ -204,7 +204,6 @@ def test_a_host_that_moves_only_by_jumps_has_no_known_speed(runs, tmp_path):
     before, now = (over.numbers(read(one), "speed") for one in (runs[0], path))
     assert now[over.UNKNOWN]["expected"] == before["3 to 7"]["expected"] == 30
     assert now["0 to 0.5"]["expected"] == before["0 to 0.5"]["expected"]
-    assert math.isnan(roaming._speed(roaming._ways(read(path)), 4, 20.5))
     [chart] = over.charts([path], "speed", ["ratio"])
     assert any("move only by jumps" in note for note in chart.notes)
     assert not any("jumps" in note for note in over.charts(runs, "speed", ["ratio"])[0].notes)
