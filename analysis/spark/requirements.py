@@ -1,15 +1,57 @@
-"""What Spark needs of the machine besides Java, asked before a run that would be analysed in vain. Standard library
-only."""
+"""Checks that a Spark deployment is usable. They need no PySpark, so commands make them before a long simulation."""
 
 from __future__ import annotations
 
+import re
 import socket
 
 from roamcast.analysis.errors import AnalysisError
 
+CONNECT_PORT = 15002  # Spark Connect's default
+CONNECT_TIMEOUT = 5.0  # s; Spark itself would retry silently for minutes
+_MASTER = re.compile(
+    r"local(\[([0-9]+|\*)(, *[0-9]+)?\])?|local-cluster\[ *[0-9]+ *, *[0-9]+ *, *[0-9]+ *\]|yarn"
+    r"|spark://[^\s/:,]+:[0-9]+(,[^\s/:,]+:[0-9]+)*|k8s://\S+"
+)
+_REMOTE = re.compile(r"sc://(?P<host>[^\s/:;\[]+|\[[0-9a-fA-F:]+\])(:(?P<port>[0-9]{1,5}))?(/(;.*)?)?")
 
-def check() -> None:
-    """Whether this machine knows `localhost`, at which PySpark listens to its own Java. Raises AnalysisError."""
+
+def check(master: str | None = None, remote: str | None = None) -> None:
+    """Raise AnalysisError if a URL is malformed, its server refuses connections, or Spark cannot run here."""
+    if master is not None and remote is not None:
+        raise AnalysisError("give --master or --remote, not both")
+    if remote is not None:
+        if not (url := _REMOTE.fullmatch(remote)):
+            address = remote.partition(";")[0]  # the parameters may hold a token
+            raise AnalysisError(f"{address!r} is not a Spark Connect URL; give sc://HOST or sc://HOST:PORT")
+        _check_listening("Spark Connect server", "--remote", [f"{url['host']}:{url['port'] or CONNECT_PORT}"])
+        return
+    if master is not None and not _MASTER.fullmatch(master):
+        raise AnalysisError(
+            f"{master!r} is not a Spark master; give spark://HOST:PORT, local[N], yarn or k8s://HOST:PORT, "
+            "or use --remote for sc://HOST"
+        )
+    _check_localhost()
+    if master is not None and master.startswith("spark://"):
+        _check_listening("Spark master", "--master", master.removeprefix("spark://").split(","))
+
+
+def _check_listening(server: str, option: str, addresses: list[str]) -> None:
+    failures = []
+    for address in addresses:
+        host, _, port = address.rpartition(":")
+        try:
+            socket.create_connection((host.strip("[]"), int(port)), CONNECT_TIMEOUT).close()
+            return
+        except OSError as error:
+            failures.append(f"{address}: {error.strerror or error}")
+    raise AnalysisError(
+        f"no {server} answers at {'; '.join(failures)}; start it, or leave out {option} for the embedded Spark"
+    )
+
+
+def _check_localhost() -> None:
+    """PySpark talks to its JVM at `localhost`, which a minimal container may not resolve."""
     try:
         with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as server:
             server.bind(("localhost", 0))

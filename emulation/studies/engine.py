@@ -7,22 +7,20 @@ same paths, but no shared folder.
 
 from __future__ import annotations
 
-import signal
-from collections.abc import Callable, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor, as_completed
+import pickle
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor, as_completed, wait
 from typing import TYPE_CHECKING, Any
 
-from roamcast.analysis.errors import AnalysisError
-
 if TYPE_CHECKING:
-    from pyspark import SparkContext
+    from pyspark.sql import SparkSession
 
 Params = dict[str, Any]
 Result = dict[str, Any]
 Progress = Callable[[int, int, int], None]  # numbers of finished, planned and failed runs
 JOBS_PER_CORE = 2  # on the embedded Spark, so that the next job is queued when a run ends
-MAX_REMOTE_JOBS = 64  # submitted at once to another master, which schedules them
-WORKER_DIED = ("Python worker exited unexpectedly", "ExecutorLostFailure", "Python worker failed")
+MAX_REMOTE_JOBS = 64  # submitted at once to a cluster, which schedules them
+CANCEL_INTERVAL = 0.5  # s
 
 
 def run_all(
@@ -31,56 +29,50 @@ def run_all(
     on_result: Callable[[Params, Result], None],
     jobs: int | None = None,
     master: str | None = None,
+    remote: str | None = None,
+    spark: SparkSession | None = None,
 ) -> None:
     """Execute the runs, and call `on_result(params, result)` in this thread as each one finishes.
 
     `run` must be picklable and must not raise. If a worker dies, the result is {"failed": reason}. `jobs` is the number
     of parallel runs, by default one per processor. Raises AnalysisError if Spark fails. Any exception, including
-    KeyboardInterrupt, cancels the remaining runs.
+    KeyboardInterrupt, cancels the remaining runs. See `get_session` for `master`, `remote` and `spark`.
     """
     if not runs:
         return
     from roamcast.analysis.spark import session
 
-    # A session that is already running has other users, so its size is left alone.
-    embedded = jobs and master is None and not session.runs()
-    handler = signal.getsignal(signal.SIGINT)
-    context = session.context(f"local[{jobs}]" if embedded else master)
-    if signal.getsignal(signal.SIGINT) is not handler:  # PySpark has taken Ctrl-C, but we cancel our jobs ourselves
-        signal.signal(signal.SIGINT, handler)
-    local = str(context.master).startswith("local") and (embedded or not jobs)
-    pool = ThreadPoolExecutor(
-        min(len(runs), JOBS_PER_CORE * context.defaultParallelism if local else jobs or MAX_REMOTE_JOBS)
-    )
-    waiting: dict[Future[Result], Params] = {}
+    spark = session.get_session(spark, master, remote, cores=jobs)
+    max_jobs = jobs or MAX_REMOTE_JOBS
+    if session.is_embedded(spark) and jobs in (None, cores := session.parallelism(spark)):
+        max_jobs = JOBS_PER_CORE * cores
+    tag = session.new_tag()
+    pending: dict[Future[Result], Params] = {}
+    with ThreadPoolExecutor(max_jobs) as pool:
+        try:
+            pending.update((pool.submit(_run_job, spark, tag, run, params), params) for params in runs)
+            for future in as_completed(pending):
+                on_result(pending.pop(future), future.result())
+        finally:
+            running = {future for future in pending if not future.cancel()}
+            while running:  # a job that Spark is still planning misses the cancellation
+                session.cancel(spark, tag)
+                running = wait(running, CANCEL_INTERVAL).not_done
+
+
+def _run_job(spark: SparkSession, tag: str, run: Callable[[Params], Result], params: Params) -> Result:
+    from roamcast.analysis.spark import session
+
+    def task(batches: Iterable[Any]) -> Iterator[Any]:
+        import pyarrow as pa
+
+        for _ in batches:
+            yield pa.record_batch({"result": [pickle.dumps(run(params))]})
+
     try:
-        waiting.update((pool.submit(_submit, context, run, params), params) for params in runs)
-        for future in as_completed(waiting):
-            on_result(waiting.pop(future), future.result())
-    except BaseException:
-        pool.shutdown(wait=False, cancel_futures=True)
-        with session.reaching(master):
-            context.cancelAllJobs()
-        raise
-    finally:
-        pool.shutdown()
-
-
-def _submit(context: SparkContext, run: Callable[[Params], Result], params: Params) -> Result:
-    from roamcast.analysis.spark.session import reaching
-
-    try:
-        with reaching(context.master):
-            [result] = context.parallelize([params], 1).map(run).collect()
-    except AnalysisError:
-        raise
-    except Exception as error:
-        lines = [line.strip() for line in str(error).splitlines() if line.strip()]
-        if any(sign in str(error) for sign in WORKER_DIED):
-            return {"parameters": params, "failed": "the process died: it was killed, or the machine ran out of memory"}
-        reason = next(
-            (line for line in reversed(lines) if "Error" in line and not line.startswith("at ")),
-            (lines or [type(error).__name__])[0],
-        )
-        raise AnalysisError(f"Spark cannot do the runs: {reason[:300]}") from error
+        with session.translate_errors(), session.tagged(spark, tag):
+            [row] = spark.range(0, 1, numPartitions=1).mapInArrow(task, "result binary").collect()
+    except session.WorkerLostError:
+        return {"parameters": params, "failed": "the process died: it was killed, or the machine ran out of memory"}
+    result: Result = pickle.loads(row.result)
     return result

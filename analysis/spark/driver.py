@@ -1,0 +1,159 @@
+"""Starts a Spark driver in this process: embedded, on a cluster's master, or in the JVM of `spark-submit`.
+
+The embedded Spark is tuned for short jobs, and listens only on loopback.
+"""
+
+from __future__ import annotations
+
+import atexit
+import locale
+import logging
+import os
+import re
+import signal
+import sys
+import tempfile
+import threading
+from contextlib import suppress
+from pathlib import Path
+from typing import BinaryIO
+
+from py4j.java_gateway import JavaGateway
+from py4j.protocol import Py4JError
+from pyspark import SparkConf, SparkContext
+from pyspark.java_gateway import launch_gateway
+from pyspark.sql import SparkSession
+
+import roamcast
+from roamcast.analysis.errors import AnalysisError
+from roamcast.util.stages import PROGRESS
+
+CLASS_ARCHIVE = Path(sys.prefix, "java.jsa")  # see class_archive.py
+WORKER_TIMEOUT = 45.0  # s without an executor until a warning; Spark waits forever
+_SAME_MACHINE = re.compile(r"local.*|spark://(localhost|127(\.[0-9]+){3}):[0-9]+")
+
+DEFAULTS = {
+    "spark.app.name": "roamcast",
+    "spark.ui.enabled": "false",
+    "spark.ui.showConsoleProgress": "false",
+    "spark.log.level": "ERROR",
+    "spark.sql.execution.arrow.pyspark.enabled": "true",
+    "spark.sql.session.timeZone": "UTC",
+}
+EMBEDDED = {
+    "spark.driver.host": "127.0.0.1",
+    "spark.driver.bindAddress": "127.0.0.1",
+    "spark.driver.memory": "2g",
+    "spark.sql.shuffle.partitions": str(max(4, os.cpu_count() or 1)),
+    "spark.sql.adaptive.enabled": "false",
+    "spark.sql.codegen.wholeStage": "false",
+    "spark.shuffle.compress": "false",
+}
+# In short jobs, the optimizing compiler and parallel garbage collection cost more than they save.
+JVM_OPTIONS = [
+    "-XX:TieredStopAtLevel=1",
+    "-XX:ReservedCodeCacheSize=240m",  # the default at that level is 48 MB, which queries with many joins fill
+    "-XX:+UseSerialGC",
+    "-XX:-UsePerfData",
+    "-Xlog:disable",
+]
+
+
+def start(master: str | None = None, cores: int | None = None) -> SparkSession:
+    """Start a session on `master`, else on that of `spark-submit`, else embedded on `cores`. Raises AnalysisError."""
+    logging.getLogger().addFilter(_is_not_interrupt)
+    logging.getLogger("py4j").setLevel(logging.CRITICAL)  # it logs the errors that it raises
+    os.environ.setdefault("PYSPARK_PYTHON", sys.executable)
+    sigint_handler = signal.getsignal(signal.SIGINT)
+    with tempfile.TemporaryFile() as stderr:
+        try:
+            if "PYSPARK_GATEWAY_PORT" in os.environ:  # spark-submit has started and configured the JVM
+                context = SparkContext(master)
+            else:
+                master = master or f"local[{cores or '*'}]"
+                conf = _configure(master)
+                context = SparkContext(conf=conf, gateway=SparkContext._gateway or _launch_jvm(conf, stderr))
+        except Exception as error:
+            reason = _failure_reason(error, stderr)
+            raise AnalysisError(f"Spark does not start on {master or 'its master'}: {reason}") from error
+    if threading.current_thread() is threading.main_thread():
+        signal.signal(signal.SIGINT, sigint_handler)  # PySpark takes over Ctrl-C, but we cancel our jobs ourselves
+    if context.master.startswith("spark://"):
+        timer = threading.Timer(WORKER_TIMEOUT, _warn_without_executors, [context])
+        timer.daemon = True
+        timer.start()
+    return SparkSession(context)
+
+
+def worker_environment() -> dict[str, str]:
+    """Return the variables with which a child's Python imports this Roamcast, and nothing from its working folder."""
+    root = str(Path(roamcast.__file__).absolute().parents[1])
+    paths = [path for path in os.environ.get("PYTHONPATH", "").split(os.pathsep) if path and path != root]
+    variables = {"PYTHONPATH": os.pathsep.join([root, *paths]), "PYTHONSAFEPATH": "1"}
+    if locale.nl_langinfo(locale.CODESET).upper() not in ("UTF-8", "UTF8"):
+        variables["LC_ALL"] = "C.UTF-8"  # or Java cannot open files with non-ASCII names
+    return variables
+
+
+def _configure(master: str) -> SparkConf:
+    """Return Spark's settings, and set the environment variables that the JVM inherits."""
+    settings = dict(DEFAULTS)
+    if master.startswith("local"):
+        archive = [f"-XX:SharedArchiveFile={CLASS_ARCHIVE}"] if CLASS_ARCHIVE.is_file() else []
+        settings |= EMBEDDED | {"spark.driver.extraJavaOptions": " ".join(JVM_OPTIONS + archive)}
+    if _SAME_MACHINE.fullmatch(master):
+        os.environ.setdefault("SPARK_LOCAL_IP", "127.0.0.1")  # or Spark resolves the host name, which may fail
+    for name, value in worker_environment().items():
+        os.environ[name] = settings[f"spark.executorEnv.{name}"] = value
+    return SparkConf().setMaster(master).setAll(list(settings.items()))
+
+
+def _launch_jvm(conf: SparkConf, stderr: BinaryIO) -> JavaGateway:
+    """Start the JVM, and kill it if the program ends meanwhile. PySpark would leave it running forever."""
+    children = Path(f"/proc/self/task/{threading.get_native_id()}/children")
+
+    def child_pids() -> set[int]:
+        return set(map(int, children.read_text().split())) if children.exists() else set()
+
+    def kill() -> None:
+        for pid in child_pids() - earlier_pids:
+            os.kill(pid, signal.SIGKILL)
+
+    earlier_pids = child_pids()
+    atexit.register(kill)  # the main thread may end before this one
+    try:
+        return launch_gateway(conf, {"stderr": stderr})  # type: ignore[no-untyped-call]
+    except BaseException:
+        kill()
+        raise
+    finally:
+        atexit.unregister(kill)
+
+
+def _failure_reason(error: Exception, stderr: BinaryIO) -> str:
+    """Return the message of Java's exception, or the JVM's last output if it has exited."""
+    if "JAVA_GATEWAY_EXITED" in str(error):
+        stderr.seek(0)
+        lines = [line.strip() for line in stderr.read(65536).decode(errors="replace").splitlines()]
+        messages = [line for line in lines if line and not line.startswith(("at ", "... "))] or ["Java ended"]
+        return f"{messages[-1]}; Spark 4 needs Java 17 or later (JAVA_HOME or java on PATH)"
+    if "on a stopped SparkContext" in str(error):
+        return "no master answers there"
+    message = re.search(r"(?m)^: (.+)", str(error))
+    return message[1] if message else str(error).partition("\n")[0]
+
+
+def _warn_without_executors(context: SparkContext) -> None:
+    """Only warn, because a busy cluster may have room later."""
+    with suppress(Py4JError, OSError):  # the JVM has ended, which the command reports
+        if context._jsc is not None and context._jsc.sc().getExecutorMemoryStatus().size() == 1:  # only the driver
+            PROGRESS.warning(
+                "still waiting for a worker of %s: start one with a free core and 1 GB of memory that can reach this "
+                "machine, or press Ctrl-C and leave out --master",
+                context.master,
+            )
+
+
+def _is_not_interrupt(record: logging.LogRecord) -> bool:
+    """Drop the traceback that Py4J logs when Ctrl-C interrupts a call."""
+    return not (record.exc_info and isinstance(record.exc_info[1], KeyboardInterrupt))
