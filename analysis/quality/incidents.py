@@ -1,221 +1,150 @@
-"""Warnings about incidents in a run's records, and counts of normal protocol events.
-
-Incidents are shared identities, signs of an attack, limits that were reached, full queues and lost records.
-"""
+"""Warnings about incidents that nodes recorded: shared identities, attacks, limits, full queues and lost records."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Protocol
-from roamcast.analysis.metrics.overhead import FRAGMENT
+from roamcast.analysis.quality.messages import enumerate_briefly, format_times, list_counts, list_hosts
+from roamcast.diagnostics import Diagnostic
 from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
-SHOWN = 5  # names in a line
 # Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
 ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent")
-UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of record_values.DROPPED
+_KEY_OR_VERSION_DROPS = ("authenticated", "unauthenticated", "key", "forged", "version")  # of record_values.DROPPED
+_OLD_FLOOD_RATE = "flooded events to repeat, a second"
+
+Tables = Mapping[str, pd.DataFrame]
+Names = Mapping[int, str]
 
 
-def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[str]:
-    """A note for each kind that was met. `counted`: how often, by node and what portion.COUNTED says, and all records
-    of `event_rejected`; `hosts`: their names."""
-    limits = _all_limits(counted)
-    counted = counted | {"limit_reached": limits}
-    told = [tell(counted[kind], hosts) for kind, tell in _TELL.items() if len(counted[kind])]
-    told += _flood_rate(limits, hosts), _rejected_unrecorded(counted), _unreadable(counted["dropped"])
-    return [note for note in told if note is not None]
+def check_incidents(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    """Yield a warning for each kind of incident.
+
+    Args:
+        counts: By record kind, the parser's counts (`n`) per node and key fields. `dropped` has the dropped
+            datagrams by reason, and `event_rejected` has a row per record.
+        names: Host names by id.
+    """
+    for check in (_check_identities, _check_security, _check_limits, _check_queues, _check_network, _check_storage):
+        yield from check(counts, names)
 
 
-def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
-    """Count normal protocol events. `counts` has the records by kind, and `sent` is from `overhead.by_type`."""
-    return Protocol(
-        links_abandoned=counts.get("link_abandoned", 0),
-        tables_repaired=counts.get("table_healed", 0),
-        order_given_up=counts.get("order_given_up", 0),
-        fragments=int(sent.loc[sent["type"] == FRAGMENT, "messages"].sum()),
-    )
+def _check_identities(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    if len(conflicts := counts["identity_conflict"]):
+        message = "two running nodes used one identity: " + enumerate_briefly(
+            f"{names.get(host, host)} (id {host}, boot epochs "
+f"{enumerate_briefly(sorted(set(rows['epochs'].explode())))}; "
+            f"met by {list_hosts(rows['node'], names)}, {format_times(rows['n'].sum())})"
+            for host, rows in conflicts.groupby("other")
+        )
+        if any(len(set(epochs)) == 1 for epochs in conflicts["epochs"]):
+            message += "; with one boot epoch, beacons that a full radio delayed can look the same"
+        yield Diagnostic("duplicate-identity", "", message)
 
 
-def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    told = [
-        f"{_name(other, hosts)} (id {other}, boot epochs "
-        f"{_some(sorted({epoch for met in rows['epochs'] for epoch in met}))}; met by "
-        f"{_names(rows['node'], hosts)}, {_times(rows['n'].sum())})"
-        for other, rows in table.groupby("other")
-    ]
-    alike = any(len(set(epochs)) == 1 for epochs in table["epochs"])
-    doubt = "; with one boot epoch, beacons that a full radio delayed can look the same" if alike else ""
-    return f"two running nodes used one identity: {_some(told)}{doubt}"
+def _check_security(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    drops = counts["dropped"].groupby("reason")["datagrams"].sum().to_dict() if len(counts["dropped"]) else {}
+    if len(rows := counts["acknowledgement_forged"]):
+        message = (
+            f"{list_hosts(rows['node'], names)} gave up a link {format_times(rows['n'].sum())} because of forged "
+            "messages: events may have been lost without a record"
+        )
+        yield Diagnostic("forged-messages", "", message, "use a group key")
+    if len(rows := counts["event_rejected"]):
+        reasons = list_counts(rows.groupby("reason").size())
+        message = f"{list_hosts(rows['node'], names)} dropped events without a valid signature: {reasons}"
+        # These records are rate-limited, but the traffic records count every event.
+        if (total := sum(drops.get(reason, 0) for reason in REJECTIONS)) > len(rows):
+            message += f"; only {len(rows):,} of the {total:,} events have a record"
+        yield Diagnostic("rejected-events", "", message, "unless they were forged, give all nodes the same roster")
+    if unreadable := {reason: drops[reason] for reason in _KEY_OR_VERSION_DROPS if reason in drops}:
+        message = f"nodes dropped datagrams because of their group key or protocol version: {list_counts(unreadable)}"
+        hint = "unless strangers sent them, give all nodes the same keys and version"
+        yield Diagnostic("rejected-datagrams", "", message, hint)
 
 
-def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"{_names(table['node'], hosts)} gave up a link {_times(table['n'].sum())} because of forged messages: "
-        "events may have been lost on it without a record; use a group key"
-    )
+def _check_limits(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    # Older nodes wrote `refused` instead of `limit_reached`.
+    tables = [counts[kind].rename(columns={"what": "name"}) for kind in ("limit_reached", "refused") if len(counts[kind])]
+    if not tables:
+        return
+    limits = pd.concat(tables)
+    is_flood_rate = limits["name"].isin([FLOOD_RATE, _OLD_FLOOD_RATE])
+    others = limits[~is_flood_rate & ~limits["name"].isin(ROUTINE_LIMITS)]
+    if reached := enumerate_briefly(
+        f"{name} (limit {limit}; {format_times(rows['n'].sum())} at {list_hosts(rows['node'], names)})"
+        for (name, limit), rows in sorted(others.groupby(["name", "limit"]), key=lambda group: -group[1]["n"].sum())
+    ):
+        yield Diagnostic("limit-reached", "", f"nodes reached a limit: {reached}")
+    if len(rows := limits[is_flood_rate]):  # named separately, because flooding is the baseline of comparisons
+        message = (
+            f"{list_hosts(rows['node'], names)} reached the rate at which a node repeats flooded events, "
+            f"{rows['limit'].max()} a second, so the results are not those of unlimited flooding"
+        )
+        yield Diagnostic("limit-reached", "", message, "raise node.flood_rate")
 
 
-def _missing(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"{_names(table['node'], hosts)} kept missing unicasts of {_names(table['neighbor'], hosts)}, or got them "
-        "late, while broadcasts arrived: the radio was overloaded or weak, or somebody diverted them by forged ARP or "
-        "neighbor discovery; the nodes cannot tell which"
-    )
+def _check_queues(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    if len(rows := counts["queue_overflow"]):
+        types = list_counts(rows.groupby("message")["n"].sum())
+        message = f"full channel queues refused {rows['n'].sum()} messages at {list_hosts(rows['node'], names)}: {types}"
+        yield Diagnostic("congestion", "", message)
+    if len(rows := counts["radio_overflow"]):
+        hosts = list_hosts(rows["host"], names)
+        message = f"full transmit queues of radios dropped {rows['frames'].sum()} frames of {hosts}"
+        yield Diagnostic("congestion", "", message)
 
 
-def _rejected(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    told = [f"{reason} ({n})" for reason, n in table.groupby("reason").size().items()]
-    return (
-        f"{_names(table['node'], hosts)} dropped events without a valid signature: {_some(told)}; "
-        "unless they were forged, give all nodes the same roster; the messages that brought them count as misrouted"
-    )
+def _check_network(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    if len(rows := counts["unicasts_missing"]):
+        message = (
+            f"{list_hosts(rows['node'], names)} kept missing unicasts of {list_hosts(rows['neighbor'], names)} while "
+            "broadcasts arrived: the radio was overloaded or weak, or forged ARP or neighbor discovery diverted them"
+        )
+        yield Diagnostic("missing-unicasts", "", message)
+    if len(rows := counts["settings_differ"]):
+        keys = enumerate_briefly(
+            "node.root or node.tree" if key == "root" else f"node.{key}" for key in sorted(set(rows["setting"]))
+        )
+        message = f"{list_hosts(rows['node'], names)} had neighbors with a different {keys}, so events may have been lost"
+        yield Diagnostic("settings-mismatch", "", message)
+    if len(rows := counts["diameter_exceeded"]):
+        message = (
+            f"{list_hosts(rows['node'], names)} saw paths of up to {rows['hops'].max()} hops, more than node.diameter, "
+            "so the stabilization time was not guaranteed"
+        )
+        yield Diagnostic("limit-reached", "", message, "raise node.diameter")
+    if len(rows := counts["interface"]) and len(rows := rows[rows["state"] != "up"]):
+        changes = enumerate_briefly(
+            f"{state} {format_times(group['n'].sum())} at {list_hosts(group['node'], names)}"
+            for state, group in rows.groupby("state")
+        )
+        yield Diagnostic("interface-changed", "", f"interfaces changed: {changes}")
 
 
-def _rejected_unrecorded(counted: dict[str, pd.DataFrame]) -> str | None:
-    """Nodes limit the rate of these records, but their reports on traffic count every event."""
-    drops, recorded = counted["dropped"], len(counted["event_rejected"])
-    total = int(drops[drops["reason"].isin(REJECTIONS)]["datagrams"].sum()) if len(drops) else 0
-    if total <= recorded:
-        return None
-    return (
-        f"only {recorded:,} of the {total:,} events that were dropped for their signatures have a record; the "
-        "others count as rejected if their host had just rejected another from the same neighbor"
-    )
-
-
-def _unreadable(drops: pd.DataFrame) -> str | None:
-    found = drops[drops["reason"].isin(UNREADABLE)] if len(drops) else drops
-    if not len(found):
-        return None
-    told = [f"{reason} ({n:,})" for reason, n in found.groupby("reason")["datagrams"].sum().items()]
-    return (
-        f"nodes dropped datagrams because of their group key or protocol version: {_some(told)}; unless strangers "
-        "sent them, some nodes could not reach each other: give all nodes the same keys and version"
-    )
-
-
-def _all_limits(counted: dict[str, pd.DataFrame]) -> pd.DataFrame:
-    """Return the `limit_reached` rows together with the `refused` rows of older nodes."""
-    current, old = counted["limit_reached"], counted["refused"]
-    if not len(old):
-        return current
-    old = old.rename(columns={"what": "name"}).replace({"name": {"flooded events to repeat, a second": FLOOD_RATE}})
-    return pd.concat([current, old]) if len(current) else old
-
-
-def _flood_rate(limits: pd.DataFrame, hosts: dict[int, str]) -> str | None:
-    """Flooding is the baseline of comparisons, so this limit has a line of its own."""
-    found = limits[limits["name"] == FLOOD_RATE] if len(limits) else limits
-    if not len(found):
-        return None
-    return (
-        f"{_names(found['node'], hosts)} reached the rate at which a node repeats flooded events, "
-        f"{found['limit'].max()} a second: events went no further, so delivery, latency and traffic are not "
-        "those of unlimited flooding, and such losses count as `radio`; raise node.flood_rate"
-    )
-
-
-def _limits(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
-    table = table[~table["name"].isin([FLOOD_RATE, *ROUTINE_LIMITS])]
-    found = sorted(table.groupby(["name", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
-    told = [
-        f"{name} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
-        for (name, limit), rows in found
-    ]
-    return f"nodes reached a limit: {_some(told)}" if told else None
-
-
-def _queues(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    found = table.groupby("message")["n"].sum().sort_values(ascending=False, kind="stable")
-    told = [f"{message} ({n})" for message, n in found.items()]
-    return f"full channel queues refused {table['n'].sum()} messages at {_names(table['node'], hosts)}: {_some(told)}"
-
-
-def _radios(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return f"full transmit queues of radios dropped {table['frames'].sum()} frames of {_names(table['host'], hosts)}"
-
-
-def _settings(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    keys = _some([f"node.{key}" + " or node.tree" * (key == "root") for key in sorted(set(table["setting"]))])
-    return f"{_names(table['node'], hosts)} had neighbors with a different {keys}, so events may have been lost"
-
-
-def _diameter(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"{_names(table['node'], hosts)} saw paths of up to {table['hops'].max()} hops, more than node.diameter, so "
-        "the stabilization time was not guaranteed; raise node.diameter"
-    )
-
-
-def _interfaces(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
-    told = [
-        f"{state} {_times(rows['n'].sum())} at {_names(rows['node'], hosts)}"
-        for state, rows in table[table["state"] != "up"].groupby("state")
-    ]
-    return f"interfaces changed: {_some(told)}" if told else None
-
-
-def _unwritten(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"{table['records'].sum():,} records could not be written at {_names(table['node'], hosts)}, and are missing; "
-        "the disk was full, or deliveries, past changes of the tree or samples for the clocks gave way to publications "
-        "within `disk`"
-    )
-
-
-def _limited(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    told = [f"{kind} ({n:,})" for kind, n in table.groupby("what")["records"].sum().items()]
-    return f"{_names(table['node'], hosts)} left out records that came too fast, as in an attack: {_some(told)}"
-
-
-def _thinned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"{_names(table['node'], hosts)} removed {table['records'].sum():,} cheap records from before "
-        f"{table['t'].max():.0f} s to stay within `disk`: deliveries are kept, but the traffic is too low, and "
-        "misrouted events, the normalized cost and the reasons for losses are unreliable; repairs, moves, exchanges "
-        "and warnings of that time are missing"
-    )
-
-
-def _slow_disks(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"the disk took up to {table['seconds'].max():.1f} s to sync at {_names(table['node'], hosts)}: "
-        "a power cut may have lost as much"
-    )
-
-
-_TELL = {
-    "identity_conflict": _identities,
-    "acknowledgement_forged": _forged,
-    "unicasts_missing": _missing,
-    "event_rejected": _rejected,
-    "limit_reached": _limits,
-    "queue_overflow": _queues,
-    "radio_overflow": _radios,
-    "settings_differ": _settings,
-    "diameter_exceeded": _diameter,
-    "interface": _interfaces,
-    "records_lost": _unwritten,
-    "records_limited": _limited,
-    "records_thinned": _thinned,
-    "slow_sync": _slow_disks,
-}
-
-
-def _name(host: int, hosts: dict[int, str]) -> str:
-    return hosts.get(host, str(host))
-
-
-def _names(ids: Iterable[int], hosts: dict[int, str]) -> str:
-    return "host" + ("s " if len(set(ids)) > 1 else " ") + _some([_name(int(i), hosts) for i in sorted(set(ids))])
-
-
-def _some(told: Sequence[object]) -> str:
-    return ", ".join(map(str, told[:SHOWN])) + (f" and {len(told) - SHOWN} more" if len(told) > SHOWN else "")
-
-
-def _times(n: int) -> str:
-    return "once" if n == 1 else f"{n:,} times"
+def _check_storage(counts: Tables, names: Names) -> Iterator[Diagnostic]:
+    if len(rows := counts["records_lost"]):
+        message = (
+            f"{rows['records'].sum():,} records could not be written at {list_hosts(rows['node'], names)}: the disk "
+            "was full, or the limit `disk` was reached"
+        )
+        yield Diagnostic("dropped-records", "", message)
+    if len(rows := counts["records_limited"]):
+        kinds = list_counts(rows.groupby("what")["records"].sum())
+        message = f"{list_hosts(rows['node'], names)} left out records that came too fast: {kinds}"
+        yield Diagnostic("dropped-records", "", message)
+    if len(rows := counts["records_thinned"]):
+        message = (
+            f"{list_hosts(rows['node'], names)} removed {rows['records'].sum():,} low-priority records from before "
+            f"{rows['t'].max():.0f} s to stay within `disk`: deliveries are kept, but the traffic, the repairs and the "
+            "loss causes of that time are unreliable"
+        )
+        yield Diagnostic("dropped-records", "", message)
+    if len(rows := counts["slow_sync"]):
+        message = (
+            f"the disk took up to {rows['seconds'].max():.1f} s to sync at {list_hosts(rows['node'], names)}: a power "
+            "cut may have lost as much"
+        )
+        yield Diagnostic("slow-disk", "", message)

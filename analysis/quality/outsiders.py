@@ -23,33 +23,6 @@ class Outsiders(NamedTuple):
         """The radio links (`tail`, `head`) that can carry events."""
         return radio_links[~radio_links[["tail", "head"]].isin(list(self.bystanders)).any(axis=1)]
 
-    def notes(self, run: Run) -> list[str]:
-        def named(hosts: frozenset[int]) -> str:
-            return some([run.hosts.get(host, host) for host in sorted(hosts)])
-
-        notes: list[str] = []
-        if self.bystanders:
-            notes.append(
-                Info(
-                    f"hosts that run no node ({named(self.bystanders)}) are left out of the physical bound and of the "
-                    "tree's metrics"
-                )
-            )
-        if run.treeless:
-            return notes
-        if self.brokers:
-            notes.append(
-                f"brokers without records ({named(self.brokers)}) leave the tree's shape and outages unknown, and "
-                "make its charts and the reasons for losses unreliable"
-            )
-        if unseen := self.brokers | self.devices:
-            notes.append(
-                f"events that were sent towards nodes without records ({named(unseen)}) never count as misrouted, so "
-                "that share and the normalized cost may be too low"
-            )
-        return notes
-
-
 def outsiders(run: Run, recorded: Collection[int], linked: Collection[int], attached: Collection[int]) -> Outsiders:
     """`recorded`: the hosts with records. Brokers name `linked` as far ends of tree links, and `attached` as their
     roaming clients. A program on a host with `node = false` may be either."""

@@ -47,24 +47,3 @@ def unrecorded(lives: Mapping[tuple[int, int], Numbered], own: Mapping[str, int]
     return pd.DataFrame(rows, columns=["source", "epoch", "missing", "delivered", "hearsay", "doubted"])
 
 
-def notes(found: pd.DataFrame, hosts: dict[int, str]) -> list[str]:
-    """What a reader of the delivery ratio must know of them."""
-    if found.empty:
-        return []
-    by_host = found.groupby("source")["missing"].sum()
-    told = [f"{n:,} of host {hosts.get(int(host), host)}" for host, n in by_host.sort_values(ascending=False).items()]
-    hearsay = int(found["hearsay"].sum())
-    said = [
-        f"{int(found['missing'].sum()):,} publications are not on record ({some(told)}; their numbers are missing "
-        f"below the highest known): the delivery ratio leaves them out, though "
-        f"{int(found['delivered'].sum()):,} of them "
-        "reached clients; later ones that reached nobody are unknown"
-        + f"; {hearsay:,} are inferred from numbers that only other hosts recorded, which may be forged"
-        * bool(hearsay)
-    ]
-    if doubted := [f"{row.source}.{row.epoch}.{row.doubted}" for row in found.itertuples() if row.doubted]:
-        said.append(
-            f"events have numbers far above their publishers' records, and may be forged ({some(doubted)}): beyond "
-            "those records, only events that some host recorded count as published"
-        )
-    return said

@@ -1,4 +1,4 @@
-"""Warnings about scenarios and traces, as data.
+"""Warnings about scenarios, traces and analysed runs, as data.
 
 A warning reports a consequence on which the user probably has to act. Malformed input raises an error instead, and
 an applied default belongs in the summary of the input (CONTRIBUTING.md).
@@ -6,7 +6,8 @@ an applied default belongs in the summary of the input (CONTRIBUTING.md).
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 TRACE_CODES: dict[str, str] = {
     "conflicting-positions": "Many records put a host in two places at once; only the first of each is used.",
@@ -50,16 +51,60 @@ SCENARIO_CODES: dict[str, str] = {
     "overload": "The workload exceeds the channel's capacity or the rate limit of flooding.",
 }
 
-CODES = TRACE_CODES | OBSTACLE_CODES | SCENARIO_CODES
+ANALYSIS_CODES: dict[str, str] = {
+    "beyond-bound": "Events arrived although the recorded radio links allowed no path.",
+    "capture-problem": "A capture is damaged, was skipped, or disagrees with the records.",
+    "changed-files": "Files of the run differ from those that the run wrote.",
+    "clock-jump": "Times in a record file step back, or lie after the run's end.",
+    "congestion": "Queues of nodes or radios dropped messages.",
+    "dropped-records": "A node dropped records to stay within its disk space or rate limit.",
+    "duplicate-identity": "Two running nodes used the same id.",
+    "duplicate-lines": "A record file repeats lines, as after a bad copy.",
+    "forged-messages": "A node closed a link because of forged messages.",
+    "healing-problem": "A corruption healed late or never, had no effect, or could not be evaluated.",
+    "incomplete-run": "The run failed, was killed, or ended early.",
+    "interface-changed": "A node's network interface went down or disappeared.",
+    "limit-reached": "A node reached a limit that normal operation does not reach.",
+    "malformed-lines": "Lines of a record file are torn, damaged, or from another node.",
+    "missing-records": "The records of a host, of the world, or of some period are missing.",
+    "missing-unicasts": "A neighbor's broadcasts arrived, but its unicasts did not.",
+    "nothing-expected": "No event in the measured window matched a subscription on another host.",
+    "order-unchecked": "The delivery order could not be checked.",
+    "order-violation": "Deliveries violated the order that node.order asks for.",
+    "recording-problem": "The world or `roamcast collect` reported a problem in the manifest.",
+    "rejected-datagrams": "Nodes dropped datagrams with another group key or protocol version.",
+    "rejected-events": "Nodes dropped events without a valid signature.",
+    "safety-violation": "An event was delivered twice, unpublished, or without a subscription.",
+    "schema-mismatch": "Records have kinds, fields or values that this version does not know.",
+    "settings-mismatch": "Nodes ran different versions, or with incompatible settings.",
+    "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",
+    "truncated-records": "A record file ends early, as after a power cut.",
+    "unaligned-clocks": "The clocks of field nodes could not be aligned.",
+    "withheld-latencies": "Latencies shorter than the clocks' error are left out.",
+}
+
+# These describe a healthy run. Only the full table and the details of the report show them.
+INFO_CODES: dict[str, str] = {
+    "capture-info": "How the captures were read.",
+    "clock-accuracy": "Which clock the run used, or how well the nodes' clocks agree.",
+    "excluded-pairs": "Subscriptions that ended before the deadline would change the delivery ratio.",
+    "healing": "A corruption healed within its bound.",
+    "hosts-without-node": "Hosts that run no node are left out of the bound and of the tree's metrics.",
+    "no-bound": "This world does not record radio links, so there is no physical bound.",
+    "not-measured": "`run --measure` skips a check that the full analysis makes.",
+    "shutdown-losses": "Tree links were lost because field nodes were switched off one by one.",
+}
+
+CODES = TRACE_CODES | OBSTACLE_CODES | SCENARIO_CODES | ANALYSIS_CODES | INFO_CODES
 
 
 @dataclass(frozen=True)
 class Diagnostic:
-    """One warning.
+    """A warning, or a note that needs no action.
 
     Attributes:
         code: A key of `CODES`, such as "unused-key".
-        key: The scenario key or the file position that the warning is about, such as "radio.range" or "walk.csv:12".
+        key: The scenario key, file position or run concerned, such as "radio.range" or "walk.csv:12", or "".
         message: The finding and its consequence.
         hint: The change that would help, or "".
     """
@@ -76,6 +121,41 @@ class Diagnostic:
     def __str__(self) -> str:
         return _format(vars(self))
 
+    @property
+    def level(self) -> str:
+        """Either "warning" or "info", depending on the code."""
+        return "info" if self.code in INFO_CODES else "warning"
+
+    def format(self) -> str:
+        """Return the line for a terminal, which starts with "warning:" or "note:"."""
+        return f"{'note' if self.level == 'info' else 'warning'}: {self}"
+
+    def to_dict(self) -> dict[str, str]:
+        """Return a row of the table `warnings`."""
+        return {"code": self.code, "level": self.level, "key": self.key, "message": self.message, "hint": self.hint}
+
+    @classmethod
+    def from_dict(cls, row: Mapping[str, str]) -> Diagnostic:
+        """Return a stored diagnostic. A code from another version becomes "recording-problem"."""
+        code = row["code"] if row["code"] in CODES else "recording-problem"
+        return cls(code, row["key"], row["message"], row.get("hint", ""))
+
+
+def warnings(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
+    """Return the diagnostics on which the user probably has to act."""
+    return [diagnostic for diagnostic in diagnostics if diagnostic.level == "warning"]
+
+
+def merge(runs: Sequence[tuple[str, Sequence[Diagnostic]]]) -> list[Diagnostic]:
+    """Merge the diagnostics of named runs. Those that all runs share appear once, and the others name their run."""
+    shared = [item for _, first in runs[:1] for item in first if all(item in items for _, items in runs)]
+    return shared + [
+        replace(item, key=f"{name}: {item.key}" if item.key else name)
+        for name, items in runs
+        for item in items
+        if item not in shared
+    ]
+
 
 def format_stored(entries: object) -> list[str]:
     """Return one line for each entry of a manifest's "warnings", whose codes may be those of another version."""
@@ -84,4 +164,5 @@ def format_stored(entries: object) -> list[str]:
 
 def _format(fields: dict[str, object]) -> str:
     hint = f"; {fields['hint']}" if fields.get("hint") else ""
-    return f"{fields.get('key')}: {fields.get('message')}{hint} [{fields.get('code')}]"
+    key = f"{fields['key']}: " if fields.get("key") else ""
+    return f"{key}{fields.get('message')}{hint} [{fields.get('code')}]"

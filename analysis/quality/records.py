@@ -1,0 +1,157 @@
+"""Checks of the record files: damaged or repeated lines, clock jumps, and records that begin late or end early."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from roamcast.analysis.network import uptime
+from roamcast.analysis.quality.messages import enumerate_briefly, list_counts, list_names
+from roamcast.diagnostics import Diagnostic
+
+if TYPE_CHECKING:
+    from roamcast.analysis.findings import Findings
+    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.run import Run
+
+END_TOLERANCE = 2.0  # s before the run's end in which records may stop without a warning
+MAX_UNREPORTED_SHARE = 0.03  # of all hosts' time, whose traffic records may be lost in crashes without a warning
+MAX_WORLD_SILENCE = 3.0  # s; the medium writes a record every second
+WORLDS_WITH_MEDIUM = ("sim", "netns")
+
+
+def check_lines(run: Run, records: Ingest) -> Iterator[Diagnostic]:
+    """Yield warnings about lines that the parser skipped or could read only in part."""
+    if records.malformed:
+        count = sum(records.malformed.values())
+        torn = f", {min(records.torn, count)} of them a torn last line" if records.torn else ""
+        files = enumerate_briefly(sorted(records.malformed))
+        yield Diagnostic("malformed-lines", "", f"{count} lines of the logs are not records{torn} (in {files})")
+    if records.astray:
+        files = enumerate_briefly(sorted(records.astray))
+        message = f"{records.strayed} lines are in another node's file and were left out: {files}"
+        yield Diagnostic("malformed-lines", "", message)
+    if mismatches := records.unknown | records.odd | records.words:
+        message = f"records do not match this version's schema, and may be miscounted: {list_counts(mismatches)}"
+        yield Diagnostic("schema-mismatch", "", message)
+    if records.copied:
+        message = f"lines that repeat earlier ones, as after a bad copy, were left out: {list_counts(records.copied)}"
+        yield Diagnostic("duplicate-lines", "", message)
+    if records.doubled:
+        message = (
+            f"deliveries are recorded twice at one instant in {list_counts(records.doubled)}: both count, because a "
+            "node that delivers twice writes the same lines as a bad copy"
+        )
+        yield Diagnostic("duplicate-lines", "", message)
+    if records.back:
+        message = f"times step back within {list_counts(records.back)}: a clock jumped, or two logs share a file"
+        yield Diagnostic("clock-jump", "", message)
+    if run.in_order and records.last > run.ended + 1:
+        message = f"records continue until {records.last:g} s, past the run's end at {run.ended:g} s"
+        yield Diagnostic("clock-jump", "", message)
+
+
+def check_coverage(result: Findings) -> Iterator[Diagnostic]:
+    """Yield warnings about hosts and periods without records."""
+    for message in (*_missing_starts(result), *_missing_traffic(result), *_missing_publications(result)):
+        yield Diagnostic("missing-records", "", message)
+    yield from _check_unclean_stops(result)
+    yield from _check_early_ends(result)
+
+
+def _missing_starts(result: Findings) -> Iterator[str]:
+    run, records = result.run, result.ingest
+    if not any(records.counts.values()):
+        yield "the run left no records"
+    elif empty := run.hosts.keys() - {*records.nodes, *run.silent, *run.manifest.get("never_up", ())}:
+        yield (
+            f"the record files of {len(empty)} of {len(run.hosts)} hosts are empty ({list_names(empty, run.hosts)}): "
+            "their activity is unknown"
+        )
+    if never_up := set(records.nodes) - set(result.lives["node"]):
+        yield (
+            f"{len(never_up)} hosts left records but no start record ({list_names(never_up, {})}): they count as down "
+            "throughout"
+        )
+    if late := set(records.untold.get("node_started", ())) - never_up:
+        yield (
+            f"records of {len(late)} hosts begin after the start of the node ({list_names(late, {})}): their earlier "
+            "activity counts as lost or as never sent"
+        )
+
+
+def _missing_traffic(result: Findings) -> Iterator[str]:
+    run, records = result.run, result.ingest
+    if hosts := records.untold.get("traffic"):
+        yield (
+            f"{len(hosts)} hosts that left records did not report their traffic ({enumerate_briefly(hosts)}), so the "
+            "overhead is too low"
+        )
+    gaps = [
+        f"host {host} ({count} times, {longest:.1f} s at most)"
+        for host, (count, longest) in sorted(records.holes.items())
+        if host not in run.roaming
+    ]
+    if gaps and not run.treeless:  # without beacons, a host may have no traffic to report
+        yield (
+            f"hosts stopped reporting their traffic for a while: {enumerate_briefly(gaps)}; they stalled, or some of "
+            "their records are missing"
+        )
+
+
+def _missing_publications(result: Findings) -> Iterator[str]:
+    unrecorded = result.unrecorded
+    if len(unrecorded):
+        by_host = unrecorded.groupby("source")["missing"].sum().sort_values(ascending=False)
+        hosts = enumerate_briefly(f"{n:,} of host {result.run.hosts.get(host, host)}" for host, n in by_host.items())
+        yield (
+            f"{by_host.sum():,} publications are not on record ({hosts}; their sequence numbers are missing): the "
+            f"delivery ratio leaves them out, though {unrecorded['delivered'].sum():,} of them reached clients"
+        )
+
+
+def _check_unclean_stops(result: Findings) -> Iterator[Diagnostic]:
+    run, truncated = result.run, result.truncated
+    early = truncated[(truncated["t"] < run.ended - END_TOLERANCE) | truncated["back"].notna()]
+    if len(early):
+        hosts = enumerate_briefly(
+            _describe_end(row.node, row.t, run.ended)
+            + ("" if math.isnan(row.back) else f", and it is back at {row.back:.1f} s")
+            for row in early.sort_values(["t", "node"]).itertuples()
+        )
+        message = (
+            f"nodes without a recorded end ({len(early)}), as after a power cut, count as down from their last "
+            f"record: {hosts}"
+        )
+        yield Diagnostic("truncated-records", "", message)
+    interval = uptime.traffic_interval(run)
+    if len(truncated) * interval > MAX_UNREPORTED_SHARE * len(result.ingest.nodes) * run.ended:
+        message = (f"a node that was cut off has not recorded up to {interval:g} s of its traffic, so the overhead may be "
+"too low")
+        hint = "stop the nodes before you copy their records, or use a shorter node.traffic_interval"
+        yield Diagnostic("truncated-records", "", message, hint)
+
+
+def _check_early_ends(result: Findings) -> Iterator[Diagnostic]:
+    run, records = result.run, result.ingest
+    world_end = records.lasts.get(-1, math.inf)
+    has_medium = run.world in WORLDS_WITH_MEDIUM or records.counts.get("radio_traffic")
+    if has_medium and world_end < run.ended - MAX_WORLD_SILENCE:
+        message = (
+            f"the world's records end at {world_end:.1f} s of {run.ended:.1f} s: radio links and hosts that were up "
+            "count as up until the end"
+        )
+        yield Diagnostic("truncated-records", "", message)
+    if not run.treeless and (ends := uptime.broken_off(run, records, result.lives, result.truncated)):
+        stops = result.lives.groupby("node")["down"].max()
+        hosts = enumerate_briefly(_describe_end(host, end, stops[host]) for host, end in ends.items())
+        message = (
+            f"records of hosts that kept running end early ({len(ends)}): {hosts}; their later traffic counts as lost "
+            "or as never sent"
+        )
+        yield Diagnostic("truncated-records", "", message)
+
+
+def _describe_end(host: int, last_record: float, end: float) -> str:
+    return f"host {host}'s records end at {last_record:.1f} s of {end:.1f} s"

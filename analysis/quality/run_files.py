@@ -1,0 +1,88 @@
+"""Checks of a run directory that need no records: the manifest, the files and the clocks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from roamcast.analysis.io import fingerprints
+from roamcast.analysis.quality.messages import enumerate_briefly, list_names
+from roamcast.diagnostics import Diagnostic
+
+if TYPE_CHECKING:
+    from roamcast.analysis.io.run import Run
+
+_UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}
+
+
+def check_files(run: Run) -> list[Diagnostic]:
+    """Return the diagnostics that follow from a run's manifest and its list of files."""
+    return [
+        *_check_end(run),
+        *_check_presence(run),
+        *_check_radio_links(run),
+        *check_clocks(run.manifest.get("clocks", [])),
+        *map(Diagnostic.from_dict, run.manifest.get("warnings", [])),
+        *(Diagnostic("recording-problem", "", note) for note in run.manifest.get("notes", [])),
+        *check_fidelity(run.manifest.get("fidelity") or {}),
+    ]
+
+
+def check_fidelity(fidelity: Mapping[str, Any]) -> Iterator[Diagnostic]:
+    """Yield the notes in a manifest's table `fidelity`. In virtual time, the first one only describes the clock."""
+    for index, note in enumerate(fidelity.get("notes", [])):
+        describes_clock = index == 0 and fidelity.get("virtual_time")
+        yield Diagnostic("clock-accuracy" if describes_clock else "recording-problem", "", note)
+
+
+def check_clocks(clocks: Sequence[Mapping[str, Any]]) -> Iterator[Diagnostic]:
+    """Yield the accuracy of a field run's clocks, given the manifest's list `clocks`."""
+    two_way = [clock for clock in clocks if clock.get("by") != "one way"]
+    errors = sorted(clock["wrong"] for clock in two_way if clock.get("wrong") is not None)
+    if len(clocks) > 1 and all(clock.get("by") in ("reference", "machine") for clock in clocks):
+        yield Diagnostic("clock-accuracy", "", "all nodes ran on one machine and share its clock")
+    elif len(errors) > 1:
+        skew = 1000 * sum(errors[-2:])  # two clocks may err in opposite directions
+        message = f"the nodes' clocks agree to {skew:.1f} ms or better; latencies are only that accurate"
+        yield Diagnostic("clock-accuracy", "", message)
+    if nodes := list_names((clock["node"] for clock in clocks if clock.get("by") == "one way"), {}):
+        message = (
+            f"the clocks of nodes {nodes} were aligned by one-way traffic only, so they lag by an unknown delay"
+        )
+        yield Diagnostic("unaligned-clocks", "", message)
+    if nodes := list_names((clock["node"] for clock in two_way if clock.get("wrong") is None), {}):
+        message = f"the clocks of nodes {nodes} could not be aligned: times that involve them are unreliable"
+        yield Diagnostic("unaligned-clocks", "", message)
+
+
+def _check_end(run: Run) -> Iterator[Diagnostic]:
+    outcome = run.manifest.get("outcome", "running")
+    if not run.manifest:
+        yield Diagnostic("incomplete-run", "", "manifest.json is missing or unreadable: the run did not end cleanly")
+    elif outcome not in ("complete", "interrupted"):
+        state = _UNFINISHED.get(outcome, f"the run did not end cleanly ({outcome}: {run.manifest.get('reason')})")
+        yield Diagnostic("incomplete-run", "", f"{state}: its last records may be missing")
+    if run.ended < run.duration:
+        message = f"the run ended after {run.ended:g} s of {run.duration:g} s; later events do not count"
+        yield Diagnostic("incomplete-run", "", message)
+
+
+def _check_presence(run: Run) -> Iterator[Diagnostic]:
+    if run.silent:
+        names = list_names(run.silent, run.hosts)
+        message = f"no records of {len(run.silent)} of {len(run.hosts)} hosts ({names}): their traffic is unknown"
+        yield Diagnostic("missing-records", "", message)
+    if changed := [name for names in fingerprints.changes(run.path, run.manifest, run.logs).values() for name in names]:
+        message = "files were changed after the run ended, so the numbers may not be this run's"
+        yield Diagnostic("changed-files", "", f"{message}: {enumerate_briefly(changed)}")
+
+
+def _check_radio_links(run: Run) -> Iterator[Diagnostic]:
+    if run.world == "field":
+        yield Diagnostic("no-bound", "", "a field run: radio links were not recorded, so there is no physical bound")
+    elif run.links_unknown:
+        message = f"the radio links of this network are unknown, so there is no physical bound: {run.links_unknown}"
+        yield Diagnostic("no-bound", "", message)
+    elif not run.radio_known:
+        message = "world.jsonl is missing or empty: radio contacts are unknown, so there is no physical bound"
+        yield Diagnostic("missing-records", "", message)
