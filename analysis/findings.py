@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -18,27 +16,27 @@ from roamcast import mobility
 from roamcast.analysis.captures import fades, signal
 from roamcast.analysis.delivery import ordering as order
 from roamcast.analysis.delivery import safety
-from roamcast.analysis.delivery.constraints import OPERATORS, fits
-from roamcast.analysis.delivery.loss_causes import WITHOUT_RADIO
 from roamcast.analysis.delivery.outcomes import EventTotals
 from roamcast.analysis.delivery.state import build_state
 from roamcast.analysis.io import warehouse
 from roamcast.analysis.io.ingest import Ingest
-from roamcast.analysis.io.run import Run, some, with_end
+from roamcast.analysis.io.run import Run, with_end
 from roamcast.analysis.metrics import overhead, recovery
 from roamcast.analysis.metrics.aggregate import Breakdown
-from roamcast.analysis.metrics.collect import class_totals, run_metrics
+from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.facts import (
     Healing,
 )
 from roamcast.analysis.network import intervals, outages, roaming, tree
 from roamcast.analysis.network import uptime as lives
-from roamcast.analysis.quality import incidents, unrecorded
-from roamcast.analysis.quality import messages as remarks
+from roamcast.analysis.quality import unrecorded
+from roamcast.analysis.quality.checks import check_run
+from roamcast.analysis.quality.notes import as_notes
 from roamcast.analysis.quality.outsiders import Outsiders, outsiders
 from roamcast.analysis.spark import pipeline
 from roamcast.analysis.spark.local import Context
 from roamcast.analysis.stabilization import recovery_time
+from roamcast.diagnostics import Diagnostic
 from roamcast.util.stages import stage
 
 
@@ -70,11 +68,18 @@ class Findings:
     recoveries: pd.DataFrame  # recovery.recoveries
     heard: signal.Heard | None  # by radios; None where no capture tells
     unrecorded: pd.DataFrame  # unrecorded.unrecorded
-    odd: dict[str, Any]  # _odd
+    totals: Counter[str]  # sums over all events
+    truncated: pd.DataFrame  # uptime.cut_short
     episodes: list[recovery_time.Episode]  # of corruption
     healed: Healing | None
     outsiders: Outsiders
-    notes: list[str]
+    capture_diagnostics: list[Diagnostic]
+    diagnostics: list[Diagnostic]
+
+    @property
+    def notes(self) -> list[str]:
+        """The diagnostics as text."""
+        return as_notes(self.diagnostics)
 
     @property
     def numbers(self) -> dict[str, float]:
@@ -150,14 +155,16 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         recoveries=recovery.recoveries(tables),
         heard=heard,
         unrecorded=unrecorded.unrecorded(named, known.ends.numbers),
-        odd=_odd(tables, sums),
+        totals=sums,
+        truncated=cut,
         episodes=episodes,
         healed=recovery_time.facts(episodes, audit),
         outsiders=outside,
-        notes=[],
+        capture_diagnostics=[Diagnostic("capture-problem", "", note) for note in (*unread, *frames)],
+        diagnostics=[],
     )
     _keep_results(whole, folder)
-    whole.notes = _all_notes(whole, cut, [*unread, *frames])
+    whole.diagnostics = check_run(whole)
     return whole
 
 
@@ -167,24 +174,6 @@ def _keep_results(whole: Findings, folder: Path) -> None:
         _keep(whole.moves, folder, "moves")
     if whole.order is not None:
         _keep(whole.order.violations, folder, "misordered")
-
-
-def _all_notes(whole: Findings, cut: pd.DataFrame, of_captures: list[str]) -> list[str]:
-    run, found = whole.run, whole.ingest
-    return [
-        *run.notes,
-        *whole.outsiders.notes(run),
-        *(whole.order.notes() if whole.order else ()),
-        *lives.notes(run, cut),
-        *lives.uncounted(run, found, cut),
-        *lives.unheard(run, found, whole.lives, cut),
-        *unrecorded.notes(whole.unrecorded, run.hosts),
-        *_notes(whole),
-        *recovery_time.notes(run.scenario, found.tables["corrupted"], whole.episodes),
-        *of_captures,
-        *overhead.notes(whole.sent),
-        *incidents.incidents(found.sums | {"event_rejected": found.tables["event_rejected"]}, run.hosts),
-    ]
 
 
 def _keep(frame: pd.DataFrame, folder: Path, name: str) -> None:
@@ -212,150 +201,6 @@ def _signals(context: Context, run: Run, folder: Path) -> tuple[signal.Heard | N
 
 def _standings(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
     return tables["tree_state"].sort_values(["node", "t", "line"], ignore_index=True).drop(columns=["line", "parent"])
-
-
-def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:
-    """What contradicts itself or is not known here: `twice`, events published more than once; `foreign`, those that
-    were published at another host than their name says; `doubled`, those that have an attribute twice; `links`, changes
-    of tree links whose name is another pair's than the one they are told of; `operators` of constraints that nothing
-    satisfies here; `filters` told in two ways under one hash; `misfits`, constraints whose values are not as their
-    operator takes them; `versions` of the nodes; `across_lives`, deliveries that a host's earlier life had made;
-    `left` and `left_served` of judge.Found."""
-    told = tables["subscribed"]
-    ways = pd.Series(map(repr, told["constraints"]), told["hash"], dtype=object).groupby(level=0).nunique()
-    operators = {one["op"] for constraints in told["constraints"] for one in constraints}
-    changes = pd.concat([tables["link_gained"], tables["link_lost"]])
-    others = sum(
-        not link.startswith(f"{min(ends)}-{max(ends)}.")
-        for link, *ends in zip(changes["link"], changes["node"], changes["neighbor"], strict=True)
-    )
-    misfits = sum(not fits(one) for constraints in told["constraints"] for one in constraints if one["op"] in OPERATORS)
-    return {
-        "twice": sums["twice"],
-        "across_lives": sums["across_lives"],
-        "left": sums["left"],
-        "left_served": sums["left_served"],
-        "foreign": sums["foreign"],
-        "doubled": sums["doubled"],
-        "links": others,
-        "misfits": misfits,
-        "operators": sorted(operators - OPERATORS),
-        "filters": int((ways > 1).sum()),
-        "versions": sorted(set(tables["node_started"]["version"])),
-    }
-
-
-def _notes(whole: Findings) -> list[str]:
-    notes, found = remarks.about_logs(whole.run, whole.ingest), whole.ingest
-    if not sum(found.counts.values()):
-        notes.append("the run left no records")
-    notes += _contradictions(whole)
-    counted = class_totals(whole.parts, "counted")
-    if not counted["expected"]:
-        notes.append(remarks.NOTHING_EXPECTED)
-    notes += remarks.left_early(whole.odd["left"], whole.odd["left_served"], counted["expected"], counted["delivered"])
-    if whole.run.world == "field":
-        notes += tree.switched_off(found.tables["link_lost"], whole.lives)
-    early = int(counted["early"] + class_totals(whole.parts, "local")["early"])
-    if early:
-        notes.append(
-            f"{early} deliveries are recorded before their publication: clocks or records are wrong, and so "
-            "are latencies"
-        )
-    if counted["withheld"]:
-        notes.append(_withheld(whole.run, int(counted["withheld"]), int(counted["delivered"])))
-    if whole.run.radio_known and counted["impossible"]:
-        notes.append(remarks.beyond_bound(int(counted["impossible"])))
-    if not whole.run.radio_known and (unsure := sorted(WITHOUT_RADIO.keys() & set(whole.parts.reasons["reason"]))):
-        notes.append(remarks.out_of_range(unsure))
-    return notes
-
-
-def _withheld(run: Run, withheld: int, delivered: int) -> str:
-    """Why some deliveries have no latency, and what that does to the statistics."""
-    unknown = sorted(node for node, wrong in run.clocks.items() if math.isinf(wrong))
-    known = [wrong for wrong in run.clocks.values() if not math.isinf(wrong)]
-    why = [f"the clocks of nodes {some(unknown)} have no bound"] if unknown else []
-    if len(known) > 1:
-        why.append(f"two clocks may differ by up to {1000 * sum(sorted(known)[-2:]):.1f} ms")
-    rest = (
-        "latencies cover only the other, slower deliveries, so short delays are missing"
-        if withheld < delivered
-        else "there are no latencies"
-    )
-    return (
-        f"the one-way delays of {withheld:,} of {delivered:,} deliveries in time are withheld from latencies: the "
-        f"clocks of publisher and subscriber may differ by more than the delay ({'; '.join(why)}); {rest}"
-    )
-
-
-def _contradictions(whole: Findings) -> list[str]:
-    notes, odd = [], whole.odd
-    lifeless = sorted(set(whole.ingest.nodes) - set(map(int, whole.lives["node"])))
-    if lifeless:
-        notes.append(
-            f"{len(lifeless)} hosts left records but no start record ({some(lifeless)}): they count as down throughout"
-        )
-    if headless := sorted(set(whole.ingest.untold.get("node_started", ())) - set(lifeless)):
-        notes.append(
-            f"records of {len(headless)} hosts begin after the start of their life ({some(headless)}): their earlier "
-            "activity is unknown, and counts as lost or as never sent"
-        )
-    notes += _apart(whole)
-    if odd["twice"]:
-        notes.append(remarks.published_twice(odd["twice"]))
-    if odd["across_lives"]:
-        notes.append(remarks.across_lives(odd["across_lives"]))
-    if odd["foreign"]:
-        notes.append(
-            f"{odd['foreign']:,} events were published at a host other than the one in their id; the publishing "
-            "host counts"
-        )
-    if odd["doubled"]:
-        notes.append(f"{odd['doubled']:,} events have an attribute more than once: each of its values counts")
-    if odd["links"]:
-        notes.append(
-            f"{odd['links']:,} tree link changes have a link id that does not match the two hosts involved: the link "
-            "counts as between those two"
-        )
-    if odd["misfits"]:
-        notes.append(
-            f"{odd['misfits']:,} filter constraints have values of the wrong type for their operator, too few or too "
-            "many: a value of the wrong type matches nothing, and if there are too many, the first is used"
-        )
-    if odd["operators"]:
-        notes.append(f"filters have unknown operators ({some(odd['operators'])}): nothing satisfies these")
-    if odd["filters"]:
-        notes.append(f"{odd['filters']:,} filters were recorded in different ways under one hash; one of these counts")
-    if len(odd["versions"]) > 1:
-        notes.append(f"the nodes ran different versions: {some(odd['versions'])}")
-    elif whole.run.world == "field" and (named := whole.run.manifest.get("roamcast")):
-        notes += [
-            f"the nodes ran version {theirs[:40]}; the run's version, {str(named)[:40]}, is only that of `collect`"
-            for theirs in odd["versions"]
-            if theirs != named
-        ]
-    return notes
-
-
-def _apart(whole: Findings) -> list[str]:
-    """Hosts of a field that their wall clocks alone put wholly beside the time of the others."""
-    notes, lived = [], whole.lives
-    for host in whole.run.unplaced:
-        own, others = lived[lived["node"] == host], lived[~lived["node"].isin(whole.run.unplaced)]
-        if (
-            len(own)
-            and len(others)
-            and (own["down"].max() < others["up"].min() or own["up"].min() > others["down"].max())
-        ):
-            notes.append(
-                f"host {host} heard no other host, and by its wall clock it ran "
-                f"{'before' if own['down'].max() < others['up'].min() else 'after'} "
-                "the others: if that clock was wrong, its share of events and deliveries is missing here. "
-                "The duration spans its time and that of the others; collect the records again, which leaves "
-                "out such a host"
-            )
-    return notes
 
 
 def _movement(run: Run) -> mobility.Movement | None:

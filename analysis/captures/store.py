@@ -26,7 +26,7 @@ from roamcast.analysis.captures.tables import HOST
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import fingerprints, warehouse
 from roamcast.analysis.io.run import Run, version_notes
-from roamcast.analysis.quality import messages
+from roamcast.analysis.quality import records as record_checks
 from roamcast.analysis.quality.notes import format_note
 
 
@@ -109,7 +109,7 @@ def about(run: Run) -> list[str]:
     return [
         *warehouse.captures(run)[1],
         *run.notes,
-        *messages.about_logs(run, warehouse.ingested(run)),
+        *map(str, record_checks.check_lines(run, warehouse.ingested(run))),
         *(f"the run is not valid: {reason}" for reason in run.invalid_because),
     ]
 

@@ -68,26 +68,6 @@ class Order(NamedTuple):
             for one in self.violations.head(EXAMPLES).itertuples()
         ]
 
-    def notes(self) -> list[str]:
-        said = []
-        if len(self.violations):
-            said.append(
-                f"{self.name} is VIOLATED by {len(self.violations):,} of {self.checked:,} deliveries, "
-                f"{self.facts.recovered:,} of them replayed or recovered after a loss; the first: "
-                f"{self.examples[0]}; the table `misordered` names them all"
-            )
-        if self.unchecked:
-            said.append(
-                f"the order of {self.unchecked:,} deliveries was not checked: their publication is not on record, or "
-                "the records contradict each other"
-            )
-        if self.trivial:
-            said.append(
-                f"{self.name} cannot be violated here: no client has published twice, and each connection to a "
-                "node is a client of its own"
-            )
-        return said
-
 
 def steps(tables: Mapping[str, pa.Table]) -> Iterator[Step]:
     """Yield each host's publications and deliveries in file order. `tables` has the records of KINDS."""

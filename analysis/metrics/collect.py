@@ -33,7 +33,6 @@ from roamcast.analysis.metrics.facts import (
 )
 from roamcast.analysis.network import outages, roaming, tree
 from roamcast.analysis.network.churn import measure_churn
-from roamcast.analysis.quality import incidents
 
 if TYPE_CHECKING:
     from roamcast.analysis.findings import Findings
@@ -103,7 +102,7 @@ def _facts(whole: Findings) -> list[object]:
             whole.ingest.sums["exchange_ended"], whole.ingest.counts.get("exchange_started", 0), run.exchanges
         ),
         whole.healed,
-        incidents.protocol_facts(whole.ingest.counts, whole.sent),
+        overhead.protocol_facts(whole.ingest.counts, whole.sent),
         signal.facts(whole.heard),
         signal.fade_facts(whole.heard),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),

@@ -6,10 +6,12 @@ counted by the node under its own type each time it is put on the air; DATA is w
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.io.run import some
+from roamcast.analysis.metrics.facts import Protocol
 from roamcast.analysis.metrics.weights import weights
 from roamcast.node.schema import records as record_kinds
 from roamcast.node.schema.record_values import message_families
@@ -68,15 +70,6 @@ def cost(sent: pd.DataFrame, treeless: bool) -> float:
     return float(weighed["cost"].sum(skipna=False)) if len(weighed) and not treeless else np.nan
 
 
-def notes(sent: pd.DataFrame) -> list[str]:
-    """What the sums by family and the normalized cost may lack. `sent`: from `by_type`."""
-    unknown = [name[:40] for name in sorted(set(sent["type"]) - message_families().keys())]
-    return [
-        f"reports on traffic name unknown types of messages ({some(unknown)}), as from another version or a damaged "
-        "file: they count as other messages, and have no normalized cost"
-    ] * bool(unknown)
-
-
 def totals(sums: dict[str, pd.DataFrame]) -> dict[str, float]:
     """Datagrams sent and received by nodes, datagrams dropped, and what the medium carried (airtime in s).
 
@@ -93,4 +86,14 @@ def drops(sums: dict[str, pd.DataFrame]) -> pd.DataFrame:
     """Why nodes dropped datagrams: `reason`, `datagrams`."""
     return _added(sums["dropped"], "reason", {"datagrams": "int64"}).sort_values(
         ["datagrams", "reason"], ascending=[False, True], ignore_index=True
+    )
+
+
+def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
+    """Count normal protocol events. `counts` has the records by kind, and `sent` is from `overhead.by_type`."""
+    return Protocol(
+        links_abandoned=counts.get("link_abandoned", 0),
+        tables_repaired=counts.get("table_healed", 0),
+        order_given_up=counts.get("order_given_up", 0),
+        fragments=int(sent.loc[sent["type"] == FRAGMENT, "messages"].sum()),
     )

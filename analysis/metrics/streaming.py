@@ -32,10 +32,8 @@ from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.routes import SLICE
 from roamcast.analysis.network.timeline import moment
 from roamcast.analysis.network.tree import EXCHANGED
-from roamcast.analysis.quality import incidents
-from roamcast.analysis.quality import messages as remarks
-from roamcast.analysis.quality.notes import Info
-from roamcast.analysis.report.text import SAFETY, UNSAFE
+from roamcast.analysis.quality.checks import check_measurement
+from roamcast.diagnostics import Diagnostic
 
 if TYPE_CHECKING:
     from roamcast.topologies.scenario import Scenario
@@ -72,7 +70,6 @@ KEPT = {
     "event_rejected",
     *splits.COUNTED,
 }
-UNJUDGED = "is not checked here; `roamcast run` without --measure or --batch checks it"
 Record = tuple[float, int, dict[str, Any]]  # t in s, node, fields
 Span = tuple[float, float]  # s
 
@@ -110,7 +107,7 @@ class Tally:
     def __init__(self, scenario: Scenario) -> None:
         run = scenario.run
         self.hosts = len(scenario.names)
-        self._names, self._order = dict(enumerate(scenario.names)), scenario.node.order
+        self._scenario = scenario
         self.ended, self.warm_up, self.grace, self.deadline = run.duration, run.warm_up, run.grace, run.deadline
         first, last = run.window
         self.window = (first, max(first, moment(min(last, run.duration - run.deadline))))
@@ -150,7 +147,7 @@ class Tally:
                 measure_churn(spans.lives, spans.contacts, self.hosts, self.window),
                 self._breaches(spans),
                 *whole,
-                incidents.protocol_facts(self.counts, _by_type(iter(self._of["traffic"]))),
+                overhead.protocol_facts(self.counts, _by_type(iter(self._of["traffic"]))),
                 *([Repairs(self._repairs())] if self._repairs_recorded else []),
                 unknown=(Repairs,),
             ),
@@ -162,23 +159,10 @@ class Tally:
             **{f"paid_{key}": value for key, value in registry.numbers(*paid).items()},
         }
 
-    def notes(self, numbers: Mapping[str, float]) -> list[str]:
-        """What a reader of these `numbers` must know, in the words of the analysis, and what only that would find."""
+    def diagnostics(self, numbers: Mapping[str, float]) -> list[Diagnostic]:
+        """Return the warnings and notes about these metrics."""
         twice = sum(n > 1 for n in Counter(fields["event"] for _, _, fields in self._of["published"]).values())
-        broken = ", ".join(f"{numbers[key]:g} {key}" for key in SAFETY if numbers[key])
-        possible = {
-            f"{UNSAFE}: {broken}": broken,
-            Info(f"node.order = {self._order} {UNJUDGED}"): self._order != "none",
-            Info(f"the healing of corrupted tables {UNJUDGED}"): self.counts["corrupted"],
-            remarks.published_twice(twice): twice,
-            remarks.NOTHING_EXPECTED: not numbers["expected"],
-            remarks.beyond_bound(int(numbers["beyond_bound"])): numbers["beyond_bound"],
-        }
-        return [
-            *(note for note, applies in possible.items() if applies),
-            *overhead.notes(_by_type(iter(self._of["traffic"]))),
-            *incidents.incidents(self._incidents(), self._names),
-        ]
+        return check_measurement(self._scenario, numbers, self._incidents(), twice, self.counts["corrupted"] > 0)
 
     def _incidents(self) -> dict[str, pd.DataFrame]:
         """What the tasks of an analysis count for incidents.py."""

@@ -14,12 +14,10 @@ from scipy.sparse import coo_array
 from scipy.sparse.csgraph import connected_components
 
 from roamcast.analysis.metrics.facts import Exchanges
-from roamcast.analysis.quality.notes import Info
 
 MAX_SAMPLES = 1200
 EXCHANGED = "exchanged"  # the reason of a link that closed on purpose, and so was not lost
 _REFUSED = ["busy", "no_path", "refused"]  # outcomes of an exchange that changed nothing
-_STOPPING = 0.5  # s before the end of its life in which a node closes its links
 _SAMPLE = ["t", "hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"]
 
 
@@ -71,21 +69,6 @@ def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
         {reason: int(n) for reason, n in lost.items()},
         int((tables["repair_ended"]["outcome"] == "elected").sum()),
     )
-
-
-def switched_off(lost: pd.DataFrame, lives: pd.DataFrame) -> list[str]:
-    """A note on the records `link_lost` that the end of a walk causes. Other worlds stop all nodes at once."""
-    first = _first_ends(lost)
-    last = lives.groupby("node")["down"].max() - _STOPPING
-    late = int(((first["t"] >= first["node"].map(last)) | (first["t"] >= first["neighbor"].map(last))).sum())
-    if not late:
-        return []
-    return [
-        Info(
-            f"{late:,} of {len(first):,} lost tree links ended when one of their nodes stopped for good; they count, "
-            "also in the cost per lost link, although the end of a simulation loses none"
-        )
-    ]
 
 
 def exchanges(ended: pd.DataFrame, started: int, possible: bool) -> Exchanges | None:

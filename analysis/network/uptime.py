@@ -12,15 +12,10 @@ import math
 import pandas as pd
 
 from roamcast.analysis.io.ingest import Ingest
-from roamcast.analysis.io.run import Run, some
-
-MAX_UNCOUNTED = 0.03  # share of all hosts' time whose traffic records may be lost in crashes
+from roamcast.analysis.io.run import Run
 
 HOLE = 3.0  # of these intervals between two such reports: some are missing, or the host stood still
-WORLD_QUIET = 3.0  # s that a world may be without a record if it tells of its radio each second ...
-MEDIA = ("sim", "netns")  # ... as these do
 QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
-AT_THE_END = 2.0  # s before a run's end in which a life may be cut off without a note, however seldom its host reports
 CUT = ["node", "epoch", "t", "back"]
 
 
@@ -75,72 +70,6 @@ def _last_records(spans: pd.DataFrame, segments: pd.DataFrame) -> dict[tuple[int
     }
 
 
-def notes(run: Run, cut: pd.DataFrame) -> list[str]:
-    """What a reader must know of lives that were taken to end with their last record. `run` has its end."""
-    early = cut[(cut["t"] < run.ended - AT_THE_END) | cut["back"].notna()]
-    if early.empty:
-        return []
-    told = [
-        f"host {row.node}'s records end at {row.t:.1f} s of {run.ended:.1f} s"
-        + (f", and it is back at {row.back:.1f} s" if row.back == row.back else "")
-        for row in early.sort_values(["t", "node"]).itertuples()
-    ]
-    return [
-        f"lives without a recorded end ({len(early)}), as after a power cut or in a file that was cut off, are "
-        f"taken to end with their last record: {some(told)}; until a host is back, nothing is expected at "
-        "its clients"
-    ]
-
-
-def uncounted(run: Run, found: Ingest, cut: pd.DataFrame) -> list[str]:
-    """A note if such lives can have left much traffic unrecorded. `run` has its end."""
-    if cut.empty or len(cut) * _interval(run) <= MAX_UNCOUNTED * len(found.nodes) * run.ended:
-        return []
-    return [
-        f"a life that was cut off has not recorded up to {_interval(run):g} s of its traffic, so the overhead may be "
-        "too low; stop the nodes before you copy their records, or use a shorter node.traffic_interval"
-    ]
-
-
-def unheard(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> list[str]:
-    """Notes on hosts that lived on, as the world or the run's end in order tells, and whose records break off before:
-    of a file that was cut. `lives`: `node`, `up`, `down`. `run` has its end."""
-    world = found.lasts.get(-1)
-    reports = run.world in MEDIA or found.counts.get("radio_traffic", 0) > 0
-    lost = world is not None and reports and world < run.ended - WORLD_QUIET
-    missing = (
-        [
-            f"the world's records end at {world:.1f} s of {run.ended:.1f} s: later changes to radio links and hosts "
-            "are unknown, so those that were up count as up until the end"
-        ]
-        if lost
-        else []
-    )
-    if run.treeless:
-        return missing  # without beacons a host may have nothing to report
-    ended = lives.groupby("node")["down"].max().to_dict()
-    told = [
-        f"host {host}'s records end at {last:.1f} s of {ended[host]:.1f} s"
-        for host, last in broken_off(run, found, lives, cut).items()
-    ]
-    notes = missing + [
-        f"records of hosts that kept running end early ({len(told)}): {some(told)}; their later traffic is unknown, "
-        "and counts as lost or as never sent"
-    ] * bool(told)
-    reporting = _reporting(run, found)
-    holes = [
-        f"host {host} ({times} times, {longest:.1f} s at most)"
-        for host, (times, longest) in sorted(found.holes.items())
-        if host in reporting
-    ]
-    if holes:
-        notes.append(
-            f"hosts stopped reporting their traffic for a while: {some(holes)}; they stalled, or some of their "
-            "records are missing, and their activity in that time is unknown"
-        )
-    return notes
-
-
 def broken_off(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> dict[int, float]:
     """Host that lived on -> when its records end (s), where it would have reported its traffic later."""
     ended = lives.groupby("node")["down"].max().to_dict()
@@ -158,15 +87,17 @@ def _reporting(run: Run, found: Ingest) -> set[int]:
 
 def pause(run: Run) -> float:
     """s between two reports of a host on its traffic beyond which some are missing."""
-    return math.inf if run.world == "field" else HOLE * _interval(run) + 1.0  # of a field `roamcast collect` has looked
+    return (
+        math.inf if run.world == "field" else HOLE * traffic_interval(run) + 1.0
+    )  # of a field `roamcast collect` has looked
 
 
 def _quiet(run: Run) -> float:
     """s that a living node may be without a record at the end."""
-    return QUIET * _interval(run)
+    return QUIET * traffic_interval(run)
 
 
-def _interval(run: Run) -> float:
+def traffic_interval(run: Run) -> float:
     """s between two reports of a host: it has something to report when it has sent a beacon."""
     node = run.scenario.get("node", {})
     given = [node.get(key) for key in ("traffic_interval", "hello_interval")]

@@ -35,7 +35,7 @@ def _check_identities(counts: Tables, names: Names) -> Iterator[Diagnostic]:
     if len(conflicts := counts["identity_conflict"]):
         message = "two running nodes used one identity: " + enumerate_briefly(
             f"{names.get(host, host)} (id {host}, boot epochs "
-f"{enumerate_briefly(sorted(set(rows['epochs'].explode())))}; "
+            f"{enumerate_briefly(sorted(set(rows['epochs'].explode())))}; "
             f"met by {list_hosts(rows['node'], names)}, {format_times(rows['n'].sum())})"
             for host, rows in conflicts.groupby("other")
         )
@@ -67,7 +67,9 @@ def _check_security(counts: Tables, names: Names) -> Iterator[Diagnostic]:
 
 def _check_limits(counts: Tables, names: Names) -> Iterator[Diagnostic]:
     # Older nodes wrote `refused` instead of `limit_reached`.
-    tables = [counts[kind].rename(columns={"what": "name"}) for kind in ("limit_reached", "refused") if len(counts[kind])]
+    tables = [
+        counts[kind].rename(columns={"what": "name"}) for kind in ("limit_reached", "refused") if len(counts[kind])
+    ]
     if not tables:
         return
     limits = pd.concat(tables)
@@ -89,7 +91,9 @@ def _check_limits(counts: Tables, names: Names) -> Iterator[Diagnostic]:
 def _check_queues(counts: Tables, names: Names) -> Iterator[Diagnostic]:
     if len(rows := counts["queue_overflow"]):
         types = list_counts(rows.groupby("message")["n"].sum())
-        message = f"full channel queues refused {rows['n'].sum()} messages at {list_hosts(rows['node'], names)}: {types}"
+        message = (
+            f"full channel queues refused {rows['n'].sum()} messages at {list_hosts(rows['node'], names)}: {types}"
+        )
         yield Diagnostic("congestion", "", message)
     if len(rows := counts["radio_overflow"]):
         hosts = list_hosts(rows["host"], names)
@@ -108,7 +112,9 @@ def _check_network(counts: Tables, names: Names) -> Iterator[Diagnostic]:
         keys = enumerate_briefly(
             "node.root or node.tree" if key == "root" else f"node.{key}" for key in sorted(set(rows["setting"]))
         )
-        message = f"{list_hosts(rows['node'], names)} had neighbors with a different {keys}, so events may have been lost"
+        message = (
+            f"{list_hosts(rows['node'], names)} had neighbors with a different {keys}, so events may have been lost"
+        )
         yield Diagnostic("settings-mismatch", "", message)
     if len(rows := counts["diameter_exceeded"]):
         message = (

@@ -9,9 +9,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from roamcast.diagnostics import Diagnostic
+
 
 class Info(str):
     """A note that needs no action. Only the full table and the details of the report show it."""
+
+
+def as_notes(items: Iterable[Diagnostic | str]) -> list[str]:
+    """Return diagnostics as notes."""
+    return [item if isinstance(item, str) else Info(item) if item.level == "info" else str(item) for item in items]
 
 
 def warnings(notes: Iterable[str]) -> list[str]:

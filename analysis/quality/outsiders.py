@@ -10,8 +10,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from roamcast.analysis.io.run import Run, some
-from roamcast.analysis.quality.notes import Info
+from roamcast.analysis.io.run import Run
 
 
 class Outsiders(NamedTuple):
@@ -22,6 +21,7 @@ class Outsiders(NamedTuple):
     def without_bystanders(self, radio_links: pd.DataFrame) -> pd.DataFrame:
         """The radio links (`tail`, `head`) that can carry events."""
         return radio_links[~radio_links[["tail", "head"]].isin(list(self.bystanders)).any(axis=1)]
+
 
 def outsiders(run: Run, recorded: Collection[int], linked: Collection[int], attached: Collection[int]) -> Outsiders:
     """`recorded`: the hosts with records. Brokers name `linked` as far ends of tree links, and `attached` as their

@@ -32,8 +32,8 @@ def check_lines(run: Run, records: Ingest) -> Iterator[Diagnostic]:
         files = enumerate_briefly(sorted(records.astray))
         message = f"{records.strayed} lines are in another node's file and were left out: {files}"
         yield Diagnostic("malformed-lines", "", message)
-    if mismatches := records.unknown | records.odd | records.words:
-        message = f"records do not match this version's schema, and may be miscounted: {list_counts(mismatches)}"
+    if records.unknown:
+        message = f"records of unknown kinds were left out: {list_counts(records.unknown)}"
         yield Diagnostic("schema-mismatch", "", message)
     if records.copied:
         message = f"lines that repeat earlier ones, as after a bad copy, were left out: {list_counts(records.copied)}"
@@ -127,8 +127,10 @@ def _check_unclean_stops(result: Findings) -> Iterator[Diagnostic]:
         yield Diagnostic("truncated-records", "", message)
     interval = uptime.traffic_interval(run)
     if len(truncated) * interval > MAX_UNREPORTED_SHARE * len(result.ingest.nodes) * run.ended:
-        message = (f"a node that was cut off has not recorded up to {interval:g} s of its traffic, so the overhead may be "
-"too low")
+        message = (
+            f"a node that was cut off has not recorded up to {interval:g} s of its traffic, so the overhead may be "
+            "too low"
+        )
         hint = "stop the nodes before you copy their records, or use a shorter node.traffic_interval"
         yield Diagnostic("truncated-records", "", message, hint)
 

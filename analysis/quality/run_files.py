@@ -46,9 +46,7 @@ def check_clocks(clocks: Sequence[Mapping[str, Any]]) -> Iterator[Diagnostic]:
         message = f"the nodes' clocks agree to {skew:.1f} ms or better; latencies are only that accurate"
         yield Diagnostic("clock-accuracy", "", message)
     if nodes := list_names((clock["node"] for clock in clocks if clock.get("by") == "one way"), {}):
-        message = (
-            f"the clocks of nodes {nodes} were aligned by one-way traffic only, so they lag by an unknown delay"
-        )
+        message = f"the clocks of nodes {nodes} were aligned by one-way traffic only, so they lag by an unknown delay"
         yield Diagnostic("unaligned-clocks", "", message)
     if nodes := list_names((clock["node"] for clock in two_way if clock.get("wrong") is None), {}):
         message = f"the clocks of nodes {nodes} could not be aligned: times that involve them are unreliable"

@@ -15,8 +15,6 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from roamcast.analysis.io.run import some
-
 SPARSEST = 1000  # numbers past a life's own records that one event seen there vouches for
 
 
@@ -45,5 +43,3 @@ def unrecorded(lives: Mapping[tuple[int, int], Numbered], own: Mapping[str, int]
         if (missing := last - life.published + hearsay) > 0:
             rows.append((source, epoch, missing, life.delivered, hearsay, life.highest * doubted))
     return pd.DataFrame(rows, columns=["source", "epoch", "missing", "delivered", "hearsay", "doubted"])
-
-

@@ -9,8 +9,9 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 
 from roamcast.analysis.metrics.registry import FORMS, METRICS, OURS, Metric
-from roamcast.analysis.quality.notes import Info, warnings
+from roamcast.analysis.quality.notes import Info, as_notes, warnings
 from roamcast.analysis.stats.confidence import Estimate, estimate
+from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
@@ -38,12 +39,13 @@ class Summary(Mapping[str, float]):
         self,
         title: str,
         numbers: Sequence[Mapping[str, float]],
-        notes: Sequence[str] = (),
+        diagnostics: Sequence[Diagnostic | str] = (),
         reports: Sequence[object] = (),
         seeds: Sequence[int] | None = None,
         invalid: Sequence[str] = (),
     ) -> None:
-        self.title, self.notes, self.reports = title, list(notes), list(reports)
+        self.title, self.notes, self.reports = title, as_notes(diagnostics), list(reports)
+        self.diagnostics = list(diagnostics)
         self.invalid = list(invalid)  # why the numbers are about the machine, not about the network
         self.numbers = [dict(n) for n in numbers]
         # one for each of `numbers`

@@ -6,9 +6,9 @@ jaeger-self-managing-thesis, definition 6. As in the thesis, time counts from th
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from itertools import product
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import pandas as pd
 
@@ -17,7 +17,6 @@ from roamcast.analysis.io.ingest import Ingest
 from roamcast.analysis.io.run import Run, some
 from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network.intervals import Intervals
-from roamcast.analysis.quality.notes import Info
 from roamcast.analysis.stabilization import probes
 from roamcast.analysis.stabilization.routing import Routing
 from roamcast.analysis.stabilization.table_audit import Flaw, Gaps, flaws
@@ -28,7 +27,6 @@ from roamcast.topologies.validation.stabilization import why_unmeasurable
 TOGETHER = 1.0  # s; faults that follow each other this closely are judged as one
 MOST_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time
 MOST_PAIRS = 10_000  # of a distinct subscription and a distinct advertisement
-MOST_NOTES = 10
 LATENT = {"flags", "clocks"}  # their damage shows in the tables only later
 HEALED, LATE, NEVER, UNJUDGED, HARMLESS = "healed", "BOUND EXCEEDED", "never healed", "cannot be judged", "no effect"
 
@@ -185,40 +183,3 @@ def facts(judged: Sequence[Episode], audited: Audit) -> Healing | None:
 
 def _worst(times: list[float]) -> float:
     return math.nan if any(map(math.isnan, times)) else max(times, default=math.nan)
-
-
-def _when(one: Episode) -> str:
-    first, last = f"{one.first:.1f}", f"{one.last:.1f}"
-    return f"at {last} s" if first == last else f"from {first} to {last} s (times count from the last injection)"
-
-
-def _describe(episode: Episode) -> str:
-    text = f"{episode.name} {_when(episode)}: {episode.verdict}: {episode.says}"
-    if episode.tables >= 0 and math.isnan(episode.deliveries):
-        text += "; deliveries were not judged outside run.window"
-    return Info(text) if episode.verdict == HEALED else text
-
-
-def notes(scenario: Mapping[str, Any], corrupted: pd.DataFrame, judged: Sequence[Episode]) -> list[str]:
-    """A line for each episode, and one for the faults that never struck."""
-    said = [_describe(one) for one in judged[:MOST_NOTES]]
-    if len(judged) > MOST_NOTES:
-        said.append(Info(f"the report lists {len(judged) - MOST_NOTES} more corruptions"))
-    if any("clients" in one.what for one in judged):
-        said.append(Info('a corrupted client entry can deliver unwanted events, which count as "not subscribed"'))
-    if scenario.get("node", {}).get("tree") == "colored" and any(
-        one.changes and LATENT & set(one.what) for one in judged
-    ):
-        said.append(
-            "corrupted flags and clocks also damage the colored tree, whose colors and pointers are not recorded: the "
-            "events that this loses get other reasons than `corrupted`, and the times to heal may be too short"
-        )
-    faults = scenario.get("faults")
-    planned = {
-        number
-        for number, fault in enumerate(faults if isinstance(faults, list) else ())
-        if isinstance(fault, dict) and (fault.get("action") == "corrupt" or "state_from" in fault)
-    }
-    if missed := sorted(planned - set(corrupted["fault"])):
-        said.append(f"faults[{some(missed)}] corrupted no host: none was drawn, or they were not running at the time")
-    return said

@@ -167,7 +167,15 @@ GENERATORS = {
     "tables": _tables,
     "records": _records,
     "formats": _formats,
-    "warnings": lambda: [_table("Code | Level | Meaning", [(code, "info" if code in diagnostics.INFO_CODES else "warning", meaning) for code, meaning in sorted(diagnostics.CODES.items())])],
+    "warnings": lambda: [
+        _table(
+            "Code | Level | Meaning",
+            [
+                (code, "info" if code in diagnostics.INFO_CODES else "warning", meaning)
+                for code, meaning in sorted(diagnostics.CODES.items())
+            ],
+        )
+    ],
     "link-loss-reasons": lambda: [_table("Reason | Meaning", record_values.LINK_LOST.items())],
     "drop-reasons": lambda: [_table("Reason | Meaning", record_values.DROPPED.items())],
 }

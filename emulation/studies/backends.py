@@ -143,7 +143,7 @@ class Measure:
             "link_messages": numbers["messages"],
             "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
             "cpu": round(time.process_time() - start, 3),
-            "notes": [*scenario_warnings, *tally.notes(metrics)],
+            "notes": [*scenario_warnings, *notes.as_notes(tally.diagnostics(metrics))],
         }
 
 

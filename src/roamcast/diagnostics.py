@@ -75,7 +75,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "rejected-datagrams": "Nodes dropped datagrams with another group key or protocol version.",
     "rejected-events": "Nodes dropped events without a valid signature.",
     "safety-violation": "An event was delivered twice, unpublished, or without a subscription.",
-    "schema-mismatch": "Records have kinds, fields or values that this version does not know.",
+    "schema-mismatch": "Records have kinds that this version does not know.",
     "settings-mismatch": "Nodes ran different versions, or with incompatible settings.",
     "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",
     "truncated-records": "A record file ends early, as after a power cut.",

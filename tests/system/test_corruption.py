@@ -10,6 +10,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.findings import findings
 from roamcast.analysis.io import run
+from roamcast.analysis.quality.checks import check_corruptions
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.analysis.spark.local import Local
@@ -308,7 +309,7 @@ def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(l
 )
 def test_a_note_says_that_damage_to_the_colored_tree_itself_is_not_seen(tree, what, noted):
     episode = recovery_time.Episode("faults[0]", [what], 1, 1, 8.0, 8.0)
-    notes = recovery_time.notes({"node": {"tree": tree}}, pd.DataFrame({"fault": [0]}), [episode])
+    notes = [note.message for note in check_corruptions({"node": {"tree": tree}}, {0}, [episode])]
     assert any("colors and pointers are not recorded" in note for note in notes) == noted
 
 
@@ -317,5 +318,5 @@ def test_a_note_names_the_injection_that_its_times_count_from(last, when):
     episode = recovery_time.Episode(
         "faults[0]", ["tables"], 1, 1, 25.0, last, recovery_time.HEALED, "right after 9.8 s"
     )
-    [note] = recovery_time.notes({}, pd.DataFrame({"fault": [0]}), [episode])
+    [note] = [note.message for note in check_corruptions({}, {0}, [episode])]
     assert note.startswith(f"faults[0] {when}") and ("from the last injection" in note) == (last == 26.0)

@@ -13,6 +13,7 @@ from roamcast import topologies
 from roamcast.analysis.delivery.ordering import Step, check
 from roamcast.analysis.findings import findings
 from roamcast.analysis.io import run as runs
+from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.analysis.spark.local import Local
@@ -76,7 +77,7 @@ def test_records_that_contradict_each_other_are_counted_and_do_not_stop_the_chec
     ]
     found = check("causal", steps)
     assert (found.checked, found.unchecked) == (2, 3)  # "never", and both deliveries of one of the two
-    assert "the order of 3 deliveries was not checked" in found.notes()[-1]
+    assert "the order of 3 deliveries was not checked" in [*check_order(found)][-1].message
 
 
 def answer_before_question(tmp_path, order):

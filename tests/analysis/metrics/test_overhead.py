@@ -105,8 +105,3 @@ def test_the_cost_of_a_run(spark, tmp_path):
     assert "20.00 in all, 10.00 per tree link lost" in report
     assert "normalized cost per lost link" in summary.table()
     assert "Radio traffic was not recorded" in report
-
-
-def test_an_unknown_type_of_message_is_named():
-    sent = pd.DataFrame({"type": ["EVENT", "EVENU"], "messages": [1, 1]})
-    assert "(EVENU)" in overhead.notes(sent)[0] and not overhead.notes(sent[:1])

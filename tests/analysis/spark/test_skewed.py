@@ -7,6 +7,7 @@ import pytest
 from roamcast.analysis.delivery.ordering import Step, check
 from roamcast.analysis.findings import findings
 from roamcast.analysis.io import run as runs
+from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.spark.local import Local
 from tests.analysis.support.rundirs import Log
 
@@ -52,7 +53,7 @@ def test_links_that_end_with_a_walk_get_a_note(tmp_path, world, lost, noted):
 )
 def test_an_order_that_cannot_be_violated_gets_a_note(asked, clients, noted):
     steps = [Step(t, (0, 1, client), f"e{t}", True) for t, client in enumerate(clients)]
-    assert bool(check(asked, steps).notes()) == noted
+    assert any(check_order(check(asked, steps))) == noted
 
 
 @pytest.mark.extended

@@ -16,7 +16,7 @@ import tomli_w
 from roamcast import mobility
 from roamcast.analysis.io import fingerprints
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.network.uptime import MEDIA
+from roamcast.analysis.quality.records import WORLDS_WITH_MEDIUM
 from roamcast.analysis.stats import groups
 from roamcast.node import schema
 from roamcast.util.checksums import with_checksum
@@ -103,7 +103,7 @@ class Log:
         (path / "scenario.toml").write_text(tomli_w.dumps(self.scenario))
         (path / "manifest.json").write_text(json.dumps(self.manifest))
         world, ended = self.lines[-1], self.manifest.get("ended")
-        media = self.scenario["run"].get("world") in MEDIA
+        media = self.scenario["run"].get("world") in WORLDS_WITH_MEDIUM
         if (
             world
             and media
