@@ -1,50 +1,38 @@
-"""Figures of a study's table: means over seeds with their 95 % intervals, and differences paired by seed, fit for a
-paper.
+"""Figures for papers: a metric's mean over seeds, or its paired difference, with 95 % confidence intervals.
 
-A key with numbers is the axis of x, and the other keys make a line each; where no key has numbers, settings stand one
-below the other. Lines differ in color, dashes and marker, so that they survive black and white. The figure is as wide
-as a column.
+A figure is one column wide. Its lines differ in color, dashes and marker, so that it also works in black and white.
 """
 
 from __future__ import annotations
 
-import csv
 import io
 import math
 import textwrap
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import matplotlib
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from pandas.api.types import is_any_real_numeric_dtype
 
-matplotlib.use("agg")
-from matplotlib.axes import Axes  # noqa: E402  the backend must be chosen first
-from matplotlib.figure import Figure  # noqa: E402
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics.registry import BY_KEY, FORMS, UNITS, Metric
+from roamcast.analysis.quality.messages import enumerate_briefly
+from roamcast.analysis.report.text import notes_cell
+from roamcast.analysis.stats.confidence import difference, estimate
+from roamcast.util.atomic_write import check_destination, write_atomic
 
-from roamcast.analysis.errors import AnalysisError  # noqa: E402
-from roamcast.analysis.io.study_table import EDITED, Table  # noqa: E402
-from roamcast.analysis.metrics.registry import BY_KEY, FORMS, UNITS, Metric  # noqa: E402
-from roamcast.analysis.quality.notes import Info  # noqa: E402
-from roamcast.analysis.report.text import SAFETY, notes_cell  # noqa: E402
-from roamcast.analysis.stats.confidence import difference, estimate  # noqa: E402
-from roamcast.util.atomic_write import (
-    check_destination,  # noqa: E402
-    write_atomic,  # noqa: E402
-)
-
-COLUMN = 3.5  # inches: a column of a paper with two
-MOST_LINES, MOST_SETTINGS, MOST_TICKS = 8, 30, 8  # that can be told apart in a figure
-LABEL = 24  # characters of a setting's label in one line
-LOOKS = [
-    (color, dashes, marker)
-    for color, dashes, marker in zip(
-        ("#000000", "#0072B2", "#D55E00", "#009E73", "#7F3C8D", "#56B4E9", "#8C6D00", "#CC79A7"),
-        ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (8, 2)), (0, (3, 1)), (0, (1, 1))),
-        "os^Dv<>P",
-        strict=True,
-    )
-]
+COLUMN_WIDTH = 3.5  # inches
+MAX_LINES, MAX_CATEGORIES, MAX_TICKS = 8, 30, 8
+LABEL_WIDTH = 24  # characters
+COLORS = ("#000000", "#0072B2", "#D55E00", "#009E73", "#7F3C8D", "#56B4E9", "#8C6D00", "#CC79A7")
+DASHES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (8, 2)), (0, (3, 1)), (0, (1, 1)))
+MARKERS = "os^Dv<>P"
 STYLE: Any = {
     "font.size": 8,
     "axes.labelsize": 8,
@@ -65,372 +53,281 @@ STYLE: Any = {
     "svg.hashsalt": "roamcast",
     "pdf.fonttype": 42,
 }
+_ERROR_BARS: dict[str, Any] = {"capsize": 2, "elinewidth": 0.8, "capthick": 0.8}
+_Samples = dict[tuple[str, Any], dict[int, float]]  # (line, x) -> seed -> value
 
 
-class Point(NamedTuple):
-    x: float  # or the place of a setting, from 0
-    mean: float
-    low: float  # nan with fewer than two runs
-    high: float
-    runs: int
+@dataclass(frozen=True)
+class Chart:
+    """The data of a figure.
 
-
-class Chart(NamedTuple):
-    metric: Metric
-    x: str  # a key; "" where settings stand one below the other
-    xlabel: str
-    lines: dict[str, list[Point]]
-    places: list[str]  # the settings, where there is no x
-    against: str  # what the means are differences from; "" where they are none
-    missing: list[str]  # points without any value: their settings, or classes
-    ticks: tuple[str, ...] = ()  # classes on the axis of x, whose places are 0, 1, ..
-    notes: tuple[str, ...] = ()  # about the runs behind it
-
-
-def chart(table: Table, metric: str, x: str | None = None, against: str | None = None) -> Chart:
-    """Return a metric over `x`, which is a key or a measured metric such as host_churn. Raises AnalysisError.
-
-    `against` names a line or a setting from which differences are shown.
+    Attributes:
+        points: Columns `line`, `x`, `mean`, `low`, `high` and `runs`, in the metric's unit. The interval's ends
+            `low` and `high` are NaN for a single run.
+        x: The name of the column on the x axis.
+        against: The baseline if the means are differences, otherwise None.
+        missing: Labels of the points for which no run has a value.
     """
-    known = BY_KEY.get(metric)
-    if known is None:
-        raise AnalysisError(
-            f"{metric}: unknown metric; the study's columns.csv lists them, such as ratio, latency_median or "
-            "bytes_per_delivery"
-        )
-    measured = BY_KEY.get(x or "")
-    axis = _axis(table, None if measured and _numeric(table) else x)
-    lines, places = _lines(table, axis), table.settings
-    wide = MOST_LINES if axis else MOST_SETTINGS
-    if len(lines if axis else places) > wide:
-        raise AnalysisError(
-            f"found {len(lines if axis else places)} {'lines' if axis else 'settings'} for one figure; "
-            f"at most {wide} can be told apart: choose another --x "
-            f"({', '.join(_numeric(table)) or 'no key has numbers'}), or split the study"
-        )
-    columns = {column.name: column for column in table.keys}
-    unit = f" ({columns[axis].unit})" if axis and columns[axis].unit else ""
-    xlabel = axis.rpartition(".")[2].replace("_", " ") + unit
-    if measured:
-        lines = _at_measured_x(table, lines, measured.key)
-        axis, xlabel = measured.key, measured.name + (f" ({UNITS[measured.form]})" if UNITS[measured.form] else "")
-    if against is None:
-        points = {name: [mean(at, table.values(setting, metric)) for at, setting in of] for name, of in lines.items()}
-    else:
-        points = _differences(table, metric, lines, against)
-    found = {name: [point for point in of if not math.isnan(point.mean)] for name, of in points.items()}
-    if not any(found.values()):
-        raise AnalysisError(f"{metric}: no run has a value for it; choose another metric")
-    missing = [
-        setting
-        for name, of in lines.items()
-        for at, setting in of
-        if (against is None or name in points)
-        and (against is None or setting != against)
-        and all(point.x != at for point in found.get(name, []))
-    ]
-    return Chart(
-        known,
-        axis,
-        xlabel,
-        {name: of for name, of in found.items() if of},
-        places if not axis else [],
-        against or "",
-        missing,
-        notes=_notes(table),
-    )
+
+    metric: Metric
+    points: pd.DataFrame
+    x: str
+    xlabel: str
+    against: str | None
+    missing: list[str]
 
 
-def _notes(table: Table) -> tuple[str, ...]:
-    """What a figure does not show about a study's runs."""
-    runs, noted = len(table.rows), sum(bool(row.notes) for row in table.rows)
-    unsafe = sum(any(row.numbers.get(key, 0) > 0 for key in SAFETY) for row in table.rows)
-    failed = sum(bool(row.failed) for row in table.rows)
-    possible = {
-        EDITED: table.edited,
-        f"safety is VIOLATED in {unsafe} of {runs} runs; see {', '.join(SAFETY)} in runs.csv": unsafe,
-        Info(f"{noted} of {runs} runs have notes, in the column notes of runs.csv"): noted,
-        f"{failed} failed runs are excluded; see the column failed in runs.csv for the reasons": failed,
-    }
-    return tuple(note for note, applies in possible.items() if applies)
+class _NotebookFigure(Figure):
+    """A figure that Jupyter displays even if pyplot was never imported."""
+
+    def _repr_png_(self) -> bytes:
+        return _render(self, "png", dpi=160)
 
 
-def _numeric(table: Table) -> dict[str, int]:
-    """Keys whose values are numbers, two at least, and how many."""
-    found = {}
-    for key in table.keys:
-        values = {row.values[key.name] for row in table.rows}
-        if len(values) > 1 and all(type(value) in (int, float) for value in values):
-            found[key.name] = len(values)
-    return found
+def summarize(
+    runs: pd.DataFrame,
+    metric: str = "ratio",
+    *,
+    x: str,
+    by: str | Sequence[str] = (),
+    against: str | None = None,
+    position: str | None = None,
+    xlabel: str | None = None,
+) -> Chart:
+    """Return the mean of a metric over seeds, for each value of `x` and each line.
+
+    Args:
+        runs: A row per run, or per run and bin, with the column `seed` and those named below. Rows that share a
+            point and a seed are averaged first, because they are not independent samples.
+        metric: The column to plot, which is a metric's key.
+        x: A column. Numbers and ordered categories give lines, and other values give a dot plot.
+        by: The columns whose values make a line each.
+        against: A line's label or a value of `x`. The chart then shows differences from it, paired by seed.
+        position: A measured column, such as `host_churn`. Each value of `x` is drawn at that column's mean.
+        xlabel: By default, the name of `position` or `x`.
+
+    Raises:
+        AnalysisError: A name is unknown, no run has a value, or there are too many lines.
+    """
+    by = [by] if isinstance(by, str) else list(by)
+    if metric not in BY_KEY:
+        raise AnalysisError(f"{metric}: unknown metric; give one such as ratio, latency_median or bytes_per_delivery")
+    for column in (metric, x, *by, position or x):
+        if column not in runs or runs[column].isna().all():
+            raise AnalysisError(f"{column}: no run has a value for it; choose another one")
+    samples = _group(runs, metric, x, by)
+    rows = _means(samples) if against is None else _differences(samples, against)
+    points = pd.DataFrame(rows, columns=["line", "x", "mean", "low", "high", "runs"]).astype({"x": runs[x].dtype})
+    empty = points[points["mean"].isna()]
+    missing = [f"{line}, {_label(x, value)}".removeprefix(", ") for line, value in zip(empty["line"], empty["x"])]
+    missing += [f"runs without {x}"] if runs[x].isna().any() else []
+    points = points.dropna(subset="mean", ignore_index=True)
+    if position is not None:
+        points["x"] = points["x"].map(runs.groupby(x, observed=True)[position].mean()).astype(float)
+        if points["x"].isna().any():
+            raise AnalysisError(f"{position}: some settings have no value for this metric; choose another one")
+    _check_size(points, metric)
+    return Chart(BY_KEY[metric], points, position or x, xlabel or _axis_label(position or x), against, missing)
 
 
-def _axis(table: Table, x: str | None) -> str:
-    """The key on the axis of x: the one that was asked for, or that takes most values; "" if none has numbers. Raises
-    AnalysisError."""
-    numeric = _numeric(table)
-    if x is None:
-        return max(numeric, key=lambda key: numeric[key], default="")
-    named = [key for key in numeric if x in (key, key.rpartition(".")[2])]
-    if len(named) != 1:
-        raise AnalysisError(
-            f"--x {x}: not a key with several numeric values in this study; "
-            f"{'give one of ' + ', '.join(numeric) if numeric else 'none has'}"
-        )
-    return named[0]
-
-
-def _lines(table: Table, axis: str) -> dict[str, list[tuple[float, str]]]:
-    """Label of a line -> (x, setting) in order."""
-    if not axis:
-        return {"": [(float(at), setting) for at, setting in enumerate(table.settings)]}
-    others = [
-        key.name
-        for key in table.keys
-        if key.name != axis and len({str(row.values[key.name]) for row in table.rows}) > 1
-    ]
-    values: dict[str, Mapping[str, Any]] = {row.setting: row.values for row in table.rows}
-    found: dict[str, list[tuple[float, str]]] = {}
-    for setting, of in values.items():
-        label = ", ".join(_word(key, of[key]) for key in others)
-        found.setdefault(label, []).append((float(of[axis]), setting))
-    # A study with both [[settings]] and a grid has labels like "flooding: uptime=60". Prefer the user's names.
-    names = [{setting.rpartition(": ")[0] for _, setting in of} for of in found.values()]
-    if all(len(name) == 1 for name in names) and len(set[str]().union(*names) - {""}) == len(found):
-        found = {name.pop(): of for name, of in zip(names, found.values(), strict=True)}
-    return {label: sorted(of) for label, of in found.items()}
-
-
-def _at_measured_x(
-    table: Table, lines: dict[str, list[tuple[float, str]]], metric: str
-) -> dict[str, list[tuple[float, str]]]:
-    """Replace each x with the mean of `metric` over all runs at that x. Raises AnalysisError."""
-    samples: dict[float, list[float]] = {}
-    for line in lines.values():
-        for x, setting in line:
-            samples.setdefault(x, []).extend(table.values(setting, metric).values())
-    if not all(samples.values()):
-        raise AnalysisError(f"--x {metric}: some settings have no value for this metric; choose another one, or a key")
-    return {name: sorted((estimate(samples[x]).mean, setting) for x, setting in line) for name, line in lines.items()}
-
-
-def _word(key: str, value: object) -> str:
-    name = key.rpartition(".")[2].replace("_", " ")
-    return (
-        value
-        if isinstance(value, str) and value and not value.startswith("[")
-        else f"{name} {value:.15g}"
-        if isinstance(value, float)
-        else f"{name} {value}"
-    )
-
-
-def mean(x: float, values: Mapping[int, float]) -> Point:
-    """The point at x of these values by seed."""
-    found = estimate(values.values())
-    half = found.half if found.runs > 1 else math.nan
-    return Point(x, found.mean, found.mean - half, found.mean + half, found.runs)
-
-
-def _differences(
-    table: Table, metric: str, lines: dict[str, list[tuple[float, str]]], against: str
-) -> dict[str, list[Point]]:
-    """Of every setting from the one of the same x on the line `against`, or from the setting of that label. Raises
-    AnalysisError."""
-
-    def pair(x: float, setting: str, base: str) -> Point:
-        one, other = table.values(base, metric), table.values(setting, metric)
-        found = difference(one, other, paired=True)
-        return Point(x, found.mean, found.low, found.high, len(one.keys() & other.keys()))
-
-    if against in lines and len(lines) > 1:
-        bases = dict(lines[against])
-        return {
-            name: [pair(x, setting, bases[x]) for x, setting in of if x in bases]
-            for name, of in lines.items()
-            if name != against
-        }
-    if against not in table.settings:
-        known = [*(lines if len(lines) > 1 else ()), *table.settings]
-        raise AnalysisError(
-            f"--against {against}: neither a line nor a setting in this study; give one of {'; '.join(known[:12])}"
-            + (f" and {len(known) - 12} more" if len(known) > 12 else "")
-        )
-    return {name: [pair(x, setting, against) for x, setting in of if setting != against] for name, of in lines.items()}
-
-
-# --- drawing -----------------------------------------------------------------------------------------------------
-
-
-def draw(found: Chart, stem: Path) -> list[Path]:
-    """Write STEM.svg, .pdf, .png (300 dpi) and .csv, the points in the metric's own unit; their paths. Raises
-    AnalysisError."""
-    figure = figure_of(found)
-    try:
-        files = rendered(figure, stem)
-    except ValueError:
-        if not (formulas := [label for label in (*found.lines, *found.places) if "$" in label]):
-            raise
-        raise AnalysisError(
-            f"label: found {'; '.join(formulas)}, with a formula that cannot be drawn; correct it in the "
-            "study, or write \\$ for a dollar sign"
-        ) from None
-    return write([*files, (stem.with_name(f"{stem.name}.csv"), _csv(found))])
-
-
-def rendered(figure: Figure, stem: Path) -> list[tuple[Path, bytes]]:
-    """The paths and contents of STEM.svg, .pdf and .png (300 dpi). The same figure always gives the same bytes."""
-    files = []
+def draw(chart: Chart) -> Figure:
+    """Return the chart as a Matplotlib figure, which is not registered with pyplot."""
+    points = chart.points.copy()
+    is_share = chart.metric.form == "share" and chart.against is None
+    if is_share:  # only total airtime can exceed 1
+        points["low"] = points["low"].clip(lower=0)
+        points["high"] = points["high"].where(points["mean"] > 1, points["high"].clip(upper=1))
+    factor, label = _scale(chart)
+    points[["mean", "low", "high"]] *= factor
     with matplotlib.rc_context(STYLE):
-        for name, metadata in (("svg", {"Date": None}), ("pdf", {"CreationDate": None}), ("png", None)):
-            drawn = io.BytesIO()
-            figure.savefig(drawn, format=name, metadata=metadata, dpi=300)
-            files.append((stem.with_name(f"{stem.name}.{name}"), drawn.getvalue()))
-    return files
-
-
-def write(files: Sequence[tuple[Path, bytes | str]]) -> list[Path]:
-    """Write the files, unless something is in the way of any of them, and return their paths. Raises AnalysisError."""
-    try:
-        for path, _ in files:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            check_destination(path)
-        for path, content in files:
-            write_atomic(path, content)
-    except OSError as error:
-        raise AnalysisError(f"{error.filename}: cannot be written: {error.strerror}") from None
-    return [path for path, _ in files]
-
-
-def figure_of(found: Chart) -> Figure:
-    with matplotlib.rc_context(STYLE):
-        deepest = max((len(textwrap.wrap(place, LABEL)) for place in found.places), default=1)
-        height = 2.5 if found.x else 0.7 + (0.1 + 0.12 * deepest) * len(next(iter(found.lines.values())))
-        figure = Figure(
-            figsize=(COLUMN, height + 0.14 * (len(found.lines) if len(found.lines) > 1 else 0)), layout="constrained"
-        )
+        figure = _NotebookFigure(figsize=(COLUMN_WIDTH, 2.5), layout="constrained")
         axes = figure.subplots()
-        factor, label = _scaled(found)
-        if found.x:
-            _draw_lines(axes, found, factor)
-            axes.set(xlabel=found.xlabel, ylabel=label)
+        if _is_ordered(points["x"]):
+            _draw_lines(axes, points, is_measured=chart.x in BY_KEY)
+            axes.set(xlabel=chart.xlabel, ylabel=label)
+            get_limits, set_limits, draw_zero = axes.get_ylim, axes.set_ylim, axes.axhline
         else:
-            _draw_places(axes, found, factor)
+            figure.set_figheight(_draw_dots(axes, points, chart.x))
             axes.set(xlabel=label)
-        if found.metric.form == "share" and not found.against:
-            _limit_to_shares(axes, found, factor)
-        if len(found.lines) > 1:  # below, where it covers nothing
-            longest = max(map(len, found.lines))
-            figure.legend(
-                loc="outside lower center", ncols=max(1, min(4, int((COLUMN - 0.2) / (0.55 + 0.062 * longest))))
-            )
+            get_limits, set_limits, draw_zero = axes.get_xlim, axes.set_xlim, axes.axvline
+        if chart.against is not None:
+            draw_zero(0, color="#555555", linewidth=0.7)
+        if is_share:  # around equal values, Matplotlib would extend the axis to 104 %
+            low, high = get_limits()
+            top = max(factor, points[["mean", "high"]].max(axis=None))
+            margin = 0.05 * (min(high, top) - max(low, 0.0))
+            set_limits(max(low, -margin), min(high, top + margin))
+        if any(lines := list(points["line"].unique())):
+            columns = max(1, min(4, int((COLUMN_WIDTH - 0.2) / (0.55 + 0.062 * max(map(len, lines))))))
+            figure.set_figheight(figure.get_figheight() + 0.16 * math.ceil(len(lines) / columns))
+            figure.legend(loc="outside lower center", ncols=columns)
     return figure
 
 
-def _limit_to_shares(axes: Axes, found: Chart, factor: float) -> None:
-    """End the axis just beyond 0 and 100 %. Around equal values, matplotlib would go on to 104 %."""
-    low, high = axes.get_ylim() if found.x else axes.get_xlim()
-    points = [point for of in found.lines.values() for point in of]  # total airtime can exceed the duration
-    top = factor * max([1.0, *(p.mean for p in points), *(p.high for p in points if p.mean > 1 and p.runs > 1)])
-    margin = 0.05 * (min(high, top) - max(low, 0.0))
-    axes.set(**{"ylim" if found.x else "xlim": (max(low, -margin), min(high, top + margin))})
+def save(chart: Chart, stem: Path, notes: Sequence[object] = ()) -> list[Path]:
+    """Write STEM.svg, .pdf and .png, and the points with `notes` as STEM.csv. Raises AnalysisError."""
+    try:
+        images = render_images(draw(chart), stem)
+    except ValueError:
+        if not (labels := {text for text in map(str, [*chart.points["line"], *chart.points["x"]]) if "$" in text}):
+            raise
+        raise AnalysisError(
+            f"label: found {'; '.join(sorted(labels))}, with a formula that cannot be drawn; correct it in the study, "
+            "or write \\$ for a dollar sign"
+        ) from None
+    table = chart.points.assign(x=chart.points["x"].map(_format), notes="").rename(columns={"x": chart.x})
+    table.loc[0, "notes"] = notes_cell(notes)
+    return write_files(images | {Path(f"{stem}.csv"): table.to_csv(index=False, lineterminator="\n").encode()})
 
 
-def _scaled(found: Chart) -> tuple[float, str]:
-    """What numbers are multiplied by, and the label of their axis, with the unit."""
-    metric, means = found.metric, [abs(point.mean) for of in found.lines.values() for point in of]
+def render_images(figure: Figure, stem: Path) -> dict[Path, bytes]:
+    """Return the contents of STEM.svg, .pdf and .png (300 dpi). Equal figures give equal bytes."""
+    return {Path(f"{stem}.{suffix}"): _render(figure, suffix) for suffix in ("svg", "pdf", "png")}
+
+
+def write_files(files: Mapping[Path, bytes]) -> list[Path]:
+    """Check all destinations, then write the files and return their paths. Raises AnalysisError."""
+    try:
+        for path in files:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            check_destination(path)
+        for path, content in files.items():
+            write_atomic(path, content)
+    except OSError as error:
+        raise AnalysisError(f"{error.filename}: cannot be written: {error.strerror}") from None
+    return list(files)
+
+
+def _render(figure: Figure, suffix: str, dpi: int = 300) -> bytes:
+    undated = {"svg": {"Date": None}, "pdf": {"CreationDate": None}}
+    buffer = io.BytesIO()
+    with matplotlib.rc_context(STYLE):
+        figure.savefig(buffer, format=suffix, metadata=undated.get(suffix), dpi=dpi)
+    return buffer.getvalue()
+
+
+def _group(runs: pd.DataFrame, metric: str, x: str, by: list[str]) -> _Samples:
+    labels = [", ".join(map(_label, by, values)) for _, *values in runs[by].itertuples()]
+    return {
+        (label, value): rows.groupby("seed")[metric].mean().dropna().to_dict()
+        for label, line in runs.groupby(np.array(labels, dtype=object), sort=False)
+        for value, rows in line.groupby(x, sort=_is_ordered(runs[x]), observed=True)
+    }
+
+
+def _means(samples: _Samples) -> list[tuple[Any, ...]]:
+    rows = []
+    for point, values in samples.items():
+        mean, half_width, count = estimate(values.values())
+        half_width = half_width if count > 1 else math.nan
+        rows.append((*point, mean, mean - half_width, mean + half_width, count))
+    return rows
+
+
+def _differences(samples: _Samples, against: str) -> list[tuple[Any, ...]]:
+    lines = list(dict.fromkeys(line for line, _ in samples if line))
+    xs = {_format(x): x for _, x in samples}
+    if against not in lines and against not in xs:
+        choices = enumerate_briefly(map(repr, [*lines, *xs]))
+        raise AnalysisError(f"{against}: neither a line nor a value on the x axis; give one of {choices}")
+    rows = []
+    for (line, x), values in samples.items():
+        point = (against, x) if against in lines else (line, xs[against])
+        if point != (line, x):
+            baseline = samples.get(point, {})
+            paired = difference(baseline, values, paired=True)
+            rows.append((line, x, paired.mean, paired.low, paired.high, len(baseline.keys() & values.keys())))
+    return rows
+
+
+def _check_size(points: pd.DataFrame, metric: str) -> None:
+    if points.empty:
+        raise AnalysisError(f"{metric}: no point has a value; a difference needs two settings with the same seeds")
+    categories = 0 if _is_ordered(points["x"]) else points["x"].nunique()
+    for count, limit, noun in (
+        (points["line"].nunique(), MAX_LINES, "lines"),
+        (categories, MAX_CATEGORIES, "settings"),
+    ):
+        if count > limit:
+            raise AnalysisError(
+                f"found {count} {noun} for one figure; at most {limit} can be told apart: choose another x axis, or "
+                "fewer runs"
+            )
+
+
+def _is_ordered(values: pd.Series) -> bool:
+    return bool(is_any_real_numeric_dtype(values) or getattr(values.dtype, "ordered", False))
+
+
+def _format(value: object) -> str:
+    return f"{value:.15g}" if isinstance(value, float) else str(value)
+
+
+def _label(column: str, value: object) -> str:
+    """Return a word as it is, and any other value with its column's name."""
+    if isinstance(value, str) and value and not value.startswith("["):
+        return value
+    name = column.replace("_", " ")
+    return f"no {name}" if pd.isna(value) is True else f"{name} {_format(value)}"
+
+
+def _axis_label(column: str) -> str:
+    if (metric := BY_KEY.get(column)) is None:
+        return column.replace("_", " ")
+    return f"{metric.name} ({UNITS[metric.form]})" if UNITS[metric.form] else metric.name
+
+
+def _scale(chart: Chart) -> tuple[float, str]:
+    """Return the factor from the metric's unit to the displayed unit, and the label of the value axis."""
+    metric = chart.metric
     factor, unit, *_ = FORMS[metric.form]
-    if metric.form == "seconds" and max(means) < 1:
-        factor, unit = 1000, " ms"
-    if metric.form == "share" and found.against:
-        unit = " points"
-    name = metric.name if not found.against else f"{metric.name}, difference from {found.against}"
-    return factor, "\n".join(textwrap.wrap(name + (f" ({unit.strip()})" if unit else ""), 38))
+    if metric.form == "seconds" and chart.points["mean"].abs().max() < 1:
+        factor, unit = 1000, "ms"
+    if metric.form == "share" and chart.against is not None:
+        unit = "points"
+    name = metric.name if chart.against is None else f"{metric.name}, difference from {chart.against}"
+    return factor, textwrap.fill(f"{name} ({unit.strip()})" if unit else name, 38)
 
 
-def _draw_lines(axes: Axes, found: Chart, factor: float) -> None:
-    xs = sorted({point.x for of in found.lines.values() for point in of})
-    is_measured = found.x in BY_KEY
-    log = not found.ticks and not is_measured and xs[0] > 0 and xs[-1] / xs[0] >= 8
-    if log:
+def _draw_lines(axes: Axes, points: pd.DataFrame, is_measured: bool) -> None:
+    is_categorical = isinstance(points["x"].dtype, pd.CategoricalDtype)
+    positions = (points["x"].cat.codes if is_categorical else points["x"]).astype(float)
+    ticks = sorted(set(positions))
+    is_log = not is_categorical and not is_measured and ticks[0] > 0 and ticks[-1] / ticks[0] >= 8
+    if is_log:
         axes.set_xscale("log")
-
-    def beside(x: float, at: int) -> float:
-        """Bars of lines that meet stand side by side."""
-        step = (at - (len(found.lines) - 1) / 2) * 0.012
-        return x * (xs[-1] / xs[0]) ** step if log else x + step * (xs[-1] - xs[0])
-
-    for at, (name, of) in enumerate(found.lines.items()):
-        color, dashes, marker = LOOKS[at]
-        axes.errorbar(
-            [beside(point.x, at) for point in of],
-            [factor * point.mean for point in of],
-            _bars(found, of, factor),
-            label=name,
-            color=color,
-            linestyle=dashes,
-            marker=marker,
-            capsize=2,
-            elinewidth=0.8,
-            capthick=0.8,
-        )
-    if found.against:
-        axes.axhline(0, color="#555555", linewidth=0.7)
-    if found.ticks:
-        axes.set_xticks(range(len(found.ticks)), found.ticks, rotation=35, ha="right", rotation_mode="anchor")
-    elif len(xs) <= MOST_TICKS and not is_measured:
-        axes.set_xticks(xs, [f"{x:g}" for x in xs])  # what was run
+    lines = points.assign(x=positions).groupby("line", sort=False)
+    for index, (label, line) in enumerate(lines):
+        line = line.sort_values("x")
+        shift = (index - (len(lines) - 1) / 2) * 0.012  # keeps the error bars of different lines apart
+        xs = line["x"] * (ticks[-1] / ticks[0]) ** shift if is_log else line["x"] + shift * (ticks[-1] - ticks[0])
+        axes.errorbar(xs, line["mean"], _errors(line), label=label, linestyle=DASHES[index], **_style(index))
+    if is_categorical:
+        names = list(map(str, points["x"].cat.categories))
+        axes.set_xticks(range(len(names)), names, rotation=35, ha="right", rotation_mode="anchor")
+    elif len(ticks) <= MAX_TICKS and not is_measured:
+        axes.set_xticks(ticks, [f"{tick:g}" for tick in ticks])
         axes.minorticks_off()
     axes.margins(x=0.06)
 
 
-def _draw_places(axes: Axes, found: Chart, factor: float) -> None:
-    [of] = found.lines.values()
-    axes.errorbar(
-        [factor * point.mean for point in of],
-        range(len(of)),
-        xerr=_bars(found, of, factor),
-        color="#000000",
-        linestyle="",
-        marker="o",
-        capsize=2,
-        elinewidth=0.8,
-        capthick=0.8,
-    )
-    axes.set_yticks(range(len(of)), ["\n".join(textwrap.wrap(found.places[int(point.x)], LABEL)) for point in of])
-    axes.set_ylim(len(of) - 0.5, -0.5)  # the first on top
+def _draw_dots(axes: Axes, points: pd.DataFrame, column: str) -> float:
+    """Draw a row for each value of x, and return the height that the figure needs, in inches."""
+    rows, values = pd.factorize(points["x"])
+    lines = points.assign(x=rows).groupby("line", sort=False)
+    for index, (label, line) in enumerate(lines):
+        ys = line["x"] + 0.7 * (index - (len(lines) - 1) / 2) / len(lines)
+        axes.errorbar(line["mean"], ys, xerr=_errors(line), label=label, linestyle="", **_style(index))
+    labels = [textwrap.fill(_label(column, value), LABEL_WIDTH) for value in values]
+    axes.set_yticks(range(len(labels)), labels)
+    axes.set_ylim(len(labels) - 0.5, -0.5)
     axes.grid(axis="y", visible=False)
-    if found.against:
-        axes.axvline(0, color="#555555", linewidth=0.7)
+    return 0.7 + len(labels) * (0.1 + 0.12 * max(len(lines), *(label.count("\n") + 1 for label in labels)))
 
 
-def _bars(found: Chart, of: Sequence[Point], factor: float) -> list[list[float]]:
-    """How far the interval goes below and above; that of a share ends where shares end."""
-    whole = found.metric.form == "share" and not found.against
-    lows = [max(0.0, point.low) if whole and point.runs > 1 else point.low for point in of]
-    highs = [min(1.0, point.high) if whole and point.mean <= 1 and point.runs > 1 else point.high for point in of]
-    return [
-        [0.0 if math.isnan(low) else factor * (point.mean - low) for low, point in zip(lows, of, strict=True)],
-        [0.0 if math.isnan(high) else factor * (high - point.mean) for high, point in zip(highs, of, strict=True)],
-    ]
+def _style(index: int) -> dict[str, Any]:
+    return {"color": COLORS[index], "marker": MARKERS[index], **_ERROR_BARS}
 
 
-def _csv(found: Chart) -> str:
-    out = io.StringIO()
-    writer = csv.writer(out, lineterminator="\n")
-    writer.writerow(["line", found.x or "setting", "mean", "low", "high", "runs", "notes"])
-    notes = notes_cell(found.notes)
-    for name, of in found.lines.items():
-        for point in of:
-            place = (
-                found.ticks[int(point.x)]
-                if found.ticks
-                else repr(point.x).removesuffix(".0")
-                if found.x
-                else found.places[int(point.x)]
-            )
-            writer.writerow(
-                [name, place, *("" if math.isnan(value) else repr(value) for value in point[1:4]), point.runs, notes]
-            )
-            notes = ""
-    return out.getvalue()
+def _errors(line: pd.DataFrame) -> np.ndarray:
+    return np.nan_to_num(np.abs([line["mean"] - line["low"], line["high"] - line["mean"]]))

@@ -7,12 +7,17 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from roamcast.analysis.metrics.registry import FORMS, METRICS, OURS, Metric
 from roamcast.analysis.quality.notes import Info, as_notes, warnings
 from roamcast.analysis.stats.confidence import Estimate, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
+
+if TYPE_CHECKING:
+    from roamcast.analysis.findings import Findings
+    from roamcast.analysis.io.run import Run
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
 UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
@@ -50,6 +55,12 @@ class Summary(Mapping[str, float]):
         self.numbers = [dict(n) for n in numbers]
         # one for each of `numbers`
         self.seeds = list(range(1, len(self.numbers) + 1)) if seeds is None else list(seeds)
+
+    @classmethod
+    def of_run(cls, result: Findings) -> Summary:
+        """Return the summary of one analysed run."""
+        run = result.run
+        return cls(run_title(run), [result.numbers], result.diagnostics, seeds=[run.seed], invalid=run.invalid_because)
 
     def __getitem__(self, key: str) -> float:
         return self.estimate(key).mean
@@ -149,9 +160,29 @@ class Summary(Mapping[str, float]):
         return "\n".join(map(one_line, lines))  # names and notes come from files
 
 
-def notes_cell(notes: Sequence[str]) -> str:
+def run_title(run: Run) -> str:
+    """Return one line that identifies a run and its measurement settings."""
+    return (
+        f"{run.name}: {', '.join(run_labels(run))}; events published {run.window[0]:g}-{run.window[1]:g} s, "
+        f"grace {run.grace:g} s, deadline {run.deadline:g} s"
+    )
+
+
+def run_labels(run: Run) -> list[str]:
+    """Return the hosts, duration and seed, such as ["30 hosts", "120 s, simulated (sim)", "seed 1"]."""
+    hosts = f"{len(run.hosts)} host{'' if len(run.hosts) == 1 else 's'}"
+    return [hosts, f"{round(run.ended, 1):g} s, {world_label(run)}", f"seed {run.seed}"]
+
+
+def world_label(run: Run) -> str:
+    """Return the run's world and its kind of time, such as "in real time (netns)"."""
+    time = "virtual" if (run.manifest.get("fidelity") or {}).get("virtual_time") else "real"
+    return {"sim": "simulated (sim)", "field": "in the field"}.get(run.world, f"in {time} time ({run.world})")
+
+
+def notes_cell(notes: Sequence[object]) -> str:
     """Notes for the column `notes` of a CSV file, one per line. They stand in the first row of what they are about."""
-    return "\n".join(map(one_line, notes))
+    return "\n".join(one_line(str(note)) for note in notes)
 
 
 def _worth(metric: Metric, found: Estimate) -> bool:
@@ -199,3 +230,6 @@ def one(x: float, form: str) -> str:
         return seconds(x)
     factor, unit, digits, of_mean = FORMS[form]
     return f"{x * factor:,.{digits if form != 'count' or x == int(x) else of_mean}f}{unit}"
+
+
+format_estimate, format_value, format_seconds = show, one, seconds

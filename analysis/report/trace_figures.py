@@ -10,12 +10,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
-from roamcast.analysis.report.figures import COLUMN, LOOKS, STYLE, rendered, write
+from roamcast.analysis.report.figures import COLORS, COLUMN_WIDTH, DASHES, STYLE, render_images, write_files
 from roamcast.mobility.statistics import Legs, Network
 
-MOST_VECTORS = 20_000  # legs; more are drawn as an image, so that SVG and PDF files stay small
+MAX_VECTOR_LEGS = 20_000  # legs; more are drawn as an image, so that SVG and PDF files stay small
 _CHUNKS = {"agg.path.chunksize": 2_000}  # Agg cannot draw a very long line in one go
-_COLORS = [color for color, _, _ in LOOKS]
 
 
 def draw(legs: Legs | None, network: Network | None, stem: Path) -> list[Path]:
@@ -23,45 +22,49 @@ def draw(legs: Legs | None, network: Network | None, stem: Path) -> list[Path]:
 
     Returns their paths. Raises AnalysisError.
     """
-    files = []
+    files: dict[Path, bytes] = {}
     with matplotlib.rc_context(STYLE | _CHUNKS):
         figures = {"paths": paths(legs)} if legs else {}
         if network:
             figures |= {"network": over_time(network), "links": durations(network)}
         for name, figure in figures.items():
-            files += rendered(figure, stem.with_name(f"{stem.name}-{name}"))
-    return write(files)
+            files |= render_images(figure, stem.with_name(f"{stem.name}-{name}"))
+    return write_files(files)
 
 
 def paths(legs: Legs) -> Figure:
-    """The paths seen from above, to scale, with a dot where each host starts. Jumps and absences leave gaps."""
+    """Return a figure of the paths, with a dot where each host starts. Jumps and absences leave gaps."""
     width, height = np.ptp(legs.area(), axis=0)[:2] + 1
-    figure = Figure(figsize=(COLUMN, 0.5 + 2.9 * np.clip(height / width, 0.3, 1.3)), layout="constrained")
+    figure = Figure(figsize=(COLUMN_WIDTH, 0.5 + 2.9 * np.clip(height / width, 0.3, 1.3)), layout="constrained")
     axes = figure.subplots()
     firsts = np.unique(legs.host, return_index=True)[1]
     thickness = np.clip(3.5 / len(firsts) ** 0.5, 0.15, 1.0)
-    for at, color in enumerate(_COLORS):
-        mine = legs.host % len(_COLORS) == at
-        line = np.insert(legs.ends[mine, :, :2], 2, np.nan, axis=1).reshape(-1, 2)
+    for index, color in enumerate(COLORS):
+        selected = legs.host % len(COLORS) == index
+        line = np.insert(legs.ends[selected, :, :2], 2, np.nan, axis=1).reshape(-1, 2)
         axes.plot(
-            *line.T, color=color, linewidth=thickness, solid_capstyle="round", rasterized=len(mine) > MOST_VECTORS
+            *line.T,
+            color=color,
+            linewidth=thickness,
+            solid_capstyle="round",
+            rasterized=len(selected) > MAX_VECTOR_LEGS,
         )
-        axes.plot(*legs.ends[firsts[mine[firsts]], 0, :2].T, "o", color=color, markersize=4 * thickness, zorder=3)
+        axes.plot(*legs.ends[firsts[selected[firsts]], 0, :2].T, "o", color=color, markersize=4 * thickness, zorder=3)
     axes.set(xlabel="x (m)", ylabel="y (m)")
     axes.set_aspect("equal", adjustable="datalim")
     return figure
 
 
 def over_time(network: Network) -> Figure:
-    """The mean degree and the number of partitions, and the number of hosts if it changes."""
+    """Return a figure of the mean degree and the number of partitions, and the number of hosts if it changes."""
     series = {"mean node degree": network.degree(), "partitions": network.partitions}
     if np.ptp(network.hosts):
         series["hosts present"] = network.hosts
-    figure = Figure(figsize=(COLUMN, 0.4 + 1.2 * len(series)), layout="constrained")
+    figure = Figure(figsize=(COLUMN_WIDTH, 0.4 + 1.2 * len(series)), layout="constrained")
     start = network.times[0]
     times = network.times - start
     for axes, (label, values) in zip(figure.subplots(len(series), sharex=True), series.items()):
-        axes.step(times, np.append(values, values[-1]), where="post", color=_COLORS[1], linewidth=0.8)
+        axes.step(times, np.append(values, values[-1]), where="post", color=COLORS[1], linewidth=0.8)
         top = np.nanmax(values) or 1
         axes.set(ylabel=label, xlim=(0, times[-1]), ylim=(-0.03 * top, 1.08 * top))
         axes.yaxis.set_major_locator(MaxNLocator(5, steps=[1, 2, 5], integer=values.dtype.kind == "i"))
@@ -71,11 +74,11 @@ def over_time(network: Network) -> Figure:
 
 
 def durations(network: Network) -> Figure:
-    """The cumulative distributions of link durations and inter-contact times."""
-    figure = Figure(figsize=(COLUMN, 2.6), layout="constrained")
+    """Return a figure of the cumulative distributions of link durations and inter-contact times."""
+    figure = Figure(figsize=(COLUMN_WIDTH, 2.6), layout="constrained")
     axes = figure.subplots()
     series = {"link durations": network.durations(), "inter-contact times": network.inter_contact_times()}
-    for (label, values), (color, dashes, _) in zip(series.items(), LOOKS):
+    for (label, values), color, dashes in zip(series.items(), COLORS, DASHES):
         seconds = np.concatenate(([0.0], np.sort(values)))
         shares = np.linspace(0, 100, len(seconds))
         axes.step(seconds, shares, where="post", color=color, linestyle=dashes, label=f"{label} ({len(values):,})")

@@ -27,7 +27,7 @@ from roamcast.analysis.metrics.registry import BY_KEY
 from roamcast.analysis.network.roaming import SPEEDS
 from roamcast.analysis.quality import outsiders
 from roamcast.analysis.quality.notes import Info
-from roamcast.analysis.report import figures
+from roamcast.analysis.report import study_figures as figures
 from roamcast.analysis.stats.groups import SETTINGS, caveats, check_outcomes, differing, flat, settings_of, sides
 from roamcast.analysis.stats.seeds import samples, unlike
 

@@ -64,7 +64,7 @@ def run(args: Arguments) -> int:
 def _plot_runs(args: Arguments, axis: str) -> int:
     """Plot deliveries against `axis`, with one line per setting."""
     from roamcast.analysis import AnalysisError
-    from roamcast.analysis.report import figures
+    from roamcast.analysis.report import study_figures as figures
     from roamcast.analysis.sql import over
 
     for option, given in (("--x", args.x), ("--against", args.against)):

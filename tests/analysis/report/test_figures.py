@@ -1,17 +1,117 @@
-"""The report's charts."""
+"""Figures from a frame of runs."""
 
 from __future__ import annotations
 
-import re
+import math
+from itertools import pairwise
 
 import pandas as pd
 import pytest
+from scipy import stats
 
-from roamcast.analysis.report import charts
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.report import figures
+
+RUNS = pd.DataFrame(
+    {"reconcile": name, "pace": pace, "seed": seed, "ratio": 0.5 + 0.02 * math.sin(7 * seed + pace * len(name))}
+    for name in ("path", "timed", "informed")
+    for pace in (1, 2, 20)
+    for seed in (1, 2, 3)
+)
+RUNS["setting"] = RUNS["reconcile"] + " with a label that continues over several lines"
+RUNS["speed"] = pd.cut(RUNS["pace"], [0, 1, 2, 30], labels=["slow", "medium", "fast"])
 
 
-@pytest.mark.parametrize("counts", [{1: 3}, {1: 16, 2: 1}])
-def test_hops_and_deliveries_are_labeled_in_whole_numbers(counts):
-    chart = charts.hops(pd.DataFrame(counts.items(), columns=["hops", "expected"]))
-    ticks = re.findall(r">([\d.]+)</text>", chart.svg)
-    assert ticks and all(map(str.isdigit, ticks))
+def ratios(reconcile: str, pace: int) -> list[float]:
+    return RUNS["ratio"][(RUNS["reconcile"] == reconcile) & (RUNS["pace"] == pace)].tolist()
+
+
+def test_points_have_the_t_interval():
+    point = figures.summarize(RUNS, x="pace", by="reconcile").points.set_index(["line", "x"]).loc["timed", 2]
+    interval = stats.ttest_1samp(ratios("timed", 2), 0).confidence_interval()
+    assert [point.low, point.high, point.runs] == pytest.approx([*interval, 3])
+
+
+@pytest.mark.parametrize(("against", "baseline"), [("path", ("path", 2)), ("20", ("timed", 20))])
+def test_differences_are_paired_by_seed(against, baseline):
+    chart = figures.summarize(RUNS.sample(frac=1, random_state=1), x="pace", by="reconcile", against=against)
+    point = chart.points.set_index(["line", "x"]).loc["timed", 2]
+    interval = stats.ttest_rel(ratios("timed", 2), ratios(*baseline)).confidence_interval()
+    assert [point.low, point.high] == pytest.approx(list(interval)) and len(chart.points) == 6
+
+
+def test_rows_with_one_seed_are_one_sample():
+    assert figures.summarize(RUNS, x="pace").points["runs"].tolist() == [3, 3, 3]
+
+
+def test_a_measured_column_positions_the_points():
+    chart = figures.summarize(RUNS.assign(host_churn=20 / RUNS["pace"] + RUNS["seed"]), x="pace", position="host_churn")
+    assert chart.points["x"].tolist() == [22, 12, 3] and chart.xlabel == "host churn (1/min)"
+
+
+def test_points_without_a_value_are_listed():
+    runs = RUNS.assign(ratio=RUNS["ratio"].where(RUNS.index > 2))
+    assert figures.summarize(runs, x="pace", by="reconcile").missing == ["path, pace 1"]
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"metric": "ration"}, "unknown metric"),
+        ({"metric": "bound"}, "no run has a value"),
+        ({"against": "nobody"}, "give one of '1', '2', '20'"),
+        ({"by": ["reconcile", "seed"]}, "found 9 lines"),
+    ],
+)
+def test_errors(options, message):
+    with pytest.raises(AnalysisError, match=message):
+        figures.summarize(RUNS, x="pace", **options)
+
+
+@pytest.mark.extended_after(2)
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"x": "pace", "by": "reconcile"},
+        {"x": "setting", "by": "pace"},
+        {"x": "speed", "by": "reconcile", "against": "path"},
+        {"x": "reconcile", "against": "path"},
+    ],
+)
+def test_labels_fit_and_do_not_overlap(options):
+    figure = figures.draw(figures.summarize(RUNS, **options))
+    figure.draw_without_rendering()
+    [axes], content = figure.axes, figure.get_tightbbox()
+    assert (content.min >= 0).all() and (content.max <= figure.get_size_inches() + 0.01).all()
+    for labels in (axes.get_xticklabels(), axes.get_yticklabels()):
+        assert not any(a.overlaps(b) for a, b in pairwise(label.get_window_extent() for label in labels))
+    assert not any(legend.get_window_extent().overlaps(axes.bbox) for legend in figure.legends)
+    assert ("(points)" if "against" in options else "(%)") in axes.get_xlabel() + axes.get_ylabel()
+    assert len({bars[0].get_marker() for bars in axes.containers}) == len(axes.containers)
+
+
+@pytest.mark.parametrize("x", ["pace", "setting"])
+@pytest.mark.parametrize("value", [0.0, 1.0])
+def test_the_axis_of_a_share_has_no_impossible_ticks(x, value):
+    [axes] = figures.draw(figures.summarize(RUNS.assign(ratio=value), x=x)).axes
+    axis = axes.yaxis if x == "pace" else axes.xaxis
+    low, high = axis.get_view_interval()
+    assert low < 100 * value < high
+    assert all(0 <= round(tick, 9) <= 100 for tick in axis.get_ticklocs() if low <= tick <= high)
+
+
+@pytest.mark.parametrize(("values", "length"), [([0.9], 0), ([0.8, 0.9, 1.0], 34.8), ([1.4, 1.5, 1.6], 49.7)])
+def test_error_bars_end_at_100_percent_unless_the_mean_is_higher(values, length):
+    runs = pd.DataFrame({"pace": 1, "seed": range(len(values)), "airtime_share": values})
+    [axes] = figures.draw(figures.summarize(runs, "airtime_share", x="pace")).axes
+    assert math.dist(*axes.collections[0].get_segments()[0]) == pytest.approx(length, abs=0.1)
+
+
+@pytest.mark.extended
+def test_saved_files_are_reproducible(tmp_path):
+    chart = figures.summarize(RUNS.assign(pace=RUNS["pace"] + 2.0**20), x="pace", by="reconcile")
+    first, second = ([path.read_bytes() for path in figures.save(chart, tmp_path / name, ["a, note"])] for name in "ab")
+    svg, pdf, png, csv = first
+    assert first == second and b"<svg" in svg and pdf.startswith(b"%PDF") and png.startswith(b"\x89PNG")
+    assert csv.startswith(b"line,pace,mean,low,high,runs,notes\npath,1048577,0.") and b'"a, note"' in csv
+    assert figures.draw(chart)._repr_png_().startswith(b"\x89PNG")

@@ -15,7 +15,7 @@ import pytest
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import study_table
 from roamcast.analysis.metrics.registry import METRICS
-from roamcast.analysis.report import figures
+from roamcast.analysis.report import study_figures as figures
 from roamcast.analysis.stats.confidence import difference, estimate
 from roamcast.analysis.stats.groups import sides
 from roamcast.cli.main import main
