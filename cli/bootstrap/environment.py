@@ -59,6 +59,14 @@ def main() -> int:
     return 0
 
 
+def install_extra(name: str) -> None:
+    """Add the packages of `requirements/NAME.lock` to `.venv`. Raises SetupError or OSError."""
+    with _setup_lock(), _scratch_folder() as scratch:
+        log(f"installing the packages of the extra '{name}'; this happens once.")
+        command = pip.command(PYTHON, Path(scratch))
+        _run_uv("install", ROOT / f"requirements/{name}.lock", command, pip.environment(command, Path(scratch)))
+
+
 @contextlib.contextmanager
 def _setup_lock() -> Iterator[None]:
     """Allow one set-up at a time. Installers inherit the lock, because they outlive a killed set-up."""
@@ -81,12 +89,16 @@ def _sync() -> None:
     log(f"setting up {VENV} from {REQUIREMENTS.name}; this happens once and takes a minute or two.")
     if not _installed_requirements():
         _create_venv()
-    # Not in /tmp, which may be a small RAM disk, and from which uv cannot make hard links.
-    with tempfile.TemporaryDirectory(prefix="setup-", dir=VENV) as scratch:
+    with _scratch_folder() as scratch:
         _install_packages(Path(scratch))
     [site_packages] = VENV.glob("lib/python*/site-packages")
     (site_packages / "roamcast.pth").write_text(os.path.relpath(ROOT / "src", site_packages) + "\n")
     shutil.copyfile(REQUIREMENTS, STAMP)
+
+
+def _scratch_folder() -> tempfile.TemporaryDirectory[str]:
+    # Not in /tmp, which may be a small RAM disk, and from which uv cannot make hard links.
+    return tempfile.TemporaryDirectory(prefix="setup-", dir=VENV)
 
 
 def _create_venv() -> None:
@@ -112,14 +124,19 @@ def _install_packages(scratch: Path) -> None:
     # pyspark has no wheel. Compressing its jars again would take most of the time of the build.
     build_config = scratch / "build.cfg"
     build_config.write_text("[bdist_wheel]\ncompression = stored\n")
-    options, uv_variables = pip.uv_settings(pip.configuration(command, variables))
+    _run_uv("sync", REQUIREMENTS, command, variables | {"DIST_EXTRA_CONFIG": str(build_config)})
+
+
+def _run_uv(action: str, lock: Path, pip_command: list[str], variables: dict[str, str]) -> None:
+    options, uv_variables = pip.uv_settings(pip.configuration(pip_command, variables))
     options += ["--require-hashes", "--no-build-isolation", "--no-cache"]
     if not sys.stderr.isatty():
         options.append("--quiet")
+    files = [str(lock)] if action == "sync" else ["-r", str(lock)]
     _run(
         "install the Python packages",
-        [VENV / "bin/uv", "pip", "sync", "--python", PYTHON, *options, REQUIREMENTS],
-        variables | uv_variables | {"DIST_EXTRA_CONFIG": str(build_config)},
+        [VENV / "bin/uv", "pip", action, "--python", PYTHON, *options, *files],
+        variables | uv_variables,
     )
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.cli.arguments import integer
+from roamcast.cli.bootstrap import extras
 from roamcast.cli.errors import UserError
 
 HELP = "run the test suite; other arguments go to pytest"
@@ -87,6 +88,8 @@ def run(args: Arguments) -> int:
     options = [f"--randomly-seed={seed}", f"--hypothesis-seed={seed}", "-rfE"]
     workers = min(MAX_WORKERS, 1 + (os.cpu_count() or 1))
     if tier := args.tier:
+        if not tier.guest:
+            extras.require("test-extended")
         if tier.static_checks and not _run_static_checks():
             return 1
         _install_programs(tier.programs)

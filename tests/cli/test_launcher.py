@@ -23,7 +23,7 @@ from pathlib import Path
 import pytest
 import uv
 
-from roamcast.cli.bootstrap import SetupError, pip
+from roamcast.cli.bootstrap import SetupError, extras, pip
 from roamcast.cli.bootstrap import environment as bootstrap
 from roamcast.cli.main import commands
 from roamcast.node import __version__
@@ -473,15 +473,33 @@ def test_a_missing_java_stops_only_analyses(ready):
 # ---- the lock file
 
 
-def test_the_lock_file_is_complete():
-    lock = (ROOT / "requirements.lock").read_text()
-    pinned = {name.lower(): block for name, block in re.findall(r"^([\w.-]+)==((?:.*\\\n)*.*)", lock, re.MULTILINE)}
-    assert all("--hash=sha256:" in block for block in pinned.values()) and "://" not in lock
+def test_the_lock_files_are_complete_and_agree():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    asked = sum(project["optional-dependencies"].values(), project["dependencies"])
-    assert {re.split(r"[<>=\[;]", one)[0] for one in asked} <= set(pinned)
-    assert {re.split(r"[<>=\[;]", one)[0] for one in project["dependencies"]} == {"trio", "cbor2"}
-    assert sys.version_info >= (3, 11)
+    assert {re.split(r"[<>=\[;]", line)[0] for line in project["dependencies"]} == {"trio", "cbor2"}
+    versions = {}
+    for extra, requirements in project["optional-dependencies"].items():
+        lock = (ROOT / (f"requirements/{extra}.lock" if extra in extras.MODULES else "requirements.lock")).read_text()
+        pinned = dict(re.findall(r"(?m)^([\w.-]+)==((?:.*\\\n)*.*)", lock))
+        assert all("--hash=sha256:" in block for block in pinned.values()) and "://" not in lock
+        names = {re.split(r"[<>=\[;]", line)[0] for line in requirements + project["dependencies"]}
+        assert names - {"roamcast"} <= set(pinned)
+        for name, block in pinned.items():
+            assert versions.setdefault(name, block.split()[0]) == block.split()[0], name
+
+
+def test_an_extra_is_installed_on_first_use(ready):
+    lock, wheels = ready / "requirements/notebook.lock", ready.parent / "wheels"
+    lock.parent.mkdir(exist_ok=True)
+    command = "from roamcast.cli.bootstrap import extras; extras.require('notebook'); import jupyterlab"
+    (ready / "cli/commands/echo.py").write_text(ECHO.replace("print(args.words)", command))
+    lock.write_text("absent==9.9 --hash=sha256:" + "0" * 64)
+    failed = start(ready, "echo")
+    assert failed.returncode == 2 and "the extra 'notebook' is not installed" in failed.stderr
+    lock.write_text(wheel(wheels, "jupyterlab", "1.0") + wheel(wheels, "ipykernel", "1.0"))
+    first, second = start(ready, "echo"), start(ready, "echo")
+    assert first.returncode == 0 and "installing" in first.stderr
+    assert (second.returncode, second.stderr) == (0, "")
+    assert installed(ready, "traffic") == "1.0"
 
 
 def test_a_node_alone_names_what_other_commands_need(tmp_path):

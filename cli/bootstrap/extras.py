@@ -1,0 +1,32 @@
+"""Optional dependencies, which the launcher installs on first use to keep the first set-up short."""
+
+from __future__ import annotations
+
+import importlib.util
+import sys
+from pathlib import Path
+
+from roamcast.cli.bootstrap import SetupError
+from roamcast.cli.errors import UserError
+
+# By extra of pyproject.toml, the modules that show it to be installed.
+MODULES = {
+    "connect": ("grpc", "grpc_status", "zstandard"),
+    "notebook": ("jupyterlab", "ipykernel"),
+    "test-extended": ("grpc", "jupyterlab", "nbclient", "moto", "flask_cors"),
+}
+
+
+def require(name: str) -> None:
+    """Install a missing extra. Raises UserError if that fails, or if the environment is not the launcher's."""
+    if all(map(importlib.util.find_spec, MODULES[name])):
+        return
+    from roamcast.cli.bootstrap import environment
+
+    if not environment.STAMP.is_file() or Path(sys.prefix).resolve() != environment.VENV.resolve():
+        raise UserError(f"the extra '{name}' is not installed; in the checkout, run pip install '.[{name}]'")
+    try:
+        environment.install_extra(name)
+    except (SetupError, OSError) as error:
+        raise UserError(f"the extra '{name}' is not installed: {error}") from None
+    importlib.invalidate_caches()

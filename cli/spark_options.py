@@ -1,0 +1,30 @@
+"""The options that choose a Spark deployment, shared by all commands that use Spark."""
+
+from __future__ import annotations
+
+import argparse
+import os
+
+from roamcast.cli.bootstrap import extras
+from roamcast.cli.errors import UserError
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Add --master and --remote."""
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--master", metavar="URL", help="Spark master, such as spark://HOST:7077 (default: embedded)")
+    choice.add_argument("--remote", metavar="URL", help="Spark Connect server, such as sc://HOST:15002")
+
+
+def check(args: argparse.Namespace) -> None:
+    """Raise UserError unless the deployment is reachable. Install Spark Connect's client if it is needed."""
+    from roamcast.analysis.errors import AnalysisError
+    from roamcast.analysis.spark import requirements
+
+    remote = args.remote or (None if args.master else os.environ.get("SPARK_REMOTE"))
+    try:
+        requirements.check(args.master, remote)
+    except AnalysisError as error:
+        raise UserError(str(error)) from None
+    if remote:
+        extras.require("connect")
