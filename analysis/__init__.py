@@ -6,7 +6,6 @@ others were lost, whether the run was correct, and how much traffic it cost.
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -17,11 +16,10 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.quality.notes import merge
 
 if TYPE_CHECKING:
-    from roamcast.analysis.io.run import Run
     from roamcast.analysis.report.text import Summary
 
 __all__ = ["AnalysisError", "analyse", "prepare"]
-RULES = 9  # of counting, in summary.json: a comparison takes no numbers that were counted by others
+RULES = 10  # of counting, in summary.json: a comparison takes no numbers that were counted by others
 
 
 def analyse(
@@ -45,37 +43,22 @@ def analyse(
 
     read, about = samples([runs.read(path) for path in paths])
     read = [replace(run, notes=(*run.notes, *runs.version_notes(run, version))) for run in read]
-    for run in read:
-        for name in ("report.html", "summary.json"):
-            _may_write(run.path / name)
-    from roamcast.analysis.spark import requirements
-    from roamcast.analysis.spark.session import begin, check_master, reaching, watched
-
-    check_master(master)
-    requirements.check()
-    say(f"Analysing {f'{len(paths)} runs ' if len(paths) > 1 else ''}(Spark) ...")
-    started = begin(master)
-    from roamcast.analysis.findings import findings
-    from roamcast.analysis.report.html import write
     from roamcast.analysis.report.text import Summary
-    from roamcast.util.stages import stage
+    from roamcast.analysis.spark.pipeline import analyse_runs
+    from roamcast.analysis.spark.session import start_session
 
-    with stage("start Spark"):
-        spark = started()
+    say(f"Analysing {f'{len(paths)} runs ' if len(paths) > 1 else ''}(Spark) ...")
     numbers, notes, reports, invalid = [], [], [], []
-    for run in read:
-        with reaching(master), watched(spark):
-            found = findings(spark, run)
-        single = Summary(title(found.run), [found.numbers], found.notes, invalid=found.run.invalid_because)
-        _save(run.path / "summary.json", found.run, single)
-        with stage("write the report"):
-            reports.append(write(found, single))
-        numbers.append(found.numbers)
-        invalid += [f"{run.path.name}: {reason}" if len(read) > 1 else reason for reason in found.run.invalid_because]
-        notes.append((run.path.name, found.notes))
+    for status in analyse_runs(start_session(master=master), read, reports=True):
+        if status.error:
+            raise AnalysisError(status.error)
+        numbers.append({key: math.nan if value is None else value for key, value in status.summary["numbers"].items()})
+        notes.append((status.path.name, status.summary["notes"]))
+        reports.append(status.report)
+        invalid += status.summary["invalid_because"]
     seeds = [run.seed for run in read]
     whole = (
-        single.title
+        status.summary["title"]
         if len(read) == 1
         else (
             f"{read[0].name}: mean of {len(read)} runs (seeds "
@@ -95,55 +78,3 @@ def prepare(master: str | None = None) -> None:
         begin(master)
 
     Thread(target=start, daemon=True).start()
-
-
-def _may_write(path: Path) -> None:
-    """Before the work begins. Raises AnalysisError."""
-    from roamcast.util.atomic_write import check_destination
-
-    try:
-        check_destination(path)
-    except OSError as error:
-        raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
-
-
-def title(run: Run) -> str:
-    """One line that identifies the run and its measurement settings."""
-    from roamcast.analysis.report.setting import hosts, lasted
-
-    return (
-        f"{run.name}: {hosts(run)}, {lasted(run)}, seed {run.seed}; events published "
-        f"{run.window[0]:g}-{run.window[1]:g} s, grace {run.grace:g} s, deadline {run.deadline:g} s"
-    )
-
-
-def _save(path: Path, run: Run, summary: Summary) -> None:
-    from roamcast.analysis.stats.groups import captures, inputs
-    from roamcast.util.atomic_write import write_atomic
-    from roamcast.util.checksums import with_checksum
-
-    numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
-    content = with_checksum(
-        {
-            "rules": RULES,
-            "scenario": run.name,
-            "world": run.world,
-            "seed": run.seed,
-            "window": run.window,
-            "grace": run.grace,
-            "deadline": run.deadline,
-            "ended": run.ended,
-            "scenario_sha256": run.digest,
-            "inputs_sha256": inputs(run),
-            "captures": captures(run),
-            "correct": summary.correct,
-            "numbers": numbers,
-            "invalid_because": summary.invalid,
-            "notes": summary.notes,
-            "infos": summary.infos,
-        }
-    )
-    try:
-        write_atomic(path, json.dumps(content, indent=1) + "\n")
-    except OSError as error:
-        raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None

@@ -1,7 +1,22 @@
-"""What goes wrong for a person who analyses a run."""
+"""The error that the analysis reports to its user."""
 
 from __future__ import annotations
 
+import errno
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 
 class AnalysisError(Exception):
-    """One line: what was wrong, where, and what would do."""
+    """A one-line message that says what is wrong, where, and how to fix it."""
+
+
+@contextmanager
+def file_errors(location: object) -> Iterator[None]:
+    """Raise an OSError as an AnalysisError that names its file, or else `location`."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno == errno.ENOSPC:
+            raise AnalysisError(f"{location}: the disk is full; make room and analyse the run again") from None
+        raise AnalysisError(f"{error.filename or location}: {error.strerror or error}") from None

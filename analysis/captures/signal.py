@@ -16,13 +16,11 @@ from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
-import pyarrow.parquet as pq
 
 from roamcast.analysis.captures import datagrams, fades, headers, pcap, pcapng
 from roamcast.analysis.io import warehouse
 from roamcast.analysis.io.run import Run, some
 from roamcast.analysis.metrics.facts import Fades, Signals
-from roamcast.analysis.spark.local import Context
 
 CAPTURED = pa.schema(
     [
@@ -53,7 +51,7 @@ def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
     """The captures that can hold signals, by host, and notes on files in the folder `captures` that are skipped.
     Captures of worlds without signals are skipped silently."""
     folder = run.path / "captures"
-    files, notes = warehouse.captures(run)
+    files, notes = [file for file in sorted(folder.glob("*")) if pcap.NAME.fullmatch(file.name)], list[str]()
     found: dict[int, Path] = {}
     for path in files:
         name = pcap.name_of(path)
@@ -119,7 +117,7 @@ class Read(NamedTuple):
 
 
 def signals(
-    context: Context, run: Run, captures: dict[int, Path], out: Path, model: fades.Model | None = None
+    run: Run, captures: dict[int, Path], tables: warehouse.RunTables, model: fades.Model | None = None
 ) -> Heard:
     """Write `out`/signals.parquet, one row a frame that was received and whose sender is known, one Spark job.
 
@@ -128,8 +126,7 @@ def signals(
     count, nor what the host itself sent, by whichever of its radios that was captured. `distance` (m), `model`
     (dBm) and `fade` (dB) are null without a `model`.
     """
-    began, folder = run.began or 0.0, out.resolve() / "signals.parquet"
-    folder.mkdir()
+    began = run.began or 0.0
     hosts, copied = frozenset(run.hosts), run.world == "field"  # elsewhere the world names and writes the captures
 
     def written(host: int, path: str) -> Heard:
@@ -140,8 +137,7 @@ def signals(
         )
         table = _with_fades(table, host, model)
         faded = table["fade"].drop_null().to_numpy()
-        with (folder / f"part-{host}.parquet").open("wb") as file:
-            pq.write_table(table, file)
+        tables.write("signals", table, host)
         times = [row[2] for row in rows]
         return Heard(
             Counter(row[3] for row in rows),
@@ -154,7 +150,7 @@ def signals(
         )
 
     files = [(host, str(path.resolve())) for host, path in captures.items()]
-    found = context.parallelize(files, len(files)).map(lambda file: written(*file)).collect()
+    found = [written(*file) for file in files]
     return Heard(
         sum((one.levels for one in found), Counter()),
         {host: count for one in found for host, count in one.damaged.items()},

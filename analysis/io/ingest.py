@@ -1,231 +1,149 @@
-"""The log files of a run as tables: one Spark job reads them, writes `tables/KIND.parquet` and hands back what is
-small."""
+"""Convert a run's record files to Parquet tables, and summarize them for the later stages."""
 
 from __future__ import annotations
 
-import math
-import shutil
+import os
+from collections import defaultdict
 from collections.abc import Sequence
-from pathlib import Path
-from typing import Any, NamedTuple
+from contextlib import ExitStack
+from typing import NamedTuple
 
 import pandas as pd
 import pyarrow as pa
 
-from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import records
-from roamcast.analysis.io.splits import COUNTED, KEPT, STEP, Piece, gather
-from roamcast.analysis.quality import duplicate_lines
-from roamcast.analysis.spark.local import Context
+from roamcast.analysis.io.duplicate_lines import Duplicates, find_duplicates
+from roamcast.analysis.io.filesystem import AnyPath
+from roamcast.analysis.io.splits import FileSplit, file_name, read_blocks
+from roamcast.analysis.io.summaries import AGGREGATES, KEPT, summarize_block
+from roamcast.analysis.io.warehouse import RunTables
 
-LEAST, MOST = 1 << 20, 32 << 20  # bytes of logs for a task
+MIN_CLOCK_JUMP = 1.0  # s; smaller steps back come from aligning the clocks of a field run
+
+Summaries = dict[str, pa.Table]  # by name; see summaries.py
 
 
 class Ingest(NamedTuple):
-    """What was found in the log files of one run."""
+    """A summary of a run's record files. Times are in s, and files are given by name."""
 
-    # of the small kinds (portion.KEPT) every record: t, node, line, and fields of the kind
-    tables: dict[str, pd.DataFrame]
-    # of others what the tasks counted: portion.COUNTED, sent, dropped, datagrams, numbers, ...
-    sums: dict[str, pd.DataFrame]
-    segments: pd.DataFrame  # `node`, `line`, `last`: stretches of its records between starts and ends of lives
-    counts: dict[str, int]  # records of each kind
-    nodes: list[int]  # ids that left records of their own
-    malformed: dict[str, int]  # file -> its lines that are no record, torn ones included
-    torn: int  # files whose last line has no end
-    unknown: dict[str, int]  # records of kinds that the schema does not know
-    last: float  # s, time of the last record
-    lasts: dict[int, float]  # node -> s, time of its last record
-    untold: dict[str, list[int]]  # kind -> nodes that left records, none of them of this kind
-    astray: dict[str, list[int]]  # file -> nodes not its own, whose lines in it were left out
-    strayed: int  # those lines
-    back: dict[str, int]  # file -> how often its times step back
-    # node -> how often its reports on traffic pause too long, and how long (s) at most
-    holes: dict[int, tuple[int, float]]
-    odd: dict[str, int]  # how fields are not those of their kind, as "KIND has FIELD" -> in how many records
-    words: dict[str, int]  # that their field cannot hold -> how often
-    copied: dict[str, int]  # file -> its lines that repeat earlier ones, and were left out
-    doubled: dict[str, int]  # file -> its deliveries that stand twice in one instant, and were kept
+    tables: dict[str, pd.DataFrame]  # the records of the kinds in summaries.KEPT
+    sums: dict[str, pd.DataFrame]  # partial sums for each name in summaries.AGGREGATES; no columns if empty
+    segments: pd.DataFrame  # `node`, first `line` and `last` time of the stretches between a node's starts and stops
+    counts: dict[str, int]  # records by kind
+    unknown: dict[str, int]  # records by kind, for kinds that the schema lacks
+    nodes: list[int]  # the nodes that wrote records
+    last: float  # time of the last record
+    lasts: dict[int, float]  # the same by node
+    untold: dict[str, list[int]]  # by kind, the nodes that wrote no such record
+    malformed: dict[str, int]  # invalid lines by file, including torn ones
+    torn: int  # files that end within a line
+    astray: dict[str, int]  # by file, the skipped records of other nodes
+    copied: dict[str, int]  # by file, the skipped lines that repeat earlier ones
+    doubled: dict[str, int]  # by file, the deliveries that occur twice in one instant; both count
+    back: dict[str, int]  # by file, the steps back in time
+    holes: dict[int, tuple[int, float]]  # by node, the number of gaps between traffic records, and the longest
 
 
-def ingest(context: Context, logs: Sequence[Path], out: Path, pause: float = math.inf) -> Ingest:
-    """Read log files, named N.jsonl by their node or world.jsonl, and write `out`/KIND.parquet for each kind met.
+def parse_splits(splits: Sequence[FileSplit], tables: RunTables, part: int, max_gap: float) -> Summaries:
+    """Write the records in `splits` as file number `part` of each kind's table, and return their summaries.
 
-    `pause`: s between two reports of a host on its traffic, of more than which it is told.
-    One job, and a second where lines were copied. Each task writes its part of every table; nothing of
-    the lines goes through Java. Raises AnalysisError.
+    `max_gap` is the longest normal time (s) between a node's traffic records. Raises OSError.
     """
-    return whole(read(context, logs, out, pause), logs, pause)
+    summaries = defaultdict(list)
+    with ExitStack() as stack:
+        writers = {}
+        for lines in read_blocks(splits):
+            parsed = records.parse(lines)
+            for name, summary in summarize_block(lines, parsed, max_gap):
+                summaries[name].append(summary)
+            for kind, table in parsed.tables.items():
+                if kind not in writers:
+                    writers[kind] = stack.enter_context(tables.writer(kind, table.schema, part))
+                writers[kind](table)
+    return {name: pa.concat_tables(blocks) for name, blocks in summaries.items()}
 
 
-def read(context: Context, logs: Sequence[Path], out: Path, pause: float = math.inf) -> list[dict[str, pa.Table]]:
-    """The job of `ingest`: what its tasks handed back, in order."""
-    for path in logs:
-        if not path.is_file():
-            raise AnalysisError(f"{path}: not a file; the records of a run are plain files, so remove it")
-    tasks = _portions(logs, context.defaultParallelism)
-    if not tasks:
-        return []
-    handed = _job(context, tasks, out, pause)
-    tasks, counts = duplicate_lines.search(tasks, [told["telling"] for told in handed if "telling" in told])
-    if any(piece.copies for pieces in tasks for piece in pieces):
-        for kind in records.schemas():  # a task may have no record of some kind left
-            shutil.rmtree(out / f"{kind}.parquet", ignore_errors=True)
-        handed = _job(context, tasks, out, pause)
-    handed[0]["copies"] = counts
-    return [{name: table for name, table in told.items() if name != "telling"} for told in handed]
+def merge_partitions(
+    partitions: Sequence[Sequence[FileSplit]], summaries: Sequence[Summaries], tables: RunTables, max_gap: float
+) -> Ingest:
+    """Combine the results of `parse_splits`. Partitions with duplicate lines are parsed again, without those."""
+    splits = [split for partition in partitions for split in partition]
+    summaries = list(summaries)
+    duplicates = find_duplicates(splits, _may_have_duplicates(summaries))
+    for part, partition in enumerate(partitions):
+        if duplicates.rows.keys() & partition:
+            for kind in records.schemas():  # no record of some kind may remain to overwrite its file
+                tables.file(kind, part).unlink(missing_ok=True)
+            cleaned = [split._replace(skipped_rows=frozenset(duplicates.rows.get(split, ()))) for split in partition]
+            summaries[part] = parse_splits(cleaned, tables, part, max_gap)
+    return _merge(summaries, duplicates, {split.owner: split.path for split in splits}, max_gap)
 
 
-def _job(context: Context, tasks: list[list[Piece]], out: Path, pause: float) -> list[dict[str, pa.Table]]:
-    folder = str(out.resolve())
-    return (
-        context.parallelize(tasks, len(tasks))
-        .mapPartitionsWithIndex(lambda part, own: [gather(part, pieces, folder, pause) for pieces in own])
-        .collect()
-    )
+def _may_have_duplicates(summaries: Sequence[Summaries]) -> list[int]:
+    """Return the owners of the files in which the time steps back, or a line recurs that should be unique."""
+    steps, candidates = _steps(summaries, "ascending_spans"), _concat(summaries, "repeat_candidates")
+    return sorted({*steps["owner"][steps["step"] < 0], *candidates["owner"][candidates.duplicated()]})
 
 
-def whole(handed: list[dict[str, pa.Table]], logs: Sequence[Path], pause: float) -> Ingest:
-    """What the tasks handed back, put together."""
-    return _at_seams(_put_together(handed, sum(map(_torn, logs))), handed, pause)
-
-
-def _portions(logs: Sequence[Path], workers: int) -> list[list[Piece]]:
-    """The logs cut into tasks of about one size, in order."""
-    sizes = [path.stat().st_size for path in logs]
-    share = min(max(-(-sum(sizes) // workers), LEAST), MOST)
-    tasks: list[list[Piece]] = []
-    room = 0
-    for path, size in zip(logs, sizes, strict=True):
-        owner, start = -1 if path.name == records.WORLD else int(path.stem), 0
-        while start < size:
-            if room <= 0:
-                tasks.append([])
-                room = share
-            end = min(start + room, size)
-            tasks[-1].append(Piece(str(path.resolve()), owner, start, end))
-            room -= end - start
-            start = end
-    return tasks
-
-
-def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
-    def whole(name: str, schema: pa.Schema | None = None) -> pd.DataFrame:
-        tables = [told[name] for told in handed if name in told]
-        if not tables:
-            return pd.DataFrame() if schema is None else _frame(schema.empty_table())
-        return _frame(pa.concat_tables(tables))
-
-    known = records.schemas()
-    tables = {
-        kind: whole(
-            kind, pa.schema([records.table_schema(kind).field(name) for name in ("t", "node", "line", *fields)])
-        )
-        for kind, fields in KEPT.items()
-    }
-    segments = whole(
-        "segments",
-        pa.schema([("node", pa.int64()), ("block", pa.int64()), ("row", pa.int64()), ("last", pa.float64())]),
-    )
-    segments["line"] = list(zip(segments.pop("block"), segments.pop("row"), strict=True))
-    found = whole(
-        "found",
-        pa.schema(
-            [
-                ("kind", pa.string()),
-                ("node", pa.int64()),
-                ("owner", pa.int64()),
-                ("astray", pa.bool_()),
-                ("n", pa.int64()),
-                ("last", pa.float64()),
-                ("back", pa.int64()),
-                ("holes", pa.int64()),
-                ("hole", pa.float64()),
-            ]
-        ),
-    )
-    again = whole("copies", duplicate_lines.COUNTS)
-    for rows in (found, again):
-        rows["file"] = [records.WORLD if owner < 0 else f"{owner}.jsonl" for owner in rows["owner"]]
-    good, astray = found[found["kind"].notna()], found[found["astray"]]
-    bad = found[found["kind"].isna() & ~found["astray"]]
-    odd, words = (whole(name, pa.schema([("what", pa.string()), ("n", pa.int64())])) for name in ("odd", "words"))
-    totals = good.groupby("kind")["n"].sum()
-    nodes = {int(node) for node in good["node"] if node >= 0}
-    by_kind = good.groupby("kind")["node"].agg(lambda told: set(map(int, told)))
+def _merge(summaries: Sequence[Summaries], duplicates: Duplicates, paths: dict[int, AnyPath], max_gap: float) -> Ingest:
+    lines = _concat(summaries, "line_counts")
+    valid, malformed = lines[lines["kind"].notna()], lines[lines["kind"].isna() & ~lines["misplaced"]]
+    counts = valid.groupby("kind")["n"].sum().to_dict()
+    last_times = valid.groupby("node")["t"].max().to_dict()
+    nodes = sorted(last_times.keys() - {records.WORLD_NODE})
+    recorded = set(zip(valid["kind"], valid["node"], strict=True))
+    steps, pauses = _steps(summaries, "ascending_spans"), _steps(summaries, "reporting_spans")
+    gaps = pauses[(pauses["step"] > max_gap) & (pauses["kind"] == "traffic")]
     return Ingest(
-        tables,
-        {
-            name: whole(name)
-            for name in (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "numbers", "passed")
-        },
-        segments,
-        {kind: int(n) for kind, n in totals.items() if kind in known},
-        sorted(nodes),
-        _sums(bad, "n"),
-        torn,
-        {kind: int(n) for kind, n in totals.items() if kind not in known},
-        float(good["last"].max()) if len(good) else 0.0,
-        {int(node): float(last) for node, last in good.groupby("node")["last"].max().items()},
-        {kind: sorted(nodes - by_kind.get(kind, set())) for kind in known},
-        {file: sorted({int(node) for node in of["node"]}) for file, of in astray.groupby("file")},
-        int(astray["n"].sum()),
-        _sums(found[found["back"] > 0], "back"),
-        {
-            int(node): (int(of["holes"].sum()), float(of["hole"].max()))
-            for node, of in good[good["holes"] > 0].groupby("node")
-        },
-        {what: int(n) for what, n in odd.groupby("what")["n"].sum().items()},
-        {what: int(n) for what, n in words.groupby("what")["n"].sum().items()},
-        _sums(again[again["copies"] > 0], "copies"),
-        _sums(again[again["doubtful"] > 0], "doubtful"),
+        tables={kind: _concat(summaries, kind) for kind in KEPT},
+        sums={name: _concat(summaries, name) for name in AGGREGATES},
+        segments=_concat(summaries, "segments"),
+        counts={kind: count for kind, count in counts.items() if kind in records.schemas()},
+        unknown={kind: count for kind, count in counts.items() if kind not in records.schemas()},
+        nodes=nodes,
+        last=max(last_times.values(), default=0.0),
+        lasts=last_times,
+        untold={kind: [node for node in nodes if (kind, node) not in recorded] for kind in records.schemas()},
+        malformed=_count_by_file(malformed),
+        torn=sum(_is_torn(paths[owner]) for owner in set(malformed["owner"])),
+        astray=_count_by_file(lines[lines["misplaced"]]),
+        copied=duplicates.by_file,
+        doubled=duplicates.ambiguous_by_file,
+        back=_count_by_file(steps[steps["step"] < -MIN_CLOCK_JUMP].assign(n=1)),
+        holes={int(node): (len(group), float(group["step"].max())) for node, group in gaps.groupby("owner")},
     )
 
 
-def _at_seams(found: Ingest, handed: list[dict[str, pa.Table]], pause: float) -> Ingest:
-    """With the steps back and the holes between the last record of one task and the first of the next, of one file."""
-    back, holes = dict(found.back), dict(found.holes)
-    last: dict[bool, dict[str, Any]] = {}  # by `mark`
-    for told in handed:
-        rows = told["seams"].to_pylist() if "seams" in told else []
-        for mark in (False, True):
-            mine = [row for row in rows if row["mark"] == mark]
-            if not mine:
-                continue
-            first, before = mine[0], last.get(mark)
-            last[mark] = mine[-1]
-            if before is None or before["owner"] != first["owner"]:
-                continue
-            since = first["t"] - before["t"]
-            if not mark and since < -STEP:
-                file = records.WORLD if first["owner"] < 0 else f"{first['owner']}.jsonl"
-                back[file] = back.get(file, 0) + 1
-            elif mark and first["traffic"] and since > pause:
-                times, most = holes.get(first["owner"], (0, 0.0))
-                holes[first["owner"]] = times + 1, max(most, since)
-    return found._replace(back=back, holes=holes)
+def _steps(summaries: Sequence[Summaries], name: str) -> pd.DataFrame:
+    """Return a table of spans with `step`, the time since the end of the file's previous span."""
+    spans = _concat(summaries, name)
+    return spans.assign(step=spans["first"] - spans.groupby("owner")["last"].shift())
 
 
-def _frame(table: pa.Table) -> pd.DataFrame:
-    """A table as pandas has it; `line` as pairs, which have an order, and lists as they are in JSON."""
-    plain = [
-        name for name, of in zip(table.column_names, table.schema.types, strict=True) if not pa.types.is_nested(of)
-    ]
-    frame = table.select(plain).to_pandas()
-    for name in table.column_names:
-        if name not in plain:
-            values = table[name].to_pylist()
-            frame[name] = [(line["block"], line["row"]) for line in values] if name == "line" else values
-    return frame
+def _concat(summaries: Sequence[Summaries], name: str) -> pd.DataFrame:
+    if parts := [summary[name] for summary in summaries if name in summary]:
+        return to_frame(pa.concat_tables(parts))
+    if name in KEPT:
+        return to_frame(records.table_schema(name).empty_table().select(["t", "node", "line", *KEPT[name]]))
+    return pd.DataFrame()
 
 
-def _sums(rows: pd.DataFrame, column: str) -> dict[str, int]:
-    return {file: int(n) for file, n in rows.groupby("file")[column].sum().items()}
+def to_frame(table: pa.Table) -> pd.DataFrame:
+    """Convert records to pandas. `line` becomes a sortable tuple, and other nested values become lists and dicts."""
+    columns = {}
+    for name, column in zip(table.column_names, table.columns, strict=True):
+        if name == "line":
+            columns[name] = list(zip(*(field.to_numpy().tolist() for field in column.flatten()), strict=True))
+        else:
+            columns[name] = column.to_pylist() if pa.types.is_nested(column.type) else column.to_numpy()
+    return pd.DataFrame(columns)
 
 
-def _torn(path: Path) -> bool:
-    with open(path, "rb") as file:
-        if file.seek(0, 2) == 0:
-            return False
-        file.seek(-1, 2)
-        return file.read(1) != b"\n"
+def _count_by_file(lines: pd.DataFrame) -> dict[str, int]:
+    return {file_name(owner): int(count) for owner, count in lines.groupby("owner")["n"].sum().items()}
+
+
+def _is_torn(path: AnyPath) -> bool:
+    with path.open("rb") as file:
+        file.seek(-1, os.SEEK_END)
+        return bool(file.read(1) != b"\n")

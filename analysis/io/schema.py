@@ -1,41 +1,57 @@
-"""The columns of a run's tables, with types and units. docs/reference/tables.md is generated from them.
+"""The columns of the warehouse's tables, with types and units.
 
-The tables of records follow from node/schema/records.toml: there a float is in s, and what is called `bytes` in B.
-tests/analysis/io/test_columns.py compares all of this with the tables that runs get.
+Writers cast their tables to these schemas, and docs/reference/tables.md is generated from them. The tables of records
+follow from node/schema/records.toml.
 """
 
 from __future__ import annotations
 
+import re
+from functools import cache
 from typing import NamedTuple
 
 import pyarrow as pa
 
-from roamcast.analysis.io.records import schemas
+from roamcast.analysis.io.records import schemas, table_schema
 
 
 class Column(NamedTuple):
     name: str
-    type: str  # as Arrow has it
+    type: str  # Arrow's name
     unit: str
-    says: str
+    description: str
 
 
 class Table(NamedTuple):
-    says: str
+    description: str
     columns: tuple[Column, ...]
 
 
 def _interval(*ends: Column) -> tuple[Column, ...]:
     return (
         *ends,
-        Column("up", "double", "s", "when it began"),
-        Column("down", "double", "s", "when it ended, or the end of the run"),
+        Column("up", "double", "s", "start of the interval"),
+        Column("down", "double", "s", "end of the interval, or of the run"),
     )
 
 
 _I, _J = Column("i", "int64", "", "the host with the lower id"), Column("j", "int64", "", "the other host")
 _LINK = Column("link", "string", "", "the tree link, `low-high.nonce`")
-DERIVED = {
+TABLES = {
+    "runs": Table(
+        "one row per run. Besides the columns below, there is one for each [metric](metrics.md), and one for each "
+        "scenario key, with `_` for `.` (`churn_uptime`). Lists of numbers are arrays, and other lists are JSON text. "
+        "A key or metric that a run lacks is null",
+        (
+            Column("path", "string", "", "the run directory at the time of the analysis"),
+            Column("name", "string", "", "the scenario's name"),
+            Column("world", "string", "", "the world that it ran in"),
+            Column("setting", "string", "", "the label of a study's setting; empty outside studies"),
+            Column("seed", "int64", "", "the run's seed"),
+            Column("correct", "bool", "", "no safety property was violated"),
+            Column("valid", "bool", "", "the machine kept up with real time, as far as the world needs that"),
+        ),
+    ),
     "outcomes": Table(
         "one row per expected pair: an event, and a client that had subscribed to it",
         (
@@ -85,9 +101,12 @@ DERIVED = {
             Column("detail", "string", "", "the evidence in the records"),
             Column("near", "int64", "", "the near host of the hop where the event was lost"),
             Column("far", "int64", "", "the far host of that hop"),
+            Column("speed", "double", "m/s", "the subscriber's speed at publication; null if unknown"),
+            Column("distance", "int64", "", "radio hops from the publisher at publication; null without a known path"),
+            Column("since_change", "double", "s", "time since a tree link last ended; null if none has"),
         ),
     ),
-    "lives": Table("when each host's node was up", _interval(Column("node", "int64", "", "the host"))),
+    "uptime": Table("when each host's node was up", _interval(Column("node", "int64", "", "the host"))),
     "radio_links": Table(
         "one-way radio links between running hosts",
         _interval(
@@ -167,31 +186,50 @@ DERIVED = {
             Column("fade", "double", "dB", "`signal` minus `model`; null likewise"),
         ),
     ),
-    "ingested": Table(
-        "intermediate results from the tasks that read the records; for internal use",
+    "messages": Table(
+        "one row per message type, with the totals that all nodes sent during the run",
         (
-            Column("part", "int64", "", "the task"),
-            Column("name", "string", "", "name of the result"),
-            Column("table", "large_binary", "", "the result, as an Arrow stream"),
+            Column("type", "string", "", "the message type"),
+            Column("family", "string", "", "the protocol that the type belongs to"),
+            Column("messages", "int64", "", "number of messages"),
+            Column("bytes", "int64", "B", "their total size"),
+        ),
+    ),
+    "warnings": Table(
+        "one row per warning or note about a run",
+        (
+            Column("code", "string", "", "a stable identifier, such as `malformed-lines`"),
+            Column("level", "string", "", "`warning` or `info`"),
+            Column("key", "string", "", "the file or scenario key concerned; may be empty"),
+            Column("message", "string", "", "the finding"),
+            Column("hint", "string", "", "a remedy; may be empty"),
         ),
     ),
 }
-HEAD = (
+RECORD_HEADER = (
     Column("t", "double", "s", "timestamp"),
     Column("node", "int64", "", "the node that wrote the record; -1: the world"),
     Column("line", "struct<block: int64, row: int64>", "", "the record's position in the file"),
 )
-UNITS = {("clock", "wall"): "s since 1970"}  # of fields that the rule does not tell
 
 
-def unit(kind: str, name: str, of: pa.DataType) -> str:
-    """Of a field of a kind of records."""
-    return UNITS.get((kind, name), "s" if of == pa.float64() else "B" if name == "bytes" else "")
+@cache
+def arrow_schema(table: str) -> pa.Schema:
+    """Return the schema of a table in TABLES or of a record kind, without `run_id`. Raises KeyError."""
+    if table in TABLES:
+        return pa.schema([(column.name, pa.type_for_alias(column.type)) for column in TABLES[table].columns])
+    return table_schema(table)
 
 
-def of_records(kind: str) -> tuple[Column, ...]:
-    """The columns of a kind's table."""
-    return (
-        *HEAD,
-        *(Column(field.name, str(field.type), unit(kind, field.name, field.type), "") for field in schemas()[kind]),
-    )
+def column_name(key: str) -> str:
+    """Return the column of `runs` for a dotted scenario key."""
+    return re.sub(r"\W", "_", key).lower()
+
+
+def record_fields(kind: str) -> tuple[Column, ...]:
+    """Return the columns of a record kind's table that follow RECORD_HEADER."""
+    return tuple(Column(field.name, str(field.type), _unit(field), "") for field in schemas()[kind])
+
+
+def _unit(field: pa.Field) -> str:
+    return {"wall": "s since 1970", "bytes": "B"}.get(field.name, "s" if field.type == pa.float64() else "")

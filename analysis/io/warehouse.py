@@ -1,285 +1,270 @@
-"""What was ingested of a run, in its folder `tables`: the records once, and the captures where somebody asked for
-frames.
+"""Parquet tables of analysed runs, partitioned by run.
 
-`tables/ingested.json` says of which files it is: their fingerprints and times of change (mtime, ns). A file is read
-again if one of these differs; the time alone would not do, because a damaged copy and the sound one can share it. It is
-read again, too, after a change of node/schema/ or of the form of what is stored. `tables/ingested.parquet` has what the
-tasks that read the records handed to the command (analysis/io/ingest.py). Tables with another checksum are written again.
+    ROOT/TABLE/run_id=ID/part-N.parquet           the tables in schema.TABLES
+    ROOT/records/KIND/run_id=ID/part-N.parquet
+    ROOT/_commits/ID.json                         the commit marker
+
+An analysis deletes a run's marker first and writes it last, and readers list only runs with a marker. File names are
+fixed, so a retried task overwrites its own output. This needs no renames or locks, which object stores lack.
 """
 
 from __future__ import annotations
 
-import contextlib
-import fcntl
 import hashlib
 import json
-import os
-import shutil
-from collections.abc import Iterator, Sequence
-from pathlib import Path
-from typing import Any
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import cache
+from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcast.analysis.captures import pcap
-from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import fingerprints, ingest
-from roamcast.analysis.io.run import Run, some
-from roamcast.analysis.io.schema import DERIVED
-from roamcast.analysis.network import uptime
-from roamcast.analysis.spark.local import Context
-from roamcast.node import schema
-from roamcast.util.atomic_write import TEMP_SUFFIX, write_atomic
-from roamcast.util.checksums import checksum_matches, with_checksum
+from roamcast.analysis.io import records
+from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
+from roamcast.analysis.io.schema import TABLES, arrow_schema
+from roamcast.mobility import plugins
+from roamcast.node import schema as node_schema
 
-FORM = 23  # of what is stored
-STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"
-MEDIUM = "medium.jsonl"  # beside captures, by the medium of the world netns: what became of each frame
-State = dict[str, Any]
+if TYPE_CHECKING:
+    import pandas as pd
+
+    from roamcast.analysis.io.run import Run
+
+SCHEMA_VERSION = 10  # increment when a table or a counting rule changes, so that stored runs are analysed again
+BATCH_ROWS = 50_000
+COMMITS = "_commits"
+SUMMARY_FILE = "summary.json"  # in the run directory
+# Each file repeats its partition's key, so that Spark can read files of several warehouses at once. Arrow infers this
+# type from the folder names, and refuses a column of another.
+_RUN_ID = pa.field("run_id", pa.dictionary(pa.int32(), pa.string()))
 
 
-def signs(files: Sequence[Path]) -> dict[str, list[object]]:
-    """Name -> fingerprint and time of change (ns). Raises AnalysisError."""
-    found = {}
-    for path in files:
+class Warehouse:
+    """The tables of any number of runs, in a local folder or an object store."""
+
+    def __init__(self, root: PathLike) -> None:
+        self.root = as_path(root).resolve()
+
+    def run_ids(self) -> list[str]:
+        """Return the sorted ids of the committed runs."""
+        return sorted(path.stem for path in (self.root / COMMITS).glob("*.json"))
+
+    def partition(self, run_id: str) -> RunTables:
+        """Return the tables of one run, which need not exist yet."""
+        return RunTables(self.root, run_id)
+
+    def partitions(self) -> list[RunTables]:
+        """Return the tables of each committed run."""
+        return [self.partition(run_id) for run_id in self.run_ids()]
+
+    def read(self, table: str, columns: Sequence[str] | None = None) -> pa.Table:
+        """Return the committed rows of a table; see `read_table`."""
+        return read_table(self.partitions(), table, columns)
+
+
+@dataclass(frozen=True)
+class RunTables:
+    """One run's partition of every table. A table is named by a key of schema.TABLES or by a record kind.
+
+    The methods raise OSError. They also see uncommitted files, because each stage reads the previous stage's output.
+    """
+
+    root: AnyPath
+    run_id: str
+
+    @property
+    def staging(self) -> AnyPath:
+        """A folder for intermediate results, which `commit` deletes."""
+        return self.root / "_staging" / self.run_id
+
+    @property
+    def _marker_path(self) -> AnyPath:
+        return self.root / COMMITS / f"{self.run_id}.json"
+
+    def folder(self, table: str) -> AnyPath:
+        return self.root / (f"records/{table}" if table in records.schemas() else table) / f"run_id={self.run_id}"
+
+    def file(self, table: str, part: int) -> AnyPath:
+        return self.folder(table) / f"part-{part:05}.parquet"
+
+    def files(self, table: str) -> list[AnyPath]:
+        """Return a table's files in order."""
+        paths: list[AnyPath] = [*self.folder(table).glob("part-*.parquet")]
+        return sorted(paths, key=str)
+
+    def batches(self, table: str, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
+        """Yield a table in parts of at most BATCH_ROWS rows, without `run_id`."""
+        for path in self.files(table):
+            yield from read_batches(path, columns)
+
+    def read(self, table: str, columns: Sequence[str] | None = None) -> pa.Table:
+        """Return a table without `run_id`. An absent table is empty."""
+        batches = list(self.batches(table, columns))
+        return pa.concat_tables(batches) if batches else _empty_table(table, columns)
+
+    @contextmanager
+    def writer(self, table: str, schema: pa.Schema, part: int = 0) -> Iterator[Callable[[pa.Table], None]]:
+        """Replace one file of a table. Yield a function that appends rows."""
+        self.folder(table).mkdir(parents=True, exist_ok=True)
+        run_id = pa.scalar(self.run_id, _RUN_ID.type)
+        with self.file(table, part).open("wb") as file, pq.ParquetWriter(file, schema.append(_RUN_ID)) as writer:
+            yield lambda rows: writer.write_table(rows.append_column(_RUN_ID, pa.repeat(run_id, len(rows))))
+
+    def write(self, table: str, rows: pa.Table | pd.DataFrame, part: int = 0) -> None:
+        """Replace one file of a table. A DataFrame is converted to the table's schema, with null for NaN."""
+        if not isinstance(rows, pa.Table):
+            schema = arrow_schema(table)
+            columns = [pa.array(rows[field.name] if len(rows) else [], field.type) for field in schema]
+            rows = pa.table(columns, schema=schema)
+        with self.writer(table, rows.schema, part) as append:
+            append(rows)
+
+    def drop_records(self) -> None:
+        """Delete the tables of records, and keep the derived ones."""
+        for kind in (self.root / "records").glob("*"):
+            remove_tree(self.folder(kind.name))
+
+    def clear(self) -> None:
+        """Hide the run from readers, and then delete its tables."""
+        self._marker_path.unlink(missing_ok=True)
+        self.drop_records()
+        for folder in (self.staging, *map(self.folder, TABLES)):
+            remove_tree(folder)
+
+    def commit(self, **metadata: Any) -> None:
+        """Make the run visible to readers. `metadata` is stored in the marker as JSON."""
+        remove_tree(self.staging)
+        write_atomic(self._marker_path, json.dumps({"schema_version": SCHEMA_VERSION, **metadata}, default=str))
+
+    def marker(self) -> dict[str, Any] | None:
+        """Return the content of the commit marker, or None if the run is not committed."""
         try:
-            found[path.name] = fingerprints.sign(path)
-        except OSError as error:
-            raise AnalysisError(f"{path}: cannot be read: {error.strerror}") from None
-    return dict(sorted(found.items()))
+            return dict(json.loads(self._marker_path.read_bytes()))
+        except (FileNotFoundError, ValueError):
+            return None
+
+    def is_inside(self, run: Run) -> bool:
+        """Return whether these are the tables in the run's own directory."""
+        return self.root == run.tables.resolve()
+
+    def report_path(self, run: Run) -> AnyPath:
+        """Return the place of the HTML report. An analysis into a separate warehouse leaves the run untouched."""
+        return run.path / "report.html" if self.is_inside(run) else self.root / "reports" / f"{self.run_id}.html"
+
+    def is_current(self, run: Run) -> bool:
+        """Return whether the tables are committed, and a new analysis of `run` would give the same."""
+        marker = self.marker()
+        return marker is not None and marker.get("inputs") == input_fingerprint(run) and bool(self.files("outcomes"))
 
 
-def state(run: Run) -> State:
-    """What `tables/ingested.json` says; nothing where it is of another form, or not there."""
-    try:
-        found = json.loads((run.tables / STATE).read_text(encoding="utf-8"))
-    except (OSError, ValueError, RecursionError):
-        return {}
-    return found if isinstance(found, dict) and found.get("form") == _form() and checksum_matches(found) else {}
+def is_warehouse(path: PathLike) -> bool:
+    """Return whether runs have been committed to this folder."""
+    return (as_path(path) / COMMITS).is_dir()
 
 
-def write_state(folder: Path, found: State) -> None:
-    write_atomic(folder / STATE, json.dumps(with_checksum(found | {"form": _form()}), indent=1) + "\n")
+def run_id(run: Run) -> str:
+    """Return the name of the run's folder with a hash of its content. Moving or uploading a run keeps its id."""
+    name = re.sub(r"[^A-Za-z0-9._-]+", "_", run.path.resolve().name).lstrip("._")[:100] or "run"
+    # The manifest of a finished run has a checksum of each file.
+    files = run.manifest.get("files") or [path.stat().st_size for path in run.logs]
+    return f"{name}-{_digest([run.scenario, run.manifest.get('started'), files])[:8]}"
 
 
-def seal(folder: Path) -> None:
-    """Keep a checksum of the tables that an analysis has made of the records."""
-    write_state(
-        folder,
-        json.loads((folder / STATE).read_bytes()) | {"drawn": fingerprints.checksum(folder, *fingerprints.DRAWN)},
-    )
+def run_tables(run: Run) -> RunTables:
+    """Return the run's partition in its own `tables` folder, which is a warehouse with one run."""
+    warehouse = Warehouse(run.tables)
+    for tables in warehouse.partitions():  # the folder may have been renamed since its analysis
+        if tables.is_current(run):
+            return tables
+    return warehouse.partition(run_id(run))
 
 
-def _form() -> str:
-    digest = hashlib.blake2s(str(FORM).encode(), digest_size=8)
-    for name in ("records.toml", "messages.toml", "header.toml"):
-        digest.update((schema.FOLDER / name).read_bytes())
-    return digest.hexdigest()
+def begin_analysis(run: Run, tables: RunTables) -> str:
+    """Delete the output of earlier analyses, and return the fingerprint to commit. Raises OSError.
+
+    The fingerprint is taken first, so that a run that grows during its analysis counts as changed.
+    """
+    if tables.is_inside(run):
+        for previous in Warehouse(tables.root).partitions():
+            previous.clear()
+        _remove_unpartitioned_tables(tables.root)
+        (run.path / SUMMARY_FILE).unlink(missing_ok=True)
+    tables.clear()
+    tables.report_path(run).unlink(missing_ok=True)
+    return input_fingerprint(run)
 
 
-def _records_state(run: Run) -> State:
-    pause = uptime.pause(run)
-    return {"files": signs(run.logs), "pause": repr(pause)}
+def _remove_unpartitioned_tables(root: AnyPath) -> None:
+    """Delete the tables of versions before the warehouse, but no file that the user has added."""
+    if (root / "ingested.json").exists():
+        for name in (*TABLES, *records.schemas(), "lives", "frames", "ingested"):
+            if (path := root / f"{name}.parquet").is_dir():
+                remove_tree(path)
+            else:
+                path.unlink(missing_ok=True)
+        (root / "ingested.json").unlink()
 
 
-def has_records(run: Run) -> bool:
-    """Whether the records of a run are ingested as they are now."""
-    found = state(run)
-    kinds = found.get("kinds")
-    if not isinstance(kinds, list) or not all(kind in schema.records() for kind in map(str, kinds)):
-        return False
-    return (
-        found.get("records") == _records_state(run)
-        and (run.tables / HANDED).is_file()
-        and all((run.tables / f"{kind}.parquet").is_dir() for kind in kinds)
-        and found.get("checksum") == fingerprints.ingested(run.tables, kinds)
-    )
+def input_fingerprint(run: Run) -> str:
+    """Return a digest of everything that an analysis depends on. Large files count by size and modification time."""
+    paths = [*run.logs, *run.path.glob("trace.*"), *(run.path / "captures").glob("*")]
+    files = sorted((path.name, (status := path.stat()).st_size, status.st_mtime_ns) for path in paths)
+    metric_plugins = sorted(map(plugins.source_digest, plugins.discover(plugins.METRICS)))
+    return _digest([SCHEMA_VERSION, _record_schema_digest(), metric_plugins, run.scenario, run.manifest, files])
 
 
-def records(context: Context, run: Run, folder: Path) -> ingest.Ingest:
-    """The records of a run, their tables in `folder`: taken over from the tables of the run if these are of the same
-    records, with the frames, and else read. Raises AnalysisError."""
-    wanted, before = _records_state(run), state(run)
-    if has_records(run):
-        with contextlib.suppress(OSError, pa.ArrowInvalid):  # they were damaged since
-            handed = _load(run.tables / HANDED)
-            for name in (HANDED, FRAMES, *(f"{kind}.parquet" for kind in before["kinds"])):
-                _take_over(run.tables / name, folder / name)
-            write_state(folder, before)
-            return ingest.whole(handed, run.logs, uptime.pause(run))
-        shutil.rmtree(folder)
-        folder.mkdir()
-    handed = ingest.read(context, run.logs, folder, uptime.pause(run))
-    _save(handed, folder / HANDED)
-    kinds = sorted(path.name.removesuffix(".parquet") for path in folder.iterdir() if path.is_dir())
-    write_state(folder, {"records": wanted, "kinds": kinds, "checksum": fingerprints.ingested(folder, kinds)})
-    return ingest.whole(handed, run.logs, uptime.pause(run))
-
-
-def ingested(run: Run) -> ingest.Ingest:
-    """What was found in the records of a run that `has_records`. Raises AnalysisError."""
-    try:
-        return ingest.whole(_load(run.tables / HANDED), run.logs, uptime.pause(run))
-    except (OSError, pa.ArrowInvalid):
-        raise AnalysisError(f"{run.tables / HANDED}: damaged; remove it, and ingest the run again") from None
-
-
-def captures(run: Run) -> tuple[list[Path], list[str]]:
-    """The captures of a run, by name, and notes on files that are none. Of two of one host the first counts, which
-    puts N.air.pcap before N.pcap."""
-    folder = run.path / "captures"
-    found: dict[str, Path] = {}
-    for file in sorted(folder.iterdir()) if folder.is_dir() else ():
-        if pcap.NAME.fullmatch(file.name) and file.is_file():
-            found.setdefault(pcap.name_of(file), file)
-    here = {path.name for path in folder.iterdir()} if folder.is_dir() else set()
-    others = sorted(here - {path.name for path in found.values()} - {MEDIUM} - pcap.covered(folder))
-    notes = (
-        [f"in captures were left out, for their names or because the same host has another: {some(others)}"]
-        if others
-        else []
-    )
-    return list(found.values()), notes
-
-
-def has_frames(run: Run) -> bool:
-    """Whether the table of frames is of the captures as they are now."""
-    found = state(run)
-    return bool(
-        found.get("captures") == signs(captures(run)[0])
-        and (run.tables / FRAMES).is_dir()
-        and found.get("frame_checksum") == fingerprints.checksum(run.tables, "frames")
-    )
-
-
-def notes(run: Run) -> list[str]:
-    """Where frames and records disagree, and how many frames are malformed, by what was ingested; nothing where frames
-    were not, or records have changed since, with which the frames go."""
-    found = state(run)
-    if not found.get("rows") or not has_records(run):
-        return []
-    if not has_frames(run):
-        return [
-            f"tables/{FRAMES} does not match the captures any more, so frames and records are not compared; "
-            "`roamcast ingest` renews it"
-        ]
-    bad = found.get("malformed") or {}
-    malformed = (
-        [
-            f"{sum(bad.values()):,} of {found['rows']:,} frames in captures are malformed ("
-            f"{some([f'{what} {count:,}' for what, count in sorted(bad.items())])})"
-        ]
-        if bad
-        else []
-    )
-    return [*malformed, *map(str, found.get("disagreements") or ())]
-
-
-def _take_over(old: Path, new: Path) -> None:
-    """The same files under another name, without a copy where the file system can."""
-    if old.exists():
-        if old.is_dir():
-            shutil.copytree(old, new, symlinks=True, copy_function=_link)
-        else:
-            _link(str(old), str(new))
-
-
-def _link(old: str, new: str) -> None:
-    try:
-        os.link(old, new, follow_symlinks=False)
-    except OSError:
-        shutil.copy2(old, new, follow_symlinks=False)
-
-
-def _save(handed: list[dict[str, pa.Table]], path: Path) -> None:
-    rows = [(part, name, table) for part, told in enumerate(handed) for name, table in told.items()]
-    with path.open("wb") as file:
-        pq.write_table(
-            pa.table(
-                {
-                    "part": pa.array([part for part, _, _ in rows], pa.int64()),
-                    "name": pa.array([name for _, name, _ in rows], pa.string()),
-                    "table": pa.array([_bytes(table) for _, _, table in rows], pa.large_binary()),
-                }
-            ),
-            file,
-        )
-
-
-def _bytes(table: pa.Table) -> bytes:
-    sink = pa.BufferOutputStream()
-    with pa.ipc.new_stream(sink, table.schema) as stream:
-        stream.write_table(table)
-    return bytes(sink.getvalue())
-
-
-def _load(path: Path) -> list[dict[str, pa.Table]]:
+def read_batches(path: AnyPath, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
+    """Yield one file of a table in parts, with those of the `columns` that it has, and without `run_id`."""
     with path.open("rb") as file:
-        rows = pq.read_table(file).to_pylist()
-    handed: list[dict[str, pa.Table]] = [{} for _ in range(1 + max((row["part"] for row in rows), default=-1))]
-    for row in rows:
-        handed[row["part"]][row["name"]] = pa.ipc.open_stream(row["table"]).read_all()
-    return handed
+        parquet = pq.ParquetFile(file, pre_buffer=False)
+        names = _select(parquet.schema_arrow, columns)
+        for batch in parquet.iter_batches(BATCH_ROWS, columns=names, use_threads=False):
+            yield pa.Table.from_batches([batch])
 
 
-@contextlib.contextmanager
-def growing(run: Run) -> Iterator[Path]:
-    """A folder that takes the place of the run's tables if all goes well. Raises AnalysisError where that cannot be,
-    when the disk is full, and while another command writes them."""
-    with _alone(run.path), _growing(run) as folder:
-        yield folder
+def read_table(partitions: Sequence[RunTables], table: str, columns: Sequence[str] | None = None) -> pa.Table:
+    """Return the rows of several runs, with `run_id` as the first column.
+
+    A column that a run lacks is null there. One with incompatible types, such as a scenario key that is a number in one
+    run and a range in another, becomes text.
+    """
+    batches = [(tables.run_id, batch) for tables in partitions for batch in tables.batches(table, columns)]
+    parts = [
+        pa.table([pa.repeat(run_id, len(batch)), *batch.columns], names=["run_id", *batch.column_names])
+        for run_id, batch in batches or [("", _empty_table(table, columns))]
+    ]
+    types = defaultdict(set)
+    for part in parts:
+        for field in part.schema:
+            types[field.name].add(pa.float64() if field.type == pa.int64() else field.type)
+    for name in (name for name in types if len(types[name]) > 1):
+        parts = [_as_text(part, name) if name in part.column_names else part for part in parts]
+    return pa.concat_tables(parts, promote_options="permissive")
 
 
-@contextlib.contextmanager
-def _alone(folder: Path) -> Iterator[None]:
-    """Two analyses of one run would remove each other's tables."""
-    with contextlib.ExitStack() as held:
-        try:
-            held.callback(os.close, descriptor := os.open(folder, os.O_RDONLY))
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            held.callback(fcntl.flock, descriptor, fcntl.LOCK_UN)  # a forked worker may outlive this
-        except BlockingIOError:
-            raise AnalysisError(f"{folder}: another command is analysing this run; wait until it ends") from None
-        except OSError:  # a file system that has no locks
-            pass
-        yield
+def _as_text(table: pa.Table, name: str) -> pa.Table:
+    text = [value if isinstance(value, str | None) else json.dumps(value) for value in table[name].to_pylist()]
+    return table.set_column(table.column_names.index(name), name, pa.array(text, pa.string()))
 
 
-@contextlib.contextmanager
-def _growing(run: Run) -> Iterator[Path]:
-    new = run.path / ".tables.part"
-    try:
-        for there in (run.tables, new):
-            if there.is_symlink() or there.exists() and not there.is_dir():
-                raise AnalysisError(f"{there}: not a folder, and the analysis writes its tables there; remove it")
-        shutil.rmtree(new, ignore_errors=True)  # of an analysis that was killed
-        new.mkdir()
-        yield new
-        if run.tables.exists():
-            ours = {FRAMES, *(f"{name}.parquet" for name in (*schema.records(), *DERIVED))}
-            for old in run.tables.iterdir():
-                if old.name not in ours and old.suffix != TEMP_SUFFIX and not (new / old.name).exists():  # the user's
-                    _take_over(old, new / old.name)
-            shutil.rmtree(run.tables)  # of an earlier analysis
-        new.rename(run.tables)
-    except (AnalysisError, ConnectionError):  # the latter is Spark's: session.reaching
-        raise
-    except Exception as error:  # Java's and Arrow's words for it differ
-        if "No space left on device" in str(error):
-            raise AnalysisError(f"{run.path}: the disk is full; make room and analyse the run again") from None
-        if isinstance(error, OSError):
-            raise AnalysisError(
-                f"{run.tables}: cannot be written: {error.strerror}; the analysis writes its tables there"
-            ) from None
-        raise
-    finally:
-        discard(new)
+def _empty_table(table: str, columns: Sequence[str] | None) -> pa.Table:
+    schema = arrow_schema(table)
+    return schema.empty_table().select(_select(schema, columns))
 
 
-def discard(folder: Path) -> None:
-    """Remove a folder that tasks write to. After an interrupt they go on, and may add a file until it is gone."""
-    for _ in range(100):  # what cannot be removed stays, and the next command tries again
-        shutil.rmtree(folder, ignore_errors=True)
-        if not os.path.lexists(folder):
-            return
+def _select(schema: pa.Schema, columns: Sequence[str] | None) -> list[str]:
+    available = set(schema.names) - {"run_id"}
+    return [name for name in (schema.names if columns is None else columns) if name in available]
+
+
+@cache
+def _record_schema_digest() -> str:
+    return hashlib.sha256((node_schema.FOLDER / "records.toml").read_bytes()).hexdigest()
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(json.dumps(value, default=str).encode()).hexdigest()

@@ -35,12 +35,12 @@ from roamcast.analysis.network import outages, roaming, tree
 from roamcast.analysis.network.churn import measure_churn
 
 if TYPE_CHECKING:
-    from roamcast.analysis.findings import Findings
+    from roamcast.analysis.result import RunResult
 # kinds of facts that a run may lack; their metrics are nan then
 MAY_LACK = (Exchanges, Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
 
 
-def run_metrics(result: Findings) -> dict[str, float]:
+def run_metrics(result: RunResult) -> dict[str, float]:
     return registry.numbers(*_facts(result), unknown=MAY_LACK)
 
 
@@ -61,14 +61,14 @@ def class_totals(parts: Breakdown, name: str) -> dict[str, Any]:
     return rows.iloc[0].to_dict() if len(rows) else empty
 
 
-def _host_seconds(whole: Findings) -> float:
+def _host_seconds(whole: RunResult) -> float:
     """The uptime of the hosts that left records. Without a start record, a host's traffic is spread over the run."""
     recorded = whole.lives[~whole.lives["node"].isin(whole.run.silent)]
     unknown = set(whole.ingest.nodes) - set(recorded["node"])
     return overhead.uptime(recorded, 0.0, whole.run.ended) + len(unknown) * whole.run.ended
 
 
-def _facts(whole: Findings) -> list[object]:
+def _facts(whole: RunResult) -> list[object]:
     """The groups that metrics are computed from; what this run cannot give is left out."""
     run, known, counted = whole.run, whole.run.radio_known, class_totals(whole.parts, "counted")
     local, reasons = class_totals(whole.parts, "local"), whole.parts.reasons.groupby("reason")["expected"].sum()

@@ -20,7 +20,7 @@ import pyarrow as pa
 
 from roamcast.analysis.delivery.constraints import matches
 from roamcast.analysis.delivery.expected import Wishes
-from roamcast.analysis.io import splits
+from roamcast.analysis.io import summaries
 from roamcast.analysis.metrics import misrouted, overhead, registry
 from roamcast.analysis.metrics.aggregate import PERCENTS, RECORDED
 from roamcast.analysis.metrics.facts import AllPairs, Breaches, Cost, Delivered, Repairs, Sent
@@ -68,7 +68,7 @@ KEPT = {
     "session_closed",
     "buffer_dropped",
     "event_rejected",
-    *splits.COUNTED,
+    *summaries.COUNTED,
 }
 Record = tuple[float, int, dict[str, Any]]  # t in s, node, fields
 Span = tuple[float, float]  # s
@@ -166,10 +166,10 @@ class Tally:
 
     def _incidents(self) -> dict[str, pd.DataFrame]:
         """What the tasks of an analysis count for incidents.py."""
-        found = {kind: pd.DataFrame() for kind in splits.COUNTED}
-        for kind, (by, sums, most) in splits.COUNTED.items():
+        found = {kind: pd.DataFrame() for kind in summaries.COUNTED}
+        for kind, (by, sums, most) in summaries.COUNTED.items():
             if self._of[kind]:
-                found[kind] = splits.counted(self._table(kind, *by, *sums, *most), by, sums, most).to_pandas()
+                found[kind] = summaries.count_records(self._table(kind, *by, *sums, *most), by, sums, most).to_pandas()
         drops = [row for _, _, fields in self._of["traffic"] for row in fields["dropped"]]
         rejected = self._table("event_rejected", "reason").to_pandas()
         return found | {"dropped": pd.DataFrame(drops), "event_rejected": rejected}

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
     from roamcast.analysis.delivery.ordering import Order
-    from roamcast.analysis.findings import Findings
+    from roamcast.analysis.result import RunResult
     from roamcast.topologies.scenario import Scenario
 
 MIN_RATIO_BIAS = 0.005  # excluded pairs are mentioned if they would change the delivery ratio by this much
@@ -30,7 +30,7 @@ MAX_EPISODES = 10  # corruptions that get a diagnostic each
 SHUTDOWN_TIME = 0.5  # s in which a stopping node closes its links
 
 
-def check_run(result: Findings) -> list[Diagnostic]:
+def check_run(result: RunResult) -> list[Diagnostic]:
     """Return all diagnostics of a run, except those whose codes are in run.ignore_warnings."""
     run, records = result.run, result.ingest
     diagnostics = [
@@ -138,7 +138,7 @@ def _describe(episode: Episode) -> str:
     return text
 
 
-def _count(result: Findings, column: str, pair_class: str = "counted") -> int:
+def _count(result: RunResult, column: str, pair_class: str = "counted") -> int:
     classes = result.parts.classes
     return int(classes.loc[classes["class"] == pair_class, column].sum())
 
@@ -160,7 +160,7 @@ def _check_counts(expected: int, beyond_bound: int, republished: int) -> Iterato
         yield Diagnostic("beyond-bound", "", message)
 
 
-def _check_deliveries(result: Findings) -> Iterator[Diagnostic]:
+def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
     if repeated := result.totals["across_lives"]:
         message = (
             f"{repeated:,} deliveries that count as twice came after their host had restarted: a node does not "
@@ -186,7 +186,7 @@ def _check_deliveries(result: Findings) -> Iterator[Diagnostic]:
         yield Diagnostic("no-bound", "", message)
 
 
-def _check_latencies(result: Findings) -> Iterator[Diagnostic]:
+def _check_latencies(result: RunResult) -> Iterator[Diagnostic]:
     if early := _count(result, "early") + _count(result, "early", "local"):
         message = f"{early} deliveries are recorded before their publication: clocks are wrong, and so are latencies"
         yield Diagnostic("unaligned-clocks", "", message)
@@ -206,7 +206,7 @@ def _check_latencies(result: Findings) -> Iterator[Diagnostic]:
     yield Diagnostic("withheld-latencies", "", message)
 
 
-def _check_outsiders(result: Findings) -> Iterator[Diagnostic]:
+def _check_outsiders(result: RunResult) -> Iterator[Diagnostic]:
     run, outsiders = result.run, result.outsiders
     if names := list_names(outsiders.bystanders, run.hosts):
         message = f"hosts that run no node ({names}) are left out of the physical bound and of the tree's metrics"
@@ -227,13 +227,13 @@ def _check_outsiders(result: Findings) -> Iterator[Diagnostic]:
         yield Diagnostic("missing-records", "", message)
 
 
-def _check_versions(result: Findings) -> Iterator[Diagnostic]:
+def _check_versions(result: RunResult) -> Iterator[Diagnostic]:
     versions = sorted(set(result.ingest.tables["node_started"]["version"]))
     if len(versions) > 1:
         yield Diagnostic("settings-mismatch", "", f"the nodes ran different versions: {enumerate_briefly(versions)}")
 
 
-def _check_shutdowns(result: Findings) -> Iterator[Diagnostic]:
+def _check_shutdowns(result: RunResult) -> Iterator[Diagnostic]:
     """Field nodes stop one by one, which loses tree links. The other worlds stop all nodes at once."""
     lost = result.ingest.tables["link_lost"].sort_values("t").drop_duplicates("link")
     stops = result.lives.groupby("node")["down"].max() - SHUTDOWN_TIME

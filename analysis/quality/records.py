@@ -11,9 +11,9 @@ from roamcast.analysis.quality.messages import enumerate_briefly, list_counts, l
 from roamcast.diagnostics import Diagnostic
 
 if TYPE_CHECKING:
-    from roamcast.analysis.findings import Findings
     from roamcast.analysis.io.ingest import Ingest
     from roamcast.analysis.io.run import Run
+    from roamcast.analysis.result import RunResult
 
 END_TOLERANCE = 2.0  # s before the run's end in which records may stop without a warning
 MAX_UNREPORTED_SHARE = 0.03  # of all hosts' time, whose traffic records may be lost in crashes without a warning
@@ -30,7 +30,7 @@ def check_lines(run: Run, records: Ingest) -> Iterator[Diagnostic]:
         yield Diagnostic("malformed-lines", "", f"{count} lines of the logs are not records{torn} (in {files})")
     if records.astray:
         files = enumerate_briefly(sorted(records.astray))
-        message = f"{records.strayed} lines are in another node's file and were left out: {files}"
+        message = f"{sum(records.astray.values())} lines are in another node's file and were left out: {files}"
         yield Diagnostic("malformed-lines", "", message)
     if records.unknown:
         message = f"records of unknown kinds were left out: {list_counts(records.unknown)}"
@@ -52,7 +52,7 @@ def check_lines(run: Run, records: Ingest) -> Iterator[Diagnostic]:
         yield Diagnostic("clock-jump", "", message)
 
 
-def check_coverage(result: Findings) -> Iterator[Diagnostic]:
+def check_coverage(result: RunResult) -> Iterator[Diagnostic]:
     """Yield warnings about hosts and periods without records."""
     for message in (*_missing_starts(result), *_missing_traffic(result), *_missing_publications(result)):
         yield Diagnostic("missing-records", "", message)
@@ -60,7 +60,7 @@ def check_coverage(result: Findings) -> Iterator[Diagnostic]:
     yield from _check_early_ends(result)
 
 
-def _missing_starts(result: Findings) -> Iterator[str]:
+def _missing_starts(result: RunResult) -> Iterator[str]:
     run, records = result.run, result.ingest
     if not any(records.counts.values()):
         yield "the run left no records"
@@ -81,7 +81,7 @@ def _missing_starts(result: Findings) -> Iterator[str]:
         )
 
 
-def _missing_traffic(result: Findings) -> Iterator[str]:
+def _missing_traffic(result: RunResult) -> Iterator[str]:
     run, records = result.run, result.ingest
     if hosts := records.untold.get("traffic"):
         yield (
@@ -100,7 +100,7 @@ def _missing_traffic(result: Findings) -> Iterator[str]:
         )
 
 
-def _missing_publications(result: Findings) -> Iterator[str]:
+def _missing_publications(result: RunResult) -> Iterator[str]:
     unrecorded = result.unrecorded
     if len(unrecorded):
         by_host = unrecorded.groupby("source")["missing"].sum().sort_values(ascending=False)
@@ -111,7 +111,7 @@ def _missing_publications(result: Findings) -> Iterator[str]:
         )
 
 
-def _check_unclean_stops(result: Findings) -> Iterator[Diagnostic]:
+def _check_unclean_stops(result: RunResult) -> Iterator[Diagnostic]:
     run, truncated = result.run, result.truncated
     early = truncated[(truncated["t"] < run.ended - END_TOLERANCE) | truncated["back"].notna()]
     if len(early):
@@ -135,7 +135,7 @@ def _check_unclean_stops(result: Findings) -> Iterator[Diagnostic]:
         yield Diagnostic("truncated-records", "", message, hint)
 
 
-def _check_early_ends(result: Findings) -> Iterator[Diagnostic]:
+def _check_early_ends(result: RunResult) -> Iterator[Diagnostic]:
     run, records = result.run, result.ingest
     world_end = records.lasts.get(-1, math.inf)
     has_medium = run.world in WORLDS_WITH_MEDIUM or records.counts.get("radio_traffic")

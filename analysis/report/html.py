@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import math
-from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.findings import Findings
 from roamcast.analysis.metrics import recovery
 from roamcast.analysis.metrics.collect import delivered
 from roamcast.analysis.metrics.facts import Sent, share
@@ -20,6 +18,7 @@ from roamcast.analysis.report import charts as figures
 from roamcast.analysis.report import page, setting
 from roamcast.analysis.report.map import playback
 from roamcast.analysis.report.text import Summary, one
+from roamcast.analysis.result import RunResult
 from roamcast.node.schema import record_values
 
 _SCRIPTS = ("player.js", "map.js", "losses.js", "charts.js")
@@ -33,14 +32,13 @@ _OUTCOMES = {
 }
 
 
-def write(whole: Findings, summary: Summary) -> Path:
-    """Write the report into the run directory and return its path. Raises AnalysisError."""
+def render(whole: RunResult) -> str:
+    """Return the report as HTML."""
+    summary = Summary.of_run(whole)
     data, left_out, no_map = playback(whole)
     sections, more = setting.scenario(whole.run)
     n = whole.numbers
-    path = whole.run.path / "report.html"
-    page.write(
-        path,
+    return page.text(
         "report.html",
         _SCRIPTS,
         run=whole.run,
@@ -78,10 +76,9 @@ def write(whole: Findings, summary: Summary) -> Path:
         has_shape=bool(len(whole.shape)) and (whole.run.radio_known or not whole.run.treeless),
         data=data,
     )
-    return path
 
 
-def _charts(whole: Findings) -> dict[str, figures.Chart]:
+def _charts(whole: RunResult) -> dict[str, figures.Chart]:
     """Each chart that there is something to draw for."""
     parts, run, charts = whole.parts, whole.run, {}
     counted = parts.classes[parts.classes["class"] == "counted"]
@@ -108,7 +105,7 @@ def _charts(whole: Findings) -> dict[str, figures.Chart]:
     return charts
 
 
-def _outcome(whole: Findings) -> tuple[str, str]:
+def _outcome(whole: RunResult) -> tuple[str, str]:
     """("good" | "bad", a sentence) on how the run ended."""
     name = str(whole.run.manifest.get("outcome", "running"))
     said = _OUTCOMES.get(name, f"The run ended as {name!r}.")
@@ -146,7 +143,7 @@ def _plain(value: object) -> str:
     return str(value)
 
 
-def _losses(whole: Findings) -> list[dict[str, Any]]:
+def _losses(whole: RunResult) -> list[dict[str, Any]]:
     rows = whole.parts.reasons.sort_values("expected", ascending=False)
     total = rows["expected"].sum()
     return [
@@ -160,7 +157,7 @@ def _losses(whole: Findings) -> list[dict[str, Any]]:
     ]
 
 
-def _sent(whole: Findings) -> dict[str, list[dict[str, Any]]]:
+def _sent(whole: RunResult) -> dict[str, list[dict[str, Any]]]:
     """Overhead per type and per family, with what a delivery costs."""
     span = whole.run.ended
 
@@ -184,7 +181,7 @@ def _sent(whole: Findings) -> dict[str, list[dict[str, Any]]]:
     return {"types": rows(whole.sent, "type"), "families": rows(families, "family")}
 
 
-def _groups(whole: Findings, frame: pd.DataFrame, key: str) -> list[dict[str, Any]]:
+def _groups(whole: RunResult, frame: pd.DataFrame, key: str) -> list[dict[str, Any]]:
     return [
         {**numbers(delivered(row, whole.run.radio_known)), "name": row[key]}
         for row in frame.to_dict("records")
@@ -192,12 +189,12 @@ def _groups(whole: Findings, frame: pd.DataFrame, key: str) -> list[dict[str, An
     ]
 
 
-def _hosts(whole: Findings, frame: pd.DataFrame, key: str) -> list[dict[str, Any]]:
+def _hosts(whole: RunResult, frame: pd.DataFrame, key: str) -> list[dict[str, Any]]:
     names = whole.run.hosts
     return [{**row, "name": names.get(int(row["name"]), int(row["name"]))} for row in _groups(whole, frame, key)]
 
 
-def _givers(whole: Findings) -> list[dict[str, Any]]:
+def _givers(whole: RunResult) -> list[dict[str, Any]]:
     """By name, as in the other tables: a host's name may be another's id."""
     names = whole.run.hosts
     return [{**row, "giver": names.get(row["giver"], row["giver"])} for row in recovery.by_giver(whole.recoveries)]

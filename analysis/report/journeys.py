@@ -13,19 +13,18 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
-import pyarrow.parquet as pq
 
 from roamcast.analysis.delivery.loss_causes import REASONS, WITHOUT_RADIO
-from roamcast.analysis.findings import Findings
+from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.fragments import Forest
+from roamcast.analysis.result import RunResult
 
 MAX_LOSSES = 3_000
 MAX_EVENTS = 3_000
@@ -36,7 +35,7 @@ _GOLDEN = 0.6180339887498949
 _LOST = ["event", "node", "client", "source", "published", "delivered", "reason", "detail", "near", "far"]
 
 
-def journeys(whole: Findings) -> dict[str, Any]:
+def journeys(whole: RunResult) -> dict[str, Any]:
     """The data for templates/losses.js and map.js. Times in TICK, those of an event's hops since its publication.
 
     `reasons`: name, meaning, how many pairs, most first. `lost`, `published`: total numbers of pairs and events.
@@ -44,7 +43,7 @@ def journeys(whole: Findings) -> dict[str, Any]:
     near, far (-1: none), path (hosts, or null), latency of what came late (-1: never). `events`: rows of t, source,
     name, hops (flat: depart, near, far, arrive or -1), deliveries (flat: t, node).
     """
-    tables = whole.run.tables
+    tables = whole.tables
     lost, total = _lost(tables, whole)
     names, published = _chosen(tables, lost)
     reasons = whole.parts.reasons.groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")
@@ -86,7 +85,7 @@ def left_out(data: dict[str, Any]) -> list[str]:
     if len(data["losses"]) < data["lost"]:
         notes.append(
             f"the timeline marks {len(data['losses']):,} of {data['lost']:,} losses, spread evenly over the run; all "
-            "are in tables/outcomes.parquet"
+            "are in tables/outcomes"
         )
     if len(data["events"]) < data["published"]:
         notes.append(
@@ -96,7 +95,7 @@ def left_out(data: dict[str, Any]) -> list[str]:
     return notes
 
 
-def _lost(tables: Path, whole: Findings) -> tuple[pd.DataFrame, int]:
+def _lost(tables: RunTables, whole: RunResult) -> tuple[pd.DataFrame, int]:
     """MAX_LOSSES of the lost pairs that count, in the order of publication, and how many there are."""
 
     def lost(table: pa.Table) -> pa.Array:
@@ -104,13 +103,11 @@ def _lost(tables: Path, whole: Findings) -> tuple[pd.DataFrame, int]:
         return pc.and_(counts, pc.is_valid(table["reason"]))
 
     flags = ["local", "node_down", "reason"]
-    times = [
-        table.filter(lost(table))["published"] for table in _read(tables / "outcomes.parquet", [*flags, "published"])
-    ]
+    times = [table.filter(lost(table))["published"] for table in tables.batches("outcomes", [*flags, "published"])]
     at = np.concatenate([part.to_numpy() for part in times]) if times else np.zeros(0)
     order = np.argsort(at, kind="stable")
     kept, before, found = np.sort(order[_spread(len(order), MAX_LOSSES)]), 0, []
-    for table in _read(tables / "outcomes.parquet", list(dict.fromkeys([*flags, *_LOST]))):
+    for table in tables.batches("outcomes", list(dict.fromkeys([*flags, *_LOST]))):
         some = table.filter(lost(table)).select(_LOST)
         mine = kept[(kept >= before) & (kept < before + len(some))] - before
         found.append(some.take(pa.array(mine)))
@@ -119,10 +116,10 @@ def _lost(tables: Path, whole: Findings) -> tuple[pd.DataFrame, int]:
     return frame.sort_values(["published", "event", "node", "client"], kind="stable", ignore_index=True), len(at)
 
 
-def _chosen(tables: Path, lost: pd.DataFrame) -> tuple[list[str], int]:
+def _chosen(tables: RunTables, lost: pd.DataFrame) -> tuple[list[str], int]:
     """Names of events to show, the most important first, and how many events there are."""
     first: dict[str, float] = {}
-    for table in _read(tables / "published.parquet", ["event", "t"]):
+    for table in tables.batches("published", ["event", "t"]):
         for name, t in zip(table["event"].to_pylist(), table["t"].to_pylist(), strict=True):
             first[name] = min(t, first.get(name, t))
     with_losses = list(dict.fromkeys(lost["event"]))
@@ -131,7 +128,7 @@ def _chosen(tables: Path, lost: pd.DataFrame) -> tuple[list[str], int]:
     return names[:MAX_EVENTS], len(first)
 
 
-def _travels(tables: Path, whole: Findings, names: Sequence[str]) -> list[list[Any]]:
+def _travels(tables: RunTables, whole: RunResult, names: Sequence[str]) -> list[list[Any]]:
     """Rows of `events` in the order of publication, of as many of these names as MAX_HOPS allows."""
     names, room, kept = list(names), MAX_HOPS, []
     sizes = _sizes(tables, names)
@@ -208,7 +205,7 @@ def _arrivals(records: dict[str, list[tuple[Any, ...]]]) -> list[tuple[float, in
     return [*sorted(linked), *((t, node, None) for node, t in at.items())]
 
 
-def _sizes(tables: Path, names: Sequence[str]) -> dict[str, int]:
+def _sizes(tables: RunTables, names: Sequence[str]) -> dict[str, int]:
     """Hops and deliveries of each event."""
     sizes = dict.fromkeys(names, 0)
     for kind, column in (("forwarded", "to"), ("delivered", "node")):
@@ -219,7 +216,7 @@ def _sizes(tables: Path, names: Sequence[str]) -> dict[str, int]:
     return sizes
 
 
-def _ways(whole: Findings, lost: pd.DataFrame) -> list[list[int] | None]:
+def _ways(whole: RunResult, lost: pd.DataFrame) -> list[list[int] | None]:
     """For each loss the hosts between publisher and subscriber in the tree at its publication; None where it did not
     connect them."""
     if whole.run.treeless:
@@ -233,7 +230,7 @@ def _ways(whole: Findings, lost: pd.DataFrame) -> list[list[int] | None]:
     return ways
 
 
-def _links(whole: Findings) -> pd.DataFrame:
+def _links(whole: RunResult) -> pd.DataFrame:
     """Tree links, and the attachments of clients that roam."""
     if whole.moves is None:
         return whole.tree_links
@@ -247,19 +244,11 @@ def _spread(n: int, most: int) -> np.ndarray:
     return order[:most]
 
 
-def _of(tables: Path, kind: str, columns: list[str], names: Sequence[str]) -> Iterator[pa.Table]:
+def _of(tables: RunTables, kind: str, columns: list[str], names: Sequence[str]) -> Iterator[pa.Table]:
     """The records of a kind about some events."""
     wanted = pa.array(names, pa.string())
-    for table in _read(tables / f"{kind}.parquet", columns):
+    for table in tables.batches(kind, columns):
         yield table.filter(pc.is_in(table["event"], wanted))
-
-
-def _read(folder: Path, columns: list[str]) -> Iterator[pa.Table]:
-    """A table piece by piece; nothing where the run has none."""
-    for path in sorted(folder.iterdir()) if folder.is_dir() else ():
-        with path.open("rb") as file:
-            for batch in pq.ParquetFile(file).iter_batches(ROWS, columns=columns):
-                yield pa.Table.from_batches([batch])
 
 
 def _ticks(t: float) -> int:

@@ -11,17 +11,17 @@ import numpy as np
 import pandas as pd
 
 from roamcast import mobility
-from roamcast.analysis.findings import Findings
 from roamcast.analysis.report import charts
 from roamcast.analysis.report.journeys import journeys, left_out
 from roamcast.analysis.report.place import place
 from roamcast.analysis.report.setting import script
+from roamcast.analysis.result import RunResult
 
 MAX_LINKS = 300_000  # intervals of one sort that the page holds
 MAX_WAYPOINTS = 1_000_000
 
 
-def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
+def playback(whole: RunResult) -> tuple[dict[str, object], list[str], str]:
     """The data for templates/*.js, notes about what is left out, and why there is no map ("" where there is one).
 
     Times in 0.01 s, places in 0.1 m."""
@@ -68,7 +68,7 @@ def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
     )
 
 
-def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str]:
+def _ways(whole: RunResult) -> tuple[list[list[int]], list[list[int] | None], str]:
     """Per host a flat list t, x, y, t, x, y, ...; its spans of presence, or null for always; and why there is
     nothing."""
     if whole.run.contacts_only:
@@ -96,7 +96,7 @@ def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str
     return ways, spans, ""
 
 
-def _box(whole: Findings, ways: list[list[int]]) -> list[int]:
+def _box(whole: RunResult, ways: list[list[int]]) -> list[int]:
     """What the map shows: left, bottom, right, top in 0.1 m."""
     if whole.run.area:
         width, height = (int(side * 10) for side in whole.run.area)

@@ -16,8 +16,8 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
 
 if TYPE_CHECKING:
-    from roamcast.analysis.findings import Findings
     from roamcast.analysis.io.run import Run
+    from roamcast.analysis.result import RunResult
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
 UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
@@ -57,7 +57,7 @@ class Summary(Mapping[str, float]):
         self.seeds = list(range(1, len(self.numbers) + 1)) if seeds is None else list(seeds)
 
     @classmethod
-    def of_run(cls, result: Findings) -> Summary:
+    def of_run(cls, result: RunResult) -> Summary:
         """Return the summary of one analysed run."""
         run = result.run
         return cls(run_title(run), [result.numbers], result.diagnostics, seeds=[run.seed], invalid=run.invalid_because)

@@ -1,93 +1,147 @@
-"""All that names an event, brought together event by event and judged: one Spark job, the second of an analysis."""
+"""Analyse many runs on Spark.
+
+All small runs share one `mapInArrow` job, with a task per run. Each large run is divided among tasks (distributed.py).
+The kernels are imported only inside tasks, which keeps the driver small and quick to start.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from pathlib import Path
-from typing import Any
-from zlib import crc32
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
-import numpy as np
 import pyarrow as pa
-import pyarrow.parquet as pq
 
-from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
-from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
-from roamcast.analysis.delivery.state import NetworkState
-from roamcast.analysis.metrics import aggregate
-from roamcast.analysis.spark.local import Context
+from roamcast.analysis.errors import AnalysisError, file_errors
+from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
+from roamcast.analysis.io.run import Run, read
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, run_id, run_tables
+from roamcast.util.stages import PROGRESS, stage
 
-TOGETHER = 200_000  # records that name events, for a task that judges; it holds them in memory
-ROWS = 50_000  # of a table that are read at once
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
 
-Told = tuple[str, pa.Table]  # a kind and some of its records, as event.named has them
-FOUND = "found"
-RESULTS = (FOUND, *aggregate.WAYS)
-Result = tuple[str, Any]  # one of these names, with a EventTotals or a table of breakdown.count
+# Bytes of records. Between these sizes, a run is divided only if it would leave processors idle.
+MIN_LARGE_RUN = 64 << 20
+MAX_SMALL_RUN = 256 << 20
 
 
-def judge(
-    context: Context, known: NetworkState, counts: dict[str, int], folder: Path
-) -> tuple[list[EventTotals], aggregate.Breakdown]:
-    """Judge all events of the tables in `folder` and write `outcomes.parquet` there.
+class RunStatus(NamedTuple):
+    """The outcome of `analyse_runs` for one run. A failed run has only `path` and `error`."""
 
-    Returns what each task found, and the counted outcomes. `counts`: records by kind.
-    Every task has the whole of its events and a copy of `known`.
+    path: AnyPath
+    state: Literal["analysed", "unchanged", "failed"]
+    error: str = ""  # one line that names the run
+    tables: RunTables | None = None
+    summary: dict[str, Any] = {}  # the content of summary.json
+    report: AnyPath | None = None
+
+
+def analyse_runs(
+    spark: SparkSession | Callable[[], SparkSession],
+    runs: Sequence[Run | PathLike],
+    warehouse: Warehouse | None = None,
+    *,
+    reports: bool = False,
+    force: bool = False,
+    progress: Callable[[str], None] = PROGRESS.info,
+) -> list[RunStatus]:
+    """Analyse the runs that are new or changed, or all with `force`. Return a status for each run, in order.
+
+    Tables go to `warehouse`, or into each run directory. If `spark` is a function, it is called only if there is work.
+    A damaged run does not affect the others. Raises AnalysisError if Spark itself fails; finished runs stay committed.
     """
-    kinds = [kind for kind in EVENT_FIELDS if counts.get(kind)]
-    files = [(kind, str(path)) for kind in kinds for path in sorted((folder.resolve() / f"{kind}.parquet").iterdir())]
-    out = folder.resolve() / "outcomes.parquet"
-    out.mkdir()
-    shared = context.broadcast(known)
-    tasks = -(-sum(counts[kind] for kind in kinds) // TOGETHER)
+    targets: list[tuple[Run, RunTables] | RunStatus] = []
+    pending: dict[RunTables, Run] = {}
+    sizes: dict[RunTables, int] = {}
+    for source in runs:
+        path = source.path if isinstance(source, Run) else as_path(source)
+        try:
+            with file_errors(path):
+                run = source if isinstance(source, Run) else read(path)
+                tables = warehouse.partition(run_id(run)) if warehouse else run_tables(run)
+                if force or not tables.is_current(run) or (reports and not tables.report_path(run).is_file()):
+                    sizes[tables] = sum(log.stat().st_size for log in run.logs)
+                    pending[tables] = run
+            targets.append((run, tables))
+        except AnalysisError as error:
+            targets.append(RunStatus(path, "failed", _describe(path, error)))
 
-    def judged(part: int, told: Iterable[Told]) -> list[Result]:
-        verdict = evaluate_events(shared.value, told)
-        pq.write_table(verdict.outcomes, out / f"part-{part}.parquet")
-        return [(FOUND, verdict.totals), *aggregate.count(verdict.outcomes, shared.value.rules.window).items()]
+    errors: dict[RunTables, str] = {}
+    if pending:
+        with stage("start Spark"):
+            session = spark() if callable(spark) else spark
+        paths = {tables: run.path.resolve() for tables, run in pending.items()}
+        if warehouse:
+            _remove_superseded(warehouse, paths, {target[1] for target in targets if not isinstance(target, RunStatus)})
+        if len(runs) > 1:
+            progress(f"{len(pending)} of {len(runs)} runs need analysis")
+        errors = _run_jobs(session, paths, sizes, reports, progress)
 
-    if tasks <= 1:  # nothing to bring together
-        told = context.parallelize([files], 1).flatMap(lambda few: (one for file in few for one in _read(*file)))
-        whole = dict(_summed(0, told.mapPartitionsWithIndex(judged).collect()))
-    else:
-        whole = dict(
-            context.parallelize(files, min(len(files), 4 * context.defaultParallelism))
-            .flatMap(lambda file: _scattered(*file, tasks))
-            .partitionBy(tasks, int)
-            .values()
-            .mapPartitionsWithIndex(judged)
-            .partitionBy(min(len(RESULTS), context.defaultParallelism), RESULTS.index)
-            .mapPartitionsWithIndex(_summed)  # in tasks, because exact percentiles need every latency
-            .collect()
+    def status(run: Run, tables: RunTables) -> RunStatus:
+        if tables in errors or (marker := tables.marker()) is None:
+            missing = f"{run.path}: its tables did not appear in {tables.root}; share that folder with the workers"
+            return RunStatus(run.path, "failed", errors.get(tables, missing))
+        report = path if (path := tables.report_path(run)).is_file() else None
+        return RunStatus(
+            run.path, "analysed" if tables in pending else "unchanged", "", tables, marker["summary"], report
         )
-    shared.unpersist()
-    return whole.pop(FOUND), aggregate.breakdown(whole, known.rules.window)
+
+    return [target if isinstance(target, RunStatus) else status(*target) for target in targets]
 
 
-def _summed(_: int, results: Iterable[Result]) -> list[Result]:
-    """The results of all tasks by name: a list of EventTotals, and one frame for each way to count."""
-    parts: dict[str, list[Any]] = {}
-    for name, part in results:
-        parts.setdefault(name, []).append(part)
-    return [(name, own if name == FOUND else aggregate.together(name, own)) for name, own in parts.items()]
+def _remove_superseded(warehouse: Warehouse, paths: dict[RunTables, AnyPath], keep: set[RunTables]) -> None:
+    """Remove earlier contents of the same run directories, which have other ids and would count as further runs."""
+    directories = set(map(str, paths.values()))
+    with file_errors(warehouse.root):
+        for tables in set(warehouse.partitions()) - keep:
+            if (tables.marker() or {}).get("path") in directories:
+                tables.clear()
 
 
-def _read(kind: str, path: str) -> Iterator[Told]:
-    with open(path, "rb") as file:
-        for batch in pq.ParquetFile(file).iter_batches(ROWS):
-            yield kind, event_columns(pa.Table.from_batches([batch]), kind)
+def _run_jobs(
+    spark: SparkSession,
+    paths: dict[RunTables, AnyPath],
+    sizes: dict[RunTables, int],
+    reports: bool,
+    progress: Callable[[str], None],
+) -> dict[RunTables, str]:
+    """Analyse the runs in `paths`, and return the error of each that failed."""
+    from roamcast.analysis.spark.distributed import analyse_large_run
+    from roamcast.analysis.spark.session import parallelism, running_jobs
+
+    with running_jobs(spark), stage("analyse small runs"):
+        limit = min(max(sum(sizes.values()) / parallelism(spark), MIN_LARGE_RUN), MAX_SMALL_RUN)
+        small = [(path, tables) for tables, path in paths.items() if sizes[tables] <= limit]
+        errors = _analyse_small_runs(spark, small, reports) if small else {}
+    for tables, path in paths.items():
+        if sizes[tables] > limit:
+            try:
+                with file_errors(path), running_jobs(spark):
+                    analyse_large_run(spark, read(path), tables, report=reports, progress=progress)
+            except AnalysisError as error:
+                errors[tables] = _describe(path, error)
+    return errors
 
 
-def _scattered(kind: str, path: str, tasks: int) -> Iterator[tuple[int, Told]]:
-    """The records of a file by the task that judges their events."""
-    for _, table in _read(kind, path):
-        names = table["event"].combine_chunks().dictionary_encode()
-        to = np.array([_task(name, tasks) for name in names.dictionary.to_pylist()], dtype=np.int64)
-        to = to[names.indices.to_numpy()]
-        shares = np.split(np.argsort(to, kind="stable"), np.cumsum(np.bincount(to))[:-1])
-        yield from ((task, (kind, table.take(rows))) for task, rows in enumerate(shares) if len(rows))
+def _analyse_small_runs(
+    spark: SparkSession, runs: Sequence[tuple[AnyPath, RunTables]], reports: bool
+) -> dict[RunTables, str]:
+    def analyse(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        from roamcast.analysis.driver import analyse_run
+
+        for index in (index for batch in batches for index in batch["id"].to_pylist()):
+            path, tables = runs[index]
+            try:
+                if not path.is_dir():
+                    raise AnalysisError("a Spark worker does not find it; share the folder with the workers, or use S3")
+                analyse_run(path, tables, report=reports)
+            except Exception as error:  # a failed task would abort the other runs
+                yield pa.record_batch({"id": [index], "error": [_describe(path, error)]})
+
+    failures = spark.range(0, len(runs), numPartitions=len(runs)).mapInArrow(analyse, "id long, error string")
+    return {runs[index][1]: error for index, error in failures.collect()}
 
 
-def _task(event: str, tasks: int) -> int:
-    """Which task judges an event; every process finds the same."""
-    return crc32(event.encode()) % tasks
+def _describe(path: AnyPath, error: Exception) -> str:
+    message = str(error) if isinstance(error, AnalysisError) else f"the analysis failed with {error!r}"
+    return message if message.startswith(str(path)) else f"{path}: {message}"

@@ -133,15 +133,15 @@ def _columns(rows: Iterable[tuple[str, object, str, str]]) -> str:
 
 
 def _tables() -> Iterator[str]:
-    for name, table in columns.DERIVED.items():
-        yield from (f"## {name}", _sentence(table.says), _columns(table.columns))
+    for name, table in columns.TABLES.items():
+        yield from (f"## {name}", _sentence(table.description), _columns(table.columns))
     yield from ("## frames", "One row per captured packet, written by `roamcast ingest`.", _columns(frames.COLUMNS))
 
 
 def _records() -> Iterator[str]:
-    yield _columns(columns.HEAD)
+    yield _columns(columns.RECORD_HEADER)
     for kind, record in schema.records().items():
-        fields = columns.of_records(kind)[len(columns.HEAD) :]
+        fields = columns.record_fields(kind)
         yield from (f"### {kind}", _sentence(record.doc))
         yield _table("Field | Type | Unit", ((field.name, f"`{field.type}`", field.unit) for field in fields))
 

@@ -165,10 +165,9 @@ def tables_of(values: dict[str, Any]) -> dict[str, Any]:
 
 def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     """Run the tables in params["scenario"]. Return every metric as `numbers` (None for NaN), and `notes`."""
-    from roamcast.analysis.findings import findings
+    from roamcast.analysis.driver import analyse_run
     from roamcast.analysis.io import run
     from roamcast.analysis.metrics import registry as metrics
-    from roamcast.analysis.spark.local import Local
     from roamcast.analysis.stats import groups
 
     scenario = topologies.build(params["scenario"])
@@ -176,7 +175,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         path = runner.run(scenario, folder / "run")
         if (reason := failure_reason(path)) is not None:
             raise OSError(reason)
-        analysis = findings(Local(), run.read(path))
+        analysis = analyse_run(run.read(path))
         numbers = analysis.numbers | metrics.numbers(groups.families_sent(analysis.run, analysis.deliveries["remote"]))
     return {
         "numbers": {

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
-from roamcast.analysis.spark.local import Local
 
 
 @pytest.fixture(scope="session")
@@ -15,4 +14,4 @@ def study():
 
     The jobs run in this process, as in a sweep. test_local.py checks that Spark gives the same results.
     """
-    return lambda path: findings(Local(), read(path))
+    return lambda path: analyse_run(read(path))

@@ -10,7 +10,6 @@ import pytest
 
 from roamcast.analysis.captures import show, signal
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from roamcast.node import schema
 from tests.analysis.captures.test_signals import FRAMES, ROWS, capture, heard, pcapng
 from tests.analysis.support.rundirs import Log

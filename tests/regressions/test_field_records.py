@@ -27,7 +27,7 @@ def test_case_01_a_host_is_down_after_a_power_cut(tmp_path, back, client, expect
         1.0,
         down,
     )
-    lives = pd.read_parquet(path / "tables" / "lives.parquet")
+    lives = pd.read_parquet(path / "tables" / "uptime")
     assert lives[lives["node"] == 1]["down"].tolist() == [19.005] + ([75.0] if back else [])
     notes = [note for note in summary.notes if "without a recorded end" in note]
     assert (

@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation import runner
 from roamcast.emulation.workload.validation import WorkloadError
 from tests.support import runs
@@ -55,7 +54,7 @@ def test_a_run_delivers_the_same_with_advertisements_as_without(tmp_path):
     }
     assert [record["t"] for record in runs.of_kind(on, "unadvertised") if record["node"] == 2] == [16]
     assert deliveries(on) >= deliveries(off) > {("2.1.1", 1)}
-    numbers = findings(Local(), analysed.read(on)).numbers
+    numbers = analyse_run(analysed.read(on)).numbers
     assert numbers["delivered"] == numbers["expected"] > 5
     assert numbers["twice"] == numbers["unpublished"] == numbers["unsubscribed"] == 0
 

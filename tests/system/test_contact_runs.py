@@ -12,11 +12,10 @@ from pyarrow import csv
 
 from roamcast import mobility, topologies
 from roamcast.analysis import AnalysisError
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
-from roamcast.analysis.spark.local import Local
 from roamcast.analysis.sql import over
 from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
@@ -57,7 +56,7 @@ def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_
     assert runs.manifest(moved)["origin"] == {"latitude": 50.7, "longitude": 7.1}
     assert topologies.load(moved / "scenario.toml").movement().origin == (50.7, 7.1)
 
-    found = findings(Local(), analysed.read(met))
+    found = analyse_run(analysed.read(met))
     assert len(found.moves) and found.moves["speed"].isna().all()
     numbers = backends.run_and_analyse({"scenario": tomllib.loads(meeting.to_toml())})["numbers"]
     assert numbers["delivered"] == found.numbers["delivered"] > 0

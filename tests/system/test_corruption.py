@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import math
 
-import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run
 from roamcast.analysis.quality.checks import check_corruptions
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
-from roamcast.analysis.spark.local import Local
 from roamcast.analysis.stabilization import recovery_time, table_audit
 from roamcast.analysis.stabilization.recovery_time import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
 from roamcast.analysis.stabilization.routing import Place, Routing
@@ -57,7 +55,7 @@ def chain(node: dict, faults: list[dict], *subscribe: dict, publish=(), roam=(),
 
 
 def studied(scenario: topologies.Scenario, folder):
-    return findings(Local(), run.read(runner.run(scenario, folder / "run")))
+    return analyse_run(run.read(runner.run(scenario, folder / "run")))
 
 
 def verdicts(found) -> list[str]:
@@ -117,7 +115,7 @@ def test_the_entries_of_a_roaming_device_are_judged(tmp_path, node, verdict):
     near = [{"hosts": [1], "at": 8.001, "event": {"x": 5}}]
     found = studied(chain(node, faults, *changing, publish=near, roam=[2], duration=24), tmp_path)
     assert verdicts(found) == [verdict], found.notes
-    lost = pd.read_parquet(found.run.tables / "outcomes.parquet").query("~in_time and published < 13")
+    lost = found.tables.read("outcomes").to_pandas().query("~in_time and published < 13")
     assert set(lost["reason"]) == {"corrupted"}
     if verdict == HEALED:
         assert found.numbers["heal_tables"] <= found.numbers["heal_bound"] == 4.1  # the device adds no hop
@@ -134,7 +132,7 @@ def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
     limits = {"fidelity": LIMITS} if world == "netns" else {}
     found = studied(chain(node, [corrupt()], roam=roam, world=world, **limits), tmp_path)
     assert verdicts(found) == [HEALED], found.notes
-    outcomes = pd.read_parquet(found.run.tables / "outcomes.parquet")
+    outcomes = found.tables.read("outcomes").to_pandas()
     after = outcomes[outcomes["published"] > found.episodes[0].last + found.episodes[0].tables]
     assert len(after) > 20 and after["in_time"].all() and found.numbers["twice"] == 0
 
@@ -145,7 +143,7 @@ def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_pat
     found = studied(chain(node, [corrupt()]), tmp_path)
     repaired = runs.of_kind(found.run.path, "table_healed")[-1]["t"] - 8
     assert repaired <= found.numbers["heal_tables"] <= repaired + 0.1
-    lost = pd.read_parquet(found.run.tables / "outcomes.parquet").query("~in_time")
+    lost = found.tables.read("outcomes").to_pandas().query("~in_time")
     assert found.numbers["heal_deliveries"] == lost["published"].max() - 8
     assert math.isnan(found.numbers["heal_bound"])
 
@@ -164,9 +162,9 @@ def test_a_broken_promise_and_missing_records_are_reported(tmp_path):
     path = runner.run(chain(LEASED, [corrupt()]), tmp_path / "run")
     claimed = path / "scenario.toml"
     claimed.write_text(claimed.read_text().replace("lease = 2.0", "lease = 0.5"))
-    assert verdicts(findings(Local(), run.read(path))) == [LATE]
+    assert verdicts(analyse_run(run.read(path))) == [LATE]
     (path / "nodes" / "1.jsonl").unlink()
-    (episode,) = findings(Local(), run.read(path)).episodes
+    (episode,) = analyse_run(run.read(path)).episodes
     assert episode.verdict == UNJUDGED and "hosts 1 were not recorded" in episode.says
 
 

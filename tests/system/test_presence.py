@@ -9,12 +9,11 @@ from pathlib import Path
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
 from roamcast.analysis.metrics.streaming import Tally
 from roamcast.analysis.report import map as playback
 from roamcast.analysis.report.setting import headline
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from tests.emulation.worlds.netns import test_world
@@ -44,7 +43,7 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     path = runner.run(scenario, tmp_path / "run")
     assert [times(path, host, "node_started", "node_stopped") for host in range(4)] == [[0], [10, 30, 40], [0, 25], []]
     assert times(path, 1, "subscribed") == [10, 40] and runs.manifest(path)["never_up"] == [3]
-    found, tally = findings(Local(), analysed.read(path)), Tally(scenario)
+    found, tally = analyse_run(analysed.read(path)), Tally(scenario)
     observe(scenario, tally.record)
     for numbers in (found.numbers, tally.numbers()):  # published at 15-28 and 45-58 s for host 1, at 5-23 s for host 2
         assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18 and numbers["bound"] == 1
@@ -81,7 +80,7 @@ def test_gps_tracks_with_elevations_come_and_go_in_the_run_its_repetition_and_it
     assert times(path, 1, "host_up", "host_down") == pytest.approx([5, 15])
     assert bool(times(path, 0, "neighbor_up")) == meet
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
-    assert playback._ways(findings(Local(), analysed.read(path)))[1:] == ([None, [[500, 1500]], []], "")
+    assert playback._ways(analyse_run(analysed.read(path)))[1:] == ([None, [[500, 1500]], []], "")
 
 
 @pytest.mark.extended

@@ -46,7 +46,7 @@ def lost(
     path = runner.run(topologies.build(tables), out)
     if injection.silence is not None:
         (path / "nodes" / f"{injection.silence}.jsonl").unlink()
-    pairs = pd.read_parquet(study(path).run.tables / "outcomes.parquet")
+    pairs = study(path).tables.read("outcomes").to_pandas()
     return pairs[~pairs["local"] & ~pairs["node_down"] & ~pairs["in_time"]]
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pandas as pd
 import pytest
 
 from tests.analysis.support.rundirs import Log
@@ -72,7 +71,7 @@ def told(tmp_path_factory, study):
 
 @pytest.fixture(scope="module")
 def outcomes(told):
-    return pd.read_parquet(told.run.tables / "outcomes.parquet").set_index(["event", "node"]).sort_index()
+    return told.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
 def reason(outcomes, number: int, node: int) -> str:

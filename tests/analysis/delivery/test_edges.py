@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from roamcast.analysis.sql import over
 from roamcast.emulation import runner
 from roamcast.emulation.studies.backends import Measure
@@ -34,7 +33,7 @@ def test_a_subscription_from_the_grace_to_the_deadline_is_enough(at, until, expe
 
 @pytest.mark.extended
 def test_regular_events_fill_the_bins_evenly_up_to_the_end_of_the_window(tmp_path):
-    found = findings(Local(), runs.read(runner.run(scenario(), tmp_path / "run")))
+    found = analyse_run(runs.read(runner.run(scenario(), tmp_path / "run")))
     assert found.parts.bins["expected"].tolist() == [*[1] * 50, 2]
     time = {name: of["expected"] for name, of in over.numbers(found.run, "time").items()}
     assert list(time.values()) == [*[10] * 5, 2] and list(time)[-1] == "10.3 to 10.4"
@@ -43,4 +42,4 @@ def test_regular_events_fill_the_bins_evenly_up_to_the_end_of_the_window(tmp_pat
 @pytest.mark.extended
 def test_the_analysis_has_the_same_edges(tmp_path):
     path = runner.run(scenario(at=8.3, until=9.1), tmp_path / "run")
-    assert findings(Local(), runs.read(path)).numbers["expected"] == 3
+    assert analyse_run(runs.read(path)).numbers["expected"] == 3

@@ -70,7 +70,7 @@ def cards(folder, wanted=(0, 1, 2)):
 
 
 def outcomes(run):
-    pairs = pd.read_parquet(run / "tables" / "outcomes.parquet")
+    pairs = pd.read_parquet(run / "tables" / "outcomes")
     return pairs[~pairs.local & ~pairs.node_down]
 
 

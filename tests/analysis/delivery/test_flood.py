@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 
-import pandas as pd
 import pytest
 
 from roamcast.analysis.report.html import write
@@ -37,7 +36,7 @@ def flooded(request, tmp_path_factory, study):
 
 @pytest.fixture(scope="module")
 def outcomes(flooded):
-    return pd.read_parquet(flooded.run.tables / "outcomes.parquet").set_index(["event", "node"]).sort_index()
+    return flooded.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
 @pytest.mark.extended_after(2)

@@ -9,9 +9,8 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis.delivery.loss_causes import DROPS
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from tests.analysis.support.rundirs import Log
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -53,7 +52,7 @@ def outcomes(tmp_path_factory, study):
     log.add(2, 16.1, "forwarded", event=sixth, to=[links[2, 3]], **{"from": links[1, 2]})
     log.add(3, 16.1, "undelivered", client="app", event=sixth)
     found = study(log.write(tmp_path_factory.mktemp("losses") / "run"))
-    return pd.read_parquet(found.run.tables / "outcomes.parquet").set_index(["event", "node"]).sort_index()
+    return found.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
 @pytest.mark.parametrize(
@@ -84,7 +83,7 @@ def chain(hosts: int = 3) -> tuple[Log, list[str]]:
 
 
 def reasons(log: Log, path: Path) -> dict[str, str]:
-    pairs = pd.read_parquet(findings(Local(), runs.read(log.write(path))).run.tables / "outcomes.parquet")
+    pairs = analyse_run(runs.read(log.write(path))).tables.read("outcomes").to_pandas()
     return dict(zip(pairs["event"], pairs["reason"], strict=True))
 
 

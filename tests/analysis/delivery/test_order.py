@@ -6,17 +6,15 @@ import math
 import random
 from pathlib import Path
 
-import pandas as pd
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.delivery.ordering import Step, check
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
-from roamcast.analysis.spark.local import Local
 from roamcast.topologies import lint
 from tests.analysis.support.rundirs import Log
 
@@ -99,7 +97,7 @@ def answer_before_question(tmp_path, order):
     ):
         log.deliver(host, t, event, 1, 0.0)
     log.lines[1].sort(key=lambda line: line[1]["kind"] == "published")  # in one instant: the lines decide
-    whole = findings(Local(), runs.read(log.write(tmp_path / "run")))
+    whole = analyse_run(runs.read(log.write(tmp_path / "run")))
     summary = Summary("", [whole.numbers], whole.notes)
     return whole, summary.table(), html.write(whole, summary).read_text()
 
@@ -109,7 +107,7 @@ def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     whole, table, page = answer_before_question(tmp_path, "causal")
     named = "event 0.1.1 at client app of host 2, t = 5.000 s, came after 1.1.1"
     assert "order (node.order) VIOLATED" in table and named in table and named in page
-    rows = pd.read_parquet(whole.run.tables / "misordered.parquet")
+    rows = whole.tables.read("misordered").to_pandas()
     assert rows.to_numpy().tolist() == [[5.0, 2, "app", "0.1.1", "1.1.1", "causal", False]]
 
 

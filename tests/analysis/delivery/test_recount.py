@@ -48,7 +48,7 @@ def told(tmp_path_factory, study):
             record = json.loads(line)
             records[record["kind"]].append(record)
     found = study(path)
-    pairs = pd.read_parquet(found.run.tables / "outcomes.parquet").set_index(["event", "node", "client"]).sort_index()
+    pairs = found.tables.read("outcomes").to_pandas().set_index(["event", "node", "client"]).sort_index()
     return records, found.run.window, pairs
 
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation import runner
 from tests.analysis.support.injections import ROW, burst, scenario
 from tests.analysis.support.rundirs import Log
@@ -16,7 +15,7 @@ pytestmark = pytest.mark.extended
 
 
 def studied(tables, out):
-    return findings(Local(), runs.read(runner.run(topologies.build(tables), out)))
+    return analyse_run(runs.read(runner.run(topologies.build(tables), out)))
 
 
 def test_a_misrouted_event_costs_the_same_in_fragments_and_fragments_are_counted(tmp_path):
@@ -37,5 +36,5 @@ def test_rejected_events_without_a_record_are_counted(tmp_path):
     log.add(1, 5.0, "event_rejected", event="0.1.1", giver=0, reason="unsigned")
     dropped = [{"reason": "unsigned", "datagrams": 7}, {"reason": "replayed", "datagrams": 2}]
     log.add(1, 6.0, "traffic", sent=[], received=[], dropped=dropped, datagrams_sent=0, datagrams_received=9)
-    notes = findings(Local(), runs.read(log.write(tmp_path / "run"))).notes
+    notes = analyse_run(runs.read(log.write(tmp_path / "run"))).notes
     assert any(note.startswith("only 1 of the 7 events that were dropped for their signatures") for note in notes)

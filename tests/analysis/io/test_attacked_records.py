@@ -8,11 +8,10 @@ import sys
 import numpy as np
 import pytest
 
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import records, run
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation.field import logs
 from roamcast.node import schema
 from roamcast.node.optimize.consensus import MAX_ESTIMATE
@@ -87,7 +86,7 @@ def test_strangers_change_no_delivery_and_size_no_table(tmp_path):
     for kind in (kind for kind in KINDS if kind not in own):
         ends = kind in ("link_lost", "moved_out", "session_closed")
         log.add(2 if kind in ("moved_in", "moved_out", "let_in") else 0, 15.0 if ends else 5.0, kind, **fields(kind))
-    found = findings(Local(), run.read(log.write(tmp_path / "run")))
+    found = analyse_run(run.read(log.write(tmp_path / "run")))
     assert not found.ingest.malformed
     assert (found.numbers["expected"], found.numbers["delivered"], found.numbers["unpublished"]) == (2, 1, 2)
     assert str(TOP) in html.write(found, Summary("", [found.numbers], found.notes)).read_text()

@@ -167,9 +167,7 @@ def test_many_tasks_find_what_one_finds(study, tmp_path, monkeypatch):
     )
     assert many.numbers == pytest.approx(one.numbers, nan_ok=True) and many.notes == one.notes
     pairs = [
-        pd.read_parquet(found.run.tables / "outcomes.parquet").sort_values(
-            ["event", "node", "client"], ignore_index=True
-        )
+        found.tables.read("outcomes").to_pandas().sort_values(["event", "node", "client"], ignore_index=True)
         for found in (one, many)
     ]
     pd.testing.assert_frame_equal(*pairs)

@@ -96,7 +96,7 @@ def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_
     assert (summary["expected"], summary["delivered"], summary["lost_late"]) == (4, 2, 1)
     assert summary["recovered_events"] == 2 and summary["recovered_in_time"] == 1
     assert summary["recovery_share"] == pytest.approx(0.1)
-    pairs = pd.read_parquet(path / "tables" / "outcomes.parquet").set_index("event")
+    pairs = pd.read_parquet(path / "tables" / "outcomes").set_index("event")
     assert pairs.loc["0.1.4", "reason"] == "radio" and "once" in pairs.loc["0.1.4", "detail"]
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
     assert "Recovered events" in (path / "report.html").read_text()

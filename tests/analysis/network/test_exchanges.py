@@ -8,9 +8,8 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
 
@@ -36,7 +35,7 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
     for t in (3.9, 4.9, 5.0, 9.75, 29.9):
         log.add(0, t, "exchange_started", new=new, cycle=[0, 1, 2], old=1, attempt=1)
     log.add(2, 8.0, "order_given_up", new=new, reason="timeout", events=2)
-    whole = findings(Local(), runs.read(log.write(tmp_path / "run")))
+    whole = analyse_run(runs.read(log.write(tmp_path / "run")))
     assert {key: value for key, value in whole.numbers.items() if key.startswith("exchange")} == pytest.approx(
         {
             "exchanges": 1,
@@ -53,14 +52,14 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
 
 
 def test_a_run_without_exchanges_says_nothing_of_them(tmp_path):
-    assert math.isnan(findings(Local(), runs.read(triangle().write(tmp_path / "run"))).numbers["exchanges"])
+    assert math.isnan(analyse_run(runs.read(triangle().write(tmp_path / "run"))).numbers["exchanges"])
 
 
 @pytest.mark.extended
 def test_a_run_that_could_have_exchanged_counts_zero_so_that_means_over_seeds_are_right(tmp_path):
     log = triangle()
     log.scenario["node"]["optimize"] = "mst"
-    assert findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["exchanges"] == 0
+    assert analyse_run(runs.read(log.write(tmp_path / "run"))).numbers["exchanges"] == 0
 
 
 def test_check_goes_on_after_a_wrong_file_and_warns_about_a_short_timer(tmp_path):

@@ -8,10 +8,9 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis import analyse
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.network.intervals import put_together
-from roamcast.analysis.spark.local import Local
 from roamcast.node import schema
 from tests.analysis.support.rundirs import Log, network
 
@@ -141,7 +140,7 @@ def test_of_starts_and_stops_at_one_instant_the_last_counts(tmp_path, world, nod
         log.add(1, 20.0, f"node_{word}", epoch=epoch, **({"version": "test"} if word == "started" else {}))
     if up:
         log.add(1, 60.0, "node_stopped", epoch=len(node.split()))
-    found = findings(Local(), runs.read(write(log, tmp_path / "run")))
+    found = analyse_run(runs.read(write(log, tmp_path / "run")))
     assert not found.ingest.malformed
     assert found.lives[found.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == [[20.0, 60.0 if up else 20.0]]
 
@@ -167,7 +166,7 @@ def test_in_real_time_a_node_knows_better_than_the_world_that_it_runs(tmp_path, 
     for number, t in enumerate((20.002, 30.0), 1):
         log.publish(0, t, f"0.1.{number}", {"kind": "walk"})
         log.deliver(1, t + 0.001, f"0.1.{number}", 1, t)
-    found = findings(Local(), runs.read(log.write(tmp_path / "run")))
+    found = analyse_run(runs.read(log.write(tmp_path / "run")))
     assert (found.numbers["unsubscribed"], found.numbers["expected"], found.numbers["delivered"]) == (0, 1, 1)
     assert found.lives[found.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == lives
 
@@ -183,7 +182,7 @@ def test_events_whose_records_gave_way_to_later_ones_break_no_safety(tmp_path, r
         log.deliver(1, 10.0 * number + 0.1, f"0.100.{number}", 1, 10.0 * number)
         if number in recorded:
             log.publish(0, 10.0 * number, f"0.100.{number}", {"kind": "walk"})
-    found = findings(Local(), runs.read(write(log, tmp_path / "run")))
+    found = analyse_run(runs.read(write(log, tmp_path / "run")))
     assert found.numbers["unpublished"] == unpublished
     assert any(note.startswith("2 publications are not on record") for note in found.notes)
 
@@ -201,7 +200,7 @@ def test_an_event_that_two_lives_deliver_counts_as_twice_and_a_note_says_why(tmp
     log.publish(0, 10.0, "0.1.1", {"kind": "walk"})
     for t in times:
         log.deliver(1, t, "0.1.1", 1, 10.0)
-    found = findings(Local(), runs.read(log.write(tmp_path / "run")))
+    found = analyse_run(runs.read(log.write(tmp_path / "run")))
     assert found.numbers["twice"] == len(times) - 1
     assert [note.split()[0] for note in found.notes if "had restarted" in note] == ["1"] * across
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 
 import numpy as np
-import pandas as pd
 import pytest
 
 from roamcast import mobility
@@ -125,7 +124,7 @@ def moved(
     ],
 )
 def test_why_it_was_lost(found, event, node, reason, detail):
-    pairs = pd.read_parquet(found.run.tables / "outcomes.parquet").set_index(["event", "node"])
+    pairs = found.tables.read("outcomes").to_pandas().set_index(["event", "node"])
     assert pairs.loc[event, node]["reason"] == reason and detail in pairs.loc[event, node]["detail"]
 
 
@@ -146,7 +145,7 @@ def test_each_move_has_a_row(found):
         3,
         2,
     )
-    assert pd.read_parquet(found.run.tables / "moves.parquet").shape == found.moves.shape
+    assert found.tables.read("moves").to_pandas().shape == found.moves.shape
 
 
 def test_the_headline_numbers(found):

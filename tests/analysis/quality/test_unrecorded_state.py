@@ -9,13 +9,12 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.captures import show
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.metrics.streaming import Tally
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import put_together
 from roamcast.analysis.network.outages import outages
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from tests.analysis.network.test_roaming import DEVICE, moved
@@ -40,7 +39,7 @@ def test_what_a_broker_keeps_for_a_client_that_is_away_is_not_misrouted(tmp_path
             },
         }
     )
-    found = findings(Local(), runs.read(runner.run(scenario, tmp_path / "run")))
+    found = analyse_run(runs.read(runner.run(scenario, tmp_path / "run")))
     assert found.misrouted == {"sent": 4, "misrouted": 1} and found.numbers["delivered"] == 0
     tally = Tally(scenario)
     observe(scenario, tally.record)
@@ -58,7 +57,7 @@ def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
     rest = {"device": DEVICE, "holder": 0, "outcome": "fetched", "bytes": 9, "late": True, "asked": 1, "seconds": 1.0}
     log.add(1, 16.0, "handoff", events=3, duplicates=1, **rest)
     log.add(1, 21.0, "handoff", events=5, duplicates=2, **rest)
-    moves = findings(Local(), runs.read(log.write(tmp_path / "run"))).moves
+    moves = analyse_run(runs.read(log.write(tmp_path / "run"))).moves
     assert (moves["fetched"].tolist(), moves["duplicates"].tolist()) == ([0, 3, 0, 5], [0, 1, 0, 2])
 
 
@@ -72,7 +71,7 @@ def test_the_first_event_after_a_move_is_another_hosts(tmp_path):
     for source, t, hops in ((DEVICE, 5.5, 0), (0, 7.0, 1)):
         log.publish(source, t, f"{source}.1.1", {"n": 1})
         log.deliver(DEVICE, t, f"{source}.1.1", hops, t)
-    assert findings(Local(), runs.read(log.write(tmp_path / "run"))).moves["first"].tolist() == [2.0]
+    assert analyse_run(runs.read(log.write(tmp_path / "run"))).moves["first"].tolist() == [2.0]
 
 
 @pytest.mark.extended
@@ -80,7 +79,7 @@ def test_the_duplicates_of_a_flood_are_unknown(tmp_path):
     log = Log(2, 60.0)
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
     log.up(0, 1)
-    assert math.isnan(findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["duplicates"])
+    assert math.isnan(analyse_run(runs.read(log.write(tmp_path / "run"))).numbers["duplicates"])
 
 
 @pytest.mark.extended

@@ -4,7 +4,6 @@ limits."""
 from __future__ import annotations
 
 import numpy as np
-import pandas as pd
 import pytest
 
 from roamcast.analysis.report import journeys
@@ -21,7 +20,7 @@ def whole(study, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def outcomes(whole):
-    found = pd.read_parquet(whole.run.tables / "outcomes.parquet")
+    found = whole.tables.read("outcomes").to_pandas()
     return found[~found["local"] & ~found["node_down"] & found["reason"].notna()]
 
 
@@ -82,9 +81,9 @@ def test_the_way_leads_from_publisher_to_subscriber_over_the_hop_where_it_ended(
 
 def test_hops_and_deliveries_are_those_of_the_records(whole):
     data = journeys.journeys(whole)
-    sent = pd.read_parquet(whole.run.tables / "forwarded.parquet")
-    came = pd.read_parquet(whole.run.tables / "delivered.parquet")
-    assert len(data["events"]) == data["published"] == len(pd.read_parquet(whole.run.tables / "published.parquet"))
+    sent = whole.tables.read("forwarded").to_pandas()
+    came = whole.tables.read("delivered").to_pandas()
+    assert len(data["events"]) == data["published"] == len(whole.tables.read("published").to_pandas())
     assert sum(len(hops(event)) for event in data["events"]) == sent["to"].map(len).sum()
     found = sorted(
         (event[2], event[4][k + 1], event[0] + event[4][k])

@@ -66,7 +66,7 @@ def browser(report, saved, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def outcomes(report):
-    return pd.read_parquet(report.parent / "tables" / "outcomes.parquet")
+    return pd.read_parquet(report.parent / "tables" / "outcomes")
 
 
 @pytest.fixture(scope="module")

@@ -52,7 +52,7 @@ def seeds(tmp_path_factory, spark):
 
 
 def counted(run: Path) -> pd.DataFrame:
-    pairs = pd.read_parquet(run / "tables" / "outcomes.parquet")
+    pairs = pd.read_parquet(run / "tables" / "outcomes")
     return pairs[~pairs["local"] & ~pairs["node_down"]]
 
 

@@ -11,12 +11,11 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import records
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.metrics import overhead
 from roamcast.analysis.network import roaming
-from roamcast.analysis.spark.local import Local
 from roamcast.node import schema
 from roamcast.node.schema.record_values import TEXT_PATTERNS, enumerations, unknown_values
 from tests.support.field_logs import node_records, notes, record
@@ -99,5 +98,5 @@ def test_the_analysis_has_a_note_on_unknown_words(tmp_path):
     life = node_records(0, None, until=3)
     life.insert(-1, record(3, 0, "event_dropped", event="0.100.3", link="0-1.0000000a", reason="overflov"))
     notes(tmp_path, n0=life)
-    said = findings(Local(), runs.read(tmp_path / "run")).notes
+    said = analyse_run(runs.read(tmp_path / "run")).notes
     assert any(note.endswith("counted wrongly: event_dropped.reason 'overflov' (1)") for note in said)

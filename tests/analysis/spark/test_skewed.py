@@ -5,15 +5,14 @@ from __future__ import annotations
 import pytest
 
 from roamcast.analysis.delivery.ordering import Step, check
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.quality.checks import check_order
-from roamcast.analysis.spark.local import Local
 from tests.analysis.support.rundirs import Log
 
 
 def notes(log: Log, tmp_path, word: str) -> list[str]:
-    return [note for note in findings(Local(), runs.read(log.write(tmp_path / "run"))).notes if word in note]
+    return [note for note in analyse_run(runs.read(log.write(tmp_path / "run"))).notes if word in note]
 
 
 @pytest.mark.extended

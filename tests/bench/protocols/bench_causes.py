@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.findings import Findings, findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
+from roamcast.analysis.result import RunResult
 from tests.analysis.delivery.test_causes import TIMES, lost, named
 from tests.analysis.support.injections import INJECTIONS
 from tests.bench import measured
@@ -25,8 +25,8 @@ PAGE, COMMAND = ROOT / "docs/results/losses.md", "tests/bench/protocols/bench_ca
 HEAD = "| injection | cause | losses | named rightly |\n|---|---|---|---|"
 
 
-def studied(path: Path) -> Findings:
-    return findings(Local(), runs.read(path))
+def studied(path: Path) -> RunResult:
+    return analyse_run(runs.read(path))
 
 
 def line(name: str, world: str, seeds: int) -> str:

@@ -17,9 +17,8 @@ from pathlib import Path
 import pandas as pd
 
 from roamcast.analysis.delivery.loss_causes import REASONS
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -61,7 +60,7 @@ def outcomes(name: str, keys: dict[str, object], out: Path) -> pd.DataFrame:
             check=True,
             stdout=subprocess.DEVNULL,
         )
-    pairs = pd.read_parquet(findings(Local(), runs.read(out)).run.tables / "outcomes.parquet")
+    pairs = analyse_run(runs.read(out)).tables.read("outcomes").to_pandas()
     return pairs[~pairs["local"] & ~pairs["node_down"]]
 
 

@@ -18,9 +18,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run
-from roamcast.analysis.spark.local import Local
 from roamcast.analysis.stats.confidence import estimate
 from tests.bench import measured
 from tests.support.guest import ordinary_user, roamcast
@@ -76,7 +75,7 @@ def result(file: str, world: str, settings: dict[str, Any]) -> dict[str, Any]:
             processor = sum(os.times()[2:4]) - before
             if done.returncode not in (0, 3):  # an invalid run is a result too
                 sys.exit(done.stdout + done.stderr)
-            found = findings(Local(), run.read(out))
+            found = analyse_run(run.read(out))
             saved[key] = {**found.numbers, "processor": processor, "manifest": found.run.manifest}
         SAVED.parent.mkdir(exist_ok=True)
         SAVED.with_suffix(".new").write_text(json.dumps(saved, default=float))

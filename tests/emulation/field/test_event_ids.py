@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.findings import Findings, findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
+from roamcast.analysis.result import RunResult
 from roamcast.emulation import records
 from roamcast.emulation.field.collect import collect
 from roamcast.node import schema
@@ -118,7 +118,7 @@ def with_delivery(t: float, event: str, published: float) -> list[dict]:
 def test_an_event_with_the_id_of_another_is_reported_and_does_not_pass_for_it(tmp_path, t, claimed, forged):
     output = notes(tmp_path, n0=with_delivery(t, "1.100.40", claimed), n1=node_records(1, 0))
     assert ("but a different time" in output) == (claimed != 40.0)
-    numbers = findings(Local(), runs.read(tmp_path / "run")).numbers
+    numbers = analyse_run(runs.read(tmp_path / "run")).numbers
     assert numbers["unpublished"] == numbers["expected"] - numbers["delivered"] == forged
 
 
@@ -128,7 +128,7 @@ def test_an_event_with_the_id_of_another_is_reported_and_does_not_pass_for_it(tm
 )
 def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing, doubted):
     notes(tmp_path, n0=with_delivery(63.5, event, 63.0), n1=node_records(1, 0)[:-1])
-    result = findings(Local(), runs.read(tmp_path / "run"))
+    result = analyse_run(runs.read(tmp_path / "run"))
     output = "\n".join(result.notes)
     assert (
         result.numbers["unrecorded"] == missing
@@ -137,7 +137,7 @@ def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing,
     assert (f"and may be forged ({event})" in output) == doubted
 
 
-def on_the_way(folder, claimed) -> tuple[str, list[dict], Findings]:
+def on_the_way(folder, claimed) -> tuple[str, list[dict], RunResult]:
     """Node 1's fortieth event is not delivered. Node 0 passes on one with its id, which then comes again."""
     event, link = "1.100.40", "0-2.00000001"
     stated = {} if claimed is None else {"published": claimed}
@@ -149,7 +149,7 @@ def on_the_way(folder, claimed) -> tuple[str, list[dict], Findings]:
     life = sorted([*(r for r in node_records(0, 1) if r.get("event") != event), *way], key=lambda r: r["t"])
     output = notes(folder, n0=life, n1=node_records(1, 0))
     kept = [one for one in records.read(folder / "run" / "nodes" / "0.jsonl") if one.get("event") == event]
-    return output, kept, findings(Local(), runs.read(folder / "run"))
+    return output, kept, analyse_run(runs.read(folder / "run"))
 
 
 @pytest.mark.extended

@@ -8,9 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.config import shared_settings
@@ -35,7 +34,7 @@ def test_captures_count_from_the_very_start_and_the_nodes_version_is_reported(tm
     notes(tmp_path, n0=node_records(0, None, wall=WALK + 0.9, until=3))
     run = runs.read(tmp_path / "run")
     assert run.began == pytest.approx(WALK + 0.9, abs=1e-3)
-    assert any(note.startswith("the nodes ran version 1;") for note in findings(Local(), run).notes)
+    assert any(note.startswith("the nodes ran version 1;") for note in analyse_run(run).notes)
 
 
 def test_an_incarnation_that_only_an_event_places_is_reported_and_has_no_bound(tmp_path):
@@ -49,7 +48,7 @@ def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reaso
     life = reporting(0, range(1, 30))
     life[-1]["dropped"] = [{"reason": reason, "datagrams": 7}]
     notes(tmp_path, n0=life)
-    output = "\n".join(findings(Local(), runs.read(tmp_path / "run")).notes)
+    output = "\n".join(analyse_run(runs.read(tmp_path / "run")).notes)
     assert (f"{reason} (7); unless" in output) == (reason not in ("copy", "unproven"))
 
 
@@ -73,7 +72,7 @@ def set_up(node: int, **values) -> list[dict]:
 )
 def test_settings_that_nodes_do_not_share_are_reported_by_collect_and_the_analysis(tmp_path, first, second, output):
     lines = notes(tmp_path, n0=set_up(0, **first), n1=set_up(1, **second)).splitlines()
-    for told in (lines, findings(Local(), runs.read(tmp_path / "run")).notes):
+    for told in (lines, analyse_run(runs.read(tmp_path / "run")).notes):
         assert [output in note for note in told if "the same value" in note] == [True] * bool(output)
 
 

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pyarrow.parquet as pq
 import pytest
 import trio
 
 from roamcast.analysis.io import ingest, splits
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.quality import messages
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation import records
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.field.logs import scan
@@ -21,6 +19,7 @@ from roamcast.node.exchange.participant import FALLBACKS, REFUSALS
 from roamcast.node.host.logs import FieldRecordLog, rotated_files
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 from roamcast.node.schema.record_values import enumerations
+from tests.analysis.support.ingest import ingest_text
 from tests.support.field_logs import (
     WALK,
     delivery,
@@ -157,14 +156,10 @@ COPIED = {
 
 
 def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[ingest.Ingest, dict[str, list]]:
-    context = Local()
-    context.defaultParallelism = tasks
-    monkeypatch.setattr(ingest, "LEAST", 1)
-    monkeypatch.setattr(splits, "BLOCK", 1000)
-    folder.mkdir(exist_ok=True)
-    (folder / "0.jsonl").write_bytes(b"".join(map(line_of, lines)))
-    result = ingest.ingest(context, [folder / "0.jsonl"], folder)
-    return result, {path.stem: sorted(pq.read_table(path)["t"].to_pylist()) for path in folder.glob("*.parquet")}
+    monkeypatch.setattr(splits, "BLOCK_BYTES", 1000)
+    text = b"".join(map(line_of, lines))
+    result, tables = ingest_text(folder, text, partition_bytes=-(-len(text) // tasks))
+    return result, {kind: sorted(tables.read(kind)["t"].to_pylist()) for kind in result.counts}
 
 
 @pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)

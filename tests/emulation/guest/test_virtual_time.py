@@ -14,9 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.spark.local import Local
 from roamcast.cli.main import main
 from roamcast.emulation.guest import GuestError, cache, machine
 from roamcast.emulation.guest.relay import Mailbox
@@ -118,7 +117,7 @@ def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path, world):
     assert [name for name in first if first[name] != second[name]] == []
     fidelity = manifest(tmp_path)["fidelity"]
     assert (fidelity["virtual_time"], fidelity["real_time"]) == ("uml", False)
-    assert any("nothing can be late" in note for note in findings(Local(), runs.read(tmp_path / "run")).notes)
+    assert any("nothing can be late" in note for note in analyse_run(runs.read(tmp_path / "run")).notes)
 
 
 @pytest.mark.hwsim

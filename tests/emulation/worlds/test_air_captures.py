@@ -15,9 +15,8 @@ import tomli_w
 
 from roamcast import mobility, topologies
 from roamcast.analysis.captures import decode, pcap
-from roamcast.analysis.findings import findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
-from roamcast.analysis.spark.local import Local
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.medium import propagation_of
 from tests.support import runs
@@ -99,8 +98,8 @@ def assert_same_datagrams(one: pd.DataFrame, other: pd.DataFrame, *more: str) ->
 
 
 def signals(run: Path) -> pd.DataFrame:
-    found = findings(Local(), analysed.read(run))
-    rows = pd.read_parquet(run / "tables" / "signals.parquet")
+    found = analyse_run(analysed.read(run))
+    rows = pd.read_parquet(run / "tables" / "signals")
     assert len(rows) > 200 and found.numbers["fade_mean"] == pytest.approx(rows["fade"].mean())
     return rows
 

@@ -6,13 +6,12 @@ import math
 import subprocess
 from pathlib import Path
 
-import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.findings import Findings, findings
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
-from roamcast.analysis.spark.local import Local
+from roamcast.analysis.result import RunResult
 from roamcast.emulation.worlds.mininet import driver
 from tests.support import runs
 from tests.support.guest import CLI, environment, require_mininet
@@ -60,15 +59,15 @@ def run_topology(folder: Path, body: str, options: str = "{}") -> subprocess.Com
     return run(folder, "--set=mininet.topology=mine.py", "--allow-commands")
 
 
-def analysed(folder: Path, done: subprocess.CompletedProcess) -> Findings:
+def analysed(folder: Path, done: subprocess.CompletedProcess) -> RunResult:
     assert done.returncode == 0, done.stdout + done.stderr
-    found = findings(Local(), read(folder / "run"))
+    found = analyse_run(read(folder / "run"))
     print(found.numbers["ratio"], found.numbers["bound"], found.notes)
     assert not any(one.deliveries for one in found.violations) and not found.run.invalid_because
     return found
 
 
-def contacts(found: Findings) -> set[tuple[int, int]]:
+def contacts(found: RunResult) -> set[tuple[int, int]]:
     return set(zip(found.contacts["i"], found.contacts["j"], strict=True))
 
 
@@ -115,7 +114,7 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
     found = analysed(tmp_path, run_topology(tmp_path, body))
     assert found.numbers["ratio"] > 0.8 and math.isnan(found.numbers["bound"]) and not contacts(found)
     assert any("no physical bound" in note and reason in note for note in found.notes)
-    signals = pd.read_parquet(found.run.tables / "signals.parquet")
+    signals = found.tables.read("signals").to_pandas()
     assert signals.groupby(["sender", "receiver"])["signal"].nunique().eq(1).all()  # a relay's is not the source's
     assert (abs(signals["sender"] - signals["receiver"]) == 2).any() == (name == "hidden_change")
 
@@ -141,7 +140,7 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
 def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path, body, options):
     found = analysed(tmp_path, run_topology(tmp_path, body, options))
     assert found.numbers["ratio"] > 0.8
-    assert 2 in set(pd.read_parquet(found.run.tables / "neighbor_up.parquet").query("node == 0")["neighbor"])
+    assert 2 in set(found.tables.read("neighbor_up").to_pandas().query("node == 0")["neighbor"])
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,182 @@
+"""Reduce a block of parsed lines to the small tables that the per-run stages need.
+
+The summaries of consecutive blocks are combined by concatenation, so a file may be split anywhere.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections import Counter
+from collections.abc import Iterator
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from roamcast.analysis.io.records import LINE, NO_NODE, Lines, ParsedLines, schemas
+from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
+
+# The kinds that describe the state of the network. Every record is kept, with these fields.
+KEPT = {
+    "host_up": ["host", "epoch"],
+    "host_down": ["host"],
+    "node_started": ["epoch", "version"],
+    "node_stopped": ["epoch"],
+    "radio_up": ["from", "to"],
+    "radio_down": ["from", "to"],
+    "link_gained": ["link", "neighbor"],
+    "link_lost": ["link", "neighbor", "reason"],
+    "link_activated": ["link", "held"],
+    "subscriptions_released": ["link"],
+    "subscribed": ["client", "filter", "hash", "constraints"],
+    "unsubscribed": ["client", "hash"],
+    "tree_state": ["leader", "seeking", "parent"],
+    "repair_started": ["cause"],
+    "repair_ended": ["cause", "outcome", "seconds"],
+    "event_recovered": ["event", "giver", "rounds", "seconds"],
+    "event_rejected": ["event", "giver", "reason"],
+    "corrupted": ["fault", "what", "changes"],
+    "table_watched": [],
+    "source_changed": ["advertised", "client", "present", "hash", "constraints"],
+    "table_changed": ["advertised", "link", "client", "added", "removed", "injected"],
+    "moved_in": ["broker", "turn", "away"],
+    "moved_out": ["broker", "turn"],
+    "let_in": ["turn", "seconds", "waited"],
+    "session_opened": ["device"],
+    "session_closed": ["device"],
+    "handoff": ["device", "events", "duplicates"],
+}
+# The kinds that are only counted: the fields to group by (besides `node`), to sum, and to take the maximum of.
+COUNTED = {
+    "identity_conflict": (["other", "epochs"], [], []),
+    "acknowledgement_forged": ([], [], []),
+    "unicasts_missing": (["neighbor"], [], []),
+    "limit_reached": (["name", "limit"], [], []),
+    "refused": (["what", "limit"], [], []),
+    "queue_overflow": (["message"], [], []),
+    "radio_overflow": (["host", "t"], ["frames"], []),
+    "table_healed": ([], ["added", "removed"], []),
+    "settings_differ": (["setting"], [], []),
+    "diameter_exceeded": ([], [], ["hops"]),
+    "link_abandoned": ([], [], []),
+    "exchange_ended": (["initiator", "outcome"], ["seconds", "queued", "queued_seconds"], []),
+    "order_given_up": (["reason"], [], []),
+    "interface": (["state"], [], []),
+    "records_lost": ([], ["records"], []),
+    "records_limited": (["what"], ["records"], []),
+    "records_thinned": ([], ["records"], ["t"]),
+    "slow_sync": ([], [], ["seconds"]),
+}
+AGGREGATES = (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "numbers", "passed")
+
+
+def summarize_block(lines: Lines, parsed: ParsedLines, max_gap: float) -> Iterator[tuple[str, pa.Table]]:
+    """Yield the summaries of a block by name. `max_gap` is the longest normal time (s) between traffic records."""
+    yield "line_counts", _count_lines(lines, parsed)
+    yield "segments", _incarnation_segments(lines, parsed)
+    yield "repeat_candidates", _repeat_candidates(lines, parsed)
+    rows = np.flatnonzero(parsed.kind.astype(bool))
+    yield "ascending_spans", _spans(lines, parsed, rows, np.diff(parsed.t[rows]) < 0)
+    rows = np.flatnonzero((parsed.kind == "traffic") | (parsed.kind == "node_started"))
+    yield "reporting_spans", _spans(lines, parsed, rows, np.diff(parsed.t[rows]) > max_gap)
+    for kind, table in parsed.tables.items():
+        yield from summarize_records(kind, table)
+
+
+def summarize_records(kind: str, table: pa.Table) -> Iterator[tuple[str, pa.Table]]:
+    """Yield the summaries of some records of one kind. Their names are in KEPT or AGGREGATES."""
+    if kind in KEPT:
+        yield kind, table.select(["t", "node", "line", *KEPT[kind]])
+    elif kind in COUNTED:
+        yield kind, count_records(table, *COUNTED[kind])
+    elif kind == "published":
+        yield "numbers", _sequence_ranges(table)
+    elif kind == "forwarded":
+        yield "passed", _last_forwarded(table)
+    elif kind == "traffic":
+        yield "sent", _sum_items(table["sent"], "type")
+        yield "dropped", _sum_items(table["dropped"], "reason")
+        yield "datagrams", _sum_columns(table, ["datagrams_sent", "datagrams_received"])
+    elif kind == "radio_traffic":
+        yield kind, _sum_columns(table, schemas()[kind].names)
+
+
+def count_records(table: pa.Table, keys: list[str], sums: list[str], maxima: list[str]) -> pa.Table:
+    """Group records by `node` and `keys`. Return these columns, the count `n`, `sums` and `maxima`."""
+    if "what" in keys:  # the ids in this text would put each record in a group of its own
+        text = pc.replace_substring_regex(table["what"], r"\S*\d\S*", "…")
+        table = table.set_column(table.column_names.index("what"), "what", text)
+    if "epochs" in keys:  # Arrow cannot group by a list, and these records are rare
+        return table.select(["node", *keys]).append_column("n", pa.repeat(1, len(table)))
+    aggregates = [([], "count_all"), *((name, "sum") for name in sums), *((name, "max") for name in maxima)]
+    groups = table.group_by(["node", *keys], use_threads=False)
+    return groups.aggregate(aggregates).rename_columns(["node", *keys, "n", *sums, *maxima])
+
+
+def _count_lines(lines: Lines, parsed: ParsedLines) -> pa.Table:
+    """Return the number of lines `n` and their latest time `t`, by `node`, `kind`, `owner` and `misplaced`."""
+    keys = {"kind": pa.array(parsed.kind, pa.string()), "owner": lines.owner, "misplaced": parsed.misplaced}
+    return count_records(pa.table({"node": parsed.node, "t": parsed.t, **keys}), list(keys), [], ["t"])
+
+
+def _spans(lines: Lines, parsed: ParsedLines, rows: np.ndarray, breaks: np.ndarray) -> pa.Table:
+    """Divide `rows` between files, and after each row i with breaks[i].
+
+    Return each span's `owner`, the times of its `first` and `last` record, and the `kind` of the first.
+    """
+    breaks = breaks | (np.diff(lines.owner[rows]) != 0)
+    first, last = np.r_[rows[:1], rows[1:][breaks]], np.r_[rows[:-1][breaks], rows[-1:]]
+    kind = pa.array(parsed.kind[first], pa.string())
+    return pa.table({"owner": lines.owner[first], "first": parsed.t[first], "last": parsed.t[last], "kind": kind})
+
+
+def _repeat_candidates(lines: Lines, parsed: ParsedLines) -> pa.Table:
+    """Return `owner`, `t` and `crc` of the lines that should be unique but occur twice, or may recur in another block.
+
+    Unless the time steps back, only a block's first and last instant can recur elsewhere.
+    """
+    unique_kinds = UNIQUE_KINDS | DELIVERY_KINDS
+    rows = np.flatnonzero([kind in unique_kinds for kind in parsed.kind.tolist()])
+    text, t = [lines.text[row] for row in rows.tolist()], parsed.t[rows]
+    selected = np.isin(t, [*t[:1], *t[-1:]])
+    if len(occurrences := Counter(text)) < len(text):
+        selected |= [occurrences[line] > 1 for line in text]
+    crc = pa.array([zlib.crc32(lines.text[row]) for row in rows[selected]], pa.int64())
+    return pa.table({"owner": lines.owner[rows[selected]], "t": t[selected], "crc": crc})
+
+
+def _incarnation_segments(lines: Lines, parsed: ParsedLines) -> pa.Table:
+    """Divide the nodes' files at each start and stop. Return each segment's `node`, first `line` and `last` time."""
+    known = np.array([kind in parsed.tables for kind in parsed.kind.tolist()], dtype=bool)
+    times = np.where(known & (lines.owner >= 0), parsed.t, -np.inf)
+    new_split = (np.diff(lines.owner, prepend=NO_NODE) != 0) | (np.diff(lines.block, prepend=-1) != 0)
+    starts = np.flatnonzero(new_split | (parsed.kind == "node_started") | (parsed.kind == "node_stopped"))
+    last = np.maximum.reduceat(times, starts)
+    starts, last = starts[last >= 0], last[last >= 0]
+    line = pa.StructArray.from_arrays([lines.block[starts], lines.row[starts]], fields=list(LINE))
+    return pa.table({"node": lines.owner[starts], "line": line, "last": last})
+
+
+def _last_forwarded(forwarded: pa.Table) -> pa.Table:
+    """Return the latest `t` and `published`, by `node` and the links `from` and `to`."""
+    links = forwarded["to"].combine_chunks()
+    rows = forwarded.select(["node", "from", "t", "published"]).take(pc.list_parent_indices(links))
+    return count_records(rows.append_column("to", pc.list_flatten(links)), ["from", "to"], [], ["t", "published"])
+
+
+def _sequence_ranges(published: pa.Table) -> pa.Table:
+    """Return the `first` and the highest sequence `number` of each incarnation (`life`, as "source.epoch")."""
+    parts = pc.split_pattern(published["event"].combine_chunks(), ".", max_splits=1, reverse=True)
+    events = pa.table({"life": pc.list_element(parts, 0), "number": pc.list_element(parts, 1).cast(pa.int64())})
+    ranges = events.group_by("life").aggregate([("number", "min"), ("number", "max")])
+    return ranges.rename_columns(["life", "first", "number"])
+
+
+def _sum_items(lists: pa.ChunkedArray, key: str) -> pa.Table:
+    items = pa.Table.from_struct_array(pc.list_flatten(lists.combine_chunks()))
+    sums = [name for name in items.column_names if name != key]
+    return items.group_by(key).aggregate([(name, "sum") for name in sums]).rename_columns([key, *sums])
+
+
+def _sum_columns(table: pa.Table, names: list[str]) -> pa.Table:
+    return pa.table({name: pa.array([pc.sum(table[name])]) for name in names})

@@ -1,0 +1,196 @@
+"""The stages of one run's analysis, after its records have been parsed (io/ingest.py).
+
+1. `build_network` derives the intervals of hosts, links and subscriptions.
+2. `bucket_records` assigns the records that name an event to buckets, by a hash of the event.
+3. `evaluate_bucket` finds the outcomes of one bucket's events.
+4. `build_result` combines the buckets and adds the per-run measurements.
+
+The stages connect the kernels to the warehouse. driver.py calls them in one process, and spark/distributed.py in tasks.
+"""
+
+from __future__ import annotations
+
+import math
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+import pyarrow as pa
+
+from roamcast import mobility
+from roamcast.analysis.captures import fades, signal
+from roamcast.analysis.delivery import ordering, safety
+from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
+from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
+from roamcast.analysis.delivery.state import NetworkState, build_state
+from roamcast.analysis.io.filesystem import AnyPath, local_copy
+from roamcast.analysis.io.ingest import Ingest
+from roamcast.analysis.io.run import Run, with_end
+from roamcast.analysis.io.warehouse import RunTables, read_batches
+from roamcast.analysis.metrics import aggregate, overhead, recovery
+from roamcast.analysis.network import outages, roaming, tree, uptime
+from roamcast.analysis.network.intervals import Intervals, intervals
+from roamcast.analysis.quality import unrecorded
+from roamcast.analysis.quality.checks import check_run
+from roamcast.analysis.quality.outsiders import Outsiders, outsiders
+from roamcast.analysis.result import RunResult
+from roamcast.analysis.stabilization import recovery_time
+from roamcast.diagnostics import Diagnostic
+
+BUCKET_RECORDS = 200_000  # evaluated together, as Python objects
+
+
+class Network(NamedTuple):
+    """The history of a run's hosts, links and subscriptions. It must fit into the memory of one task."""
+
+    run: Run  # with its end and window known
+    ingest: Ingest
+    intervals: Intervals
+    truncated: pd.DataFrame  # incarnations without a recorded end
+    end: float  # s; the later of the run's end and its last record
+    host_count: int  # the highest id + 1
+    non_brokers: set[int]  # roaming clients, and hosts without a node
+    attachments: pd.DataFrame | None  # of roaming clients
+    outsiders: Outsiders
+    audit: recovery_time.Audit
+    movement: mobility.Movement | None
+    state: NetworkState
+
+
+class BucketResult(NamedTuple):
+    """The aggregates of one bucket of events."""
+
+    totals: EventTotals
+    counts: dict[str, pa.Table]
+
+
+def build_network(run: Run, ingest: Ingest, tables: RunTables) -> Network:
+    """Derive the network's history, and write the tables of intervals."""
+    run = with_end(run, ingest.last)
+    records, end = ingest.tables, max(run.ended, ingest.last)
+    if run.links_unknown:  # the recorded links failed the world's check
+        records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
+    truncated = uptime.cut_short(run, ingest)
+    spans = intervals(records, end, truncated)
+    tables.write("uptime", spans.lives)
+    tables.write("radio_links", spans.radio_links)
+    tables.write("contacts", spans.contacts)
+    tables.write("tree_links", spans.tree_links)
+
+    last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
+    host_count = 1 + max([*run.hosts, *ingest.nodes, last_radio])
+    devices = {*records["moved_in"]["node"], *records["session_opened"]["device"]}
+    attachments = roaming.attachments(records, spans.lives, end) if run.roaming or devices else None
+    outside = outsiders(run, ingest.nodes, spans.tree_ends["far"].tolist(), devices)
+    non_brokers = {*run.roaming, *devices, *outside.bystanders}
+    audit, movement = recovery_time.audit(run, ingest, spans), _read_movement(run)
+    state = build_state(run, ingest, spans, truncated, host_count, attachments, end, outside, audit.gaps, movement)
+    return Network(
+        run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state
+    )
+
+
+def plan_buckets(
+    ingest: Ingest, tables: RunTables, bucket_records: int = BUCKET_RECORDS
+) -> tuple[int, list[tuple[str, AnyPath]]]:
+    """Return the number of buckets, and the kind and path of each file whose records name events."""
+    counts = {kind: ingest.counts[kind] for kind in EVENT_FIELDS if kind in ingest.counts}
+    files = [(kind, path) for kind in counts for path in tables.files(kind)]
+    return max(1, math.ceil(sum(counts.values()) / bucket_records)), files
+
+
+def bucket_records(kind: str, path: AnyPath, buckets: int) -> Iterator[tuple[int, pa.Table]]:
+    """Yield the records of a file in batches, each with the number of its bucket."""
+    for batch in read_batches(path):
+        records = event_columns(batch, kind)
+        events = records["event"].combine_chunks().dictionary_encode()
+        # Python's own hash differs between processes.
+        hashes = np.array([zlib.crc32(event.encode()) for event in events.dictionary.to_pylist()], np.int64)
+        assigned = hashes[events.indices.to_numpy()] % buckets
+        for bucket in np.unique(assigned).tolist():
+            yield bucket, records.filter(assigned == bucket)
+
+
+def evaluate_bucket(
+    network: Network, bucket: int, records: Iterable[tuple[str, pa.Table]], tables: RunTables
+) -> BucketResult:
+    """Evaluate a bucket's events from all their records, given with their kinds. Write a file of `outcomes`."""
+    results = evaluate_events(network.state, records)
+    tables.write("outcomes", results.outcomes, part=bucket)
+    return BucketResult(results.totals, aggregate.count(results.outcomes, network.run.window))
+
+
+def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunTables) -> RunResult:
+    """Combine the results of all buckets, and measure the tree, the overhead and the order of deliveries."""
+    run, ingest, spans, records = network.run, network.ingest, network.intervals, network.ingest.tables
+    buckets = buckets or [evaluate_bucket(network, 0, [], tables)]
+    totals = EventTotals.merge([bucket.totals for bucket in buckets])
+    counts = {way: aggregate.together(way, [bucket.counts[way] for bucket in buckets]) for way in aggregate.WAYS}
+    sums = totals.sums
+    sent = overhead.by_type(ingest.sums)
+    sent["cost"] = overhead.normalized(sent, sums["misrouted"])
+    broker_uptime = spans.lives[~spans.lives["node"].isin(network.non_brokers)]
+    broker_contacts = spans.contacts[~spans.contacts[["i", "j"]].isin(network.non_brokers).any(axis=1)]
+    episodes = recovery_time.episodes(run, records["corrupted"], network.audit, list(totals.spoiled))
+    order = moves = None
+    if run.order is not None:
+        history = {kind: tables.read(kind, ordering.FIELDS) for kind in ordering.KINDS}
+        order = ordering.check(run.order, ordering.steps(history))
+    if network.attachments is not None:
+        moves = roaming.moves(network.movement, records, network.attachments, totals.attachments)
+    heard, capture_warnings = _read_signals(run, tables)
+    result = RunResult(
+        run=run,
+        tables=tables,
+        ingest=ingest,
+        parts=aggregate.breakdown(counts, run.window),
+        violations=safety.violations([totals.breaches]),
+        order=order,
+        sent=sent,
+        misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},
+        drops=overhead.drops(ingest.sums),
+        traffic=overhead.totals(ingest.sums),
+        repairs=tree.repairs(records),
+        seeking_times=tree.seeking_times(records),
+        outages=outages.outages(spans.tree_links, broker_contacts, broker_uptime, network.end),
+        links=tree.link_changes(records),
+        shape=tree.over_time(broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count),
+        deliveries={"remote": sums["remote"], "local": sums["local"], "duplicates": ingest.counts.get("duplicate", 0)},
+        lives=spans.lives,
+        contacts=spans.contacts,
+        tree_links=spans.tree_links,
+        tree_ends=spans.tree_ends,
+        standings=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "seeking"]],
+        moves=moves,
+        recoveries=recovery.recoveries(records),
+        heard=heard,
+        unrecorded=unrecorded.unrecorded(totals.lives, network.state.ends.numbers),
+        totals=sums,
+        truncated=network.truncated,
+        episodes=episodes,
+        healed=recovery_time.facts(episodes, network.audit),
+        outsiders=network.outsiders,
+        capture_diagnostics=[Diagnostic("capture-problem", "", message) for message in capture_warnings],
+        diagnostics=[],
+    )
+    result.diagnostics = check_run(result)
+    return result
+
+
+def _read_signals(run: Run, tables: RunTables) -> tuple[signal.Heard | None, list[str]]:
+    captures, warnings = signal.captured(run)
+    if not captures:
+        return None, warnings
+    model, model_warnings = fades.model(run)
+    heard = signal.signals(run, captures, tables, model)
+    return heard, [*warnings, *model_warnings, *signal.broken_off(heard, run.ended)]
+
+
+def _read_movement(run: Run) -> mobility.Movement | None:
+    try:
+        with local_copy(run.path / "trace.movements.gz") as path:
+            return mobility.read(path, "bonnmotion")
+    except (OSError, mobility.TraceError):
+        return None
