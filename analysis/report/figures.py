@@ -286,7 +286,7 @@ def _scale(chart: Chart) -> tuple[float, str]:
     if metric.form == "share" and chart.against is not None:
         unit = "points"
     name = metric.name if chart.against is None else f"{metric.name}, difference from {chart.against}"
-    return factor, textwrap.fill(f"{name} ({unit.strip()})" if unit else name, 38)
+    return factor, textwrap.fill(f"{name} ({unit.strip()})" if unit else name, 30)
 
 
 def _draw_lines(axes: Axes, points: pd.DataFrame, is_measured: bool) -> None:
