@@ -9,7 +9,7 @@ from functools import cached_property
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.captures import signal
+from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.delivery import ordering as order
 from roamcast.analysis.delivery import safety
 from roamcast.analysis.io.ingest import Ingest
@@ -54,7 +54,7 @@ class RunResult:
     standings: pd.DataFrame  # tree_state: t, node, leader, seeking
     moves: pd.DataFrame | None  # roaming.moves; None where no client roams
     recoveries: pd.DataFrame  # recovery.recoveries
-    heard: signal.Heard | None  # by radios; None where no capture tells
+    signals: SignalResult
     unrecorded: pd.DataFrame  # unrecorded.unrecorded
     totals: Counter[str]  # sums over all events
     truncated: pd.DataFrame  # uptime.cut_short

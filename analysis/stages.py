@@ -20,7 +20,7 @@ import pandas as pd
 import pyarrow as pa
 
 from roamcast import mobility
-from roamcast.analysis.captures import fades, signal
+from roamcast.analysis.captures.signal import read_signals
 from roamcast.analysis.delivery import ordering, safety
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
@@ -37,7 +37,6 @@ from roamcast.analysis.quality.checks import check_run
 from roamcast.analysis.quality.outsiders import Outsiders, outsiders
 from roamcast.analysis.result import RunResult
 from roamcast.analysis.stabilization import recovery_time
-from roamcast.diagnostics import Diagnostic
 
 BUCKET_RECORDS = 200_000  # evaluated together, as Python objects
 
@@ -140,7 +139,9 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         order = ordering.check(run.order, ordering.steps(history))
     if network.attachments is not None:
         moves = roaming.moves(network.movement, records, network.attachments, totals.attachments)
-    heard, capture_warnings = _read_signals(run, tables)
+    signals = read_signals(run)
+    if len(signals.table):
+        tables.write("signals", signals.table)
     result = RunResult(
         run=run,
         tables=tables,
@@ -165,27 +166,18 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         standings=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "seeking"]],
         moves=moves,
         recoveries=recovery.recoveries(records),
-        heard=heard,
+        signals=signals,
         unrecorded=unrecorded.unrecorded(totals.lives, network.state.ends.numbers),
         totals=sums,
         truncated=network.truncated,
         episodes=episodes,
         healed=recovery_time.facts(episodes, network.audit),
         outsiders=network.outsiders,
-        capture_diagnostics=[Diagnostic("capture-problem", "", message) for message in capture_warnings],
+        capture_diagnostics=signals.warnings,
         diagnostics=[],
     )
     result.diagnostics = check_run(result)
     return result
-
-
-def _read_signals(run: Run, tables: RunTables) -> tuple[signal.Heard | None, list[str]]:
-    captures, warnings = signal.captured(run)
-    if not captures:
-        return None, warnings
-    model, model_warnings = fades.model(run)
-    heard = signal.signals(run, captures, tables, model)
-    return heard, [*warnings, *model_warnings, *signal.broken_off(heard, run.ended)]
 
 
 def _read_movement(run: Run) -> mobility.Movement | None:

@@ -42,9 +42,9 @@ def describe_owner(file: Path) -> str:
     naming = _read_naming(path.parent.parent) if path.parent.name in ("captures", "journals") else None
     if naming is None or not naming.is_ambiguous:
         return ""
-    from roamcast.analysis.captures.pcap import name_of  # not in a node-only install
+    from roamcast.analysis.captures.files import capture_name  # not in a node-only install
 
-    number = name_of(path) if path.parent.name == "captures" else path.name.partition(".journal")[0]
+    number = capture_name(path.name) if path.parent.name == "captures" else path.name.partition(".journal")[0]
     if not number.isdecimal() or int(number) >= naming.count:
         return ""
     return f"{file}: files are named by id: this one belongs to {naming.describe(int(number))}"

@@ -1,8 +1,6 @@
-"""Our datagrams out of captures, read by node/schema/: whoever sent them, their messages, and what these carry.
+"""Decode Roamcast datagrams by the message schema (node/schema/), independently of the node's codec.
 
-As strict as node/wire/__init__.py in types and bounds, and no more: it needs no secret, and takes any attributes and
-filters. Names of messages and fields are the schema's; what the tables need of a message (to whom, on which channel,
-which event) is looked up by the name of its field, and is missing where the schema has no such field.
+Types and bounds are checked as strictly as by a node. Authentication tags, attributes and filters are not verified.
 """
 
 from __future__ import annotations
@@ -10,7 +8,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable
-from functools import cache
+from functools import cache, lru_cache
 from typing import Any, NamedTuple
 
 import cbor2
@@ -21,161 +19,166 @@ from roamcast.node.schema import canonical
 HEADER = schema.header()
 PORT = HEADER.port
 VERSIONS = (5, HEADER.version)  # of version 5, only messages that have since changed or gone count as malformed
-_NAMES = tuple(name for name, _, _ in HEADER.fields)
+_HEADER_FIELDS = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags
-_ADDRESSED, _OF_UNICASTS = 2, 0x0C  # likewise; the two about copies need an addressee
-_EVENT = ("source", "epoch", "sequence")  # fields whose values name an event
-_WHOLE = "RELAYED"  # holds a message, but nodes count it under its own name
-Check = Callable[[Any], bool]
+_ADDRESSED, _COPY_FLAGS = 2, 0x0C  # version 5: the flags about copies need an addressee
+_EVENT_ID = ("source", "epoch", "sequence")  # fields whose values name an event
+_NOT_AN_ENVELOPE = "RELAYED"  # holds a message, but nodes count it under its own name
+Validator = Callable[[Any], bool]
+
+
+class Recipient(NamedTuple):
+    """An addressee of a message. The link token (`nonce`) and the sequence number belong to a reliable channel."""
+
+    node: int
+    nonce: int | None = None
+    sequence: int | None = None
 
 
 class Message(NamedTuple):
-    type: str  # what it is or, in an envelope, what it carries: as the records of traffic count it
-    envelope: str | None  # the message it came in, such as DATA
-    bytes: int  # its share of the datagram; header, framing and tag count to the first message
-    to: list[dict[str, int | None]]  # recipients: node, link token and sequence number of the channel
-    event: str | None  # that it carries, as source.epoch.sequence
-    fields: str  # of the message itself, as JSON
+    """A message, unwrapped from its envelope as in the nodes' traffic records."""
+
+    type: str
+    envelope: str | None  # such as DATA
+    bytes: int  # share of the datagram; the first message also counts the header, framing and tag
+    to: list[Recipient]
+    event: str | None  # source.epoch.sequence
+    fields: str | None  # JSON
 
 
 class Datagram(NamedTuple):
+    """The header fields, size and messages of a datagram."""
+
     sender: int
     epoch: int
     counter: int
     authenticated: bool
+    bytes: int
     messages: list[Message]
 
 
 class Malformed(Exception):
-    """Not a datagram of this version's schema; str() says where and why."""
+    """A datagram violates the schema. The message has the form "keyword: details"."""
 
 
-def read(payload: bytes) -> Datagram | None:
-    """The datagram that a payload of UDP is; None for what does not begin as ours. Raises Malformed."""
+@lru_cache(maxsize=1 << 15)  # the captures of all receivers hold the same datagram
+def decode_datagram(payload: bytes, with_fields: bool = True) -> Datagram | None:
+    """Decode a UDP payload, or return None if it lacks Roamcast's magic number. Raises Malformed."""
     if not payload.startswith(HEADER.magic):
         return None
     if len(payload) < _LAYOUT.size + 1:
         raise Malformed(f"short: a datagram of {len(payload)} bytes")
-    head = dict(zip(_NAMES, _LAYOUT.unpack_from(payload), strict=True))
-    if head["version"] not in VERSIONS:
-        raise Malformed(f"version: {head['version']}, and this is version {HEADER.version}")
-    flags = head["flags"]
-    if flags and (not flags & _AUTHENTICATED or flags & _OF_UNICASTS and not flags & _ADDRESSED):
+    header = dict(zip(_HEADER_FIELDS, _LAYOUT.unpack_from(payload), strict=True))
+    if header["version"] not in VERSIONS:
+        raise Malformed(f"version: {header['version']}, and this is version {HEADER.version}")
+    flags = header["flags"]
+    if flags and (not flags & _AUTHENTICATED or flags & _COPY_FLAGS and not flags & _ADDRESSED):
         raise Malformed(f"flags: {flags:#x}")
-    if not head["epoch"]:
+    if not header["epoch"]:
         raise Malformed("epoch: 0")
     tag = HEADER.tag_bytes if flags & _AUTHENTICATED else 0
-    if len(payload) > HEADER.max_datagram or len(payload) < _LAYOUT.size + 1 + tag:
-        raise Malformed(
-            f"oversize: {len(payload)} bytes" if len(payload) > HEADER.max_datagram else "short: no room for its tag"
-        )
-    return Datagram(
-        head["sender"],
-        head["epoch"],
-        head["counter"],
-        bool(tag),
-        _messages(payload[_LAYOUT.size : len(payload) - tag], len(payload)),
-    )
+    if len(payload) > HEADER.max_datagram:
+        raise Malformed(f"oversize: {len(payload)} bytes")
+    if len(payload) < _LAYOUT.size + 1 + tag:
+        raise Malformed("short: no room for the tag")
+    messages = _messages(payload[_LAYOUT.size : len(payload) - tag], len(payload), with_fields)
+    return Datagram(header["sender"], header["epoch"], header["counter"], bool(tag), len(payload), messages)
 
 
 def claimed_sender(payload: bytes) -> int | None:
-    """What stands where a datagram has its sender, with nothing checked."""
-    return _LAYOUT.unpack_from(payload)[_NAMES.index("sender")] if len(payload) >= _LAYOUT.size else None
+    """Return the header's sender field without validating the datagram."""
+    return _LAYOUT.unpack_from(payload)[_HEADER_FIELDS.index("sender")] if len(payload) >= _LAYOUT.size else None
 
 
-def _messages(body: bytes, size: int) -> list[Message]:
+def _messages(body: bytes, size: int, with_fields: bool) -> list[Message]:
     try:
-        found = canonical.loads(body, HEADER.max_depth)
+        values = canonical.loads(body, HEADER.max_depth)
     except canonical.NotCbor:
         raise Malformed("cbor: invalid or not allowed") from None
     except canonical.NotCanonical:
         raise Malformed("noncanonical: not in canonical form") from None
-    if not isinstance(found, list) or not found:
+    if not isinstance(values, list) or not values:
         raise Malformed("message: none in the datagram")
-    lengths = [len(cbor2.dumps(value)) for value in found[1:]]
-    return [_message(value, length) for value, length in zip(found, [size - sum(lengths), *lengths], strict=True)]
+    lengths = [len(cbor2.dumps(value)) for value in values[1:]]
+    return [
+        _message(value, length, with_fields)
+        for value, length in zip(values, [size - sum(lengths), *lengths], strict=True)
+    ]
 
 
-def _message(value: Any, size: int) -> Message:
-    table, fields = _checked(value)
-    to, inner, envelope = _recipients(table, fields), fields, None
-    while (place := _carried(table.name)) is not None and "event" not in _names(table.name) and table.name != _WHOLE:
-        envelope = envelope or table.name
-        table, inner = _checked(inner[place])
-    kind = table.name
-    event = _event(table, inner)
-    return Message(kind, envelope, size, to, event, _JSON(dict(zip(_names(kind), inner))))
+def _message(value: Any, size: int, with_fields: bool) -> Message:
+    spec, fields = _validate(value)
+    to, inner, envelope = _recipients(spec, fields), fields, None
+    while (
+        (index := _nested_field(spec.name)) is not None
+        and "event" not in _field_names(spec.name)
+        and spec.name != _NOT_AN_ENVELOPE
+    ):
+        envelope = envelope or spec.name
+        spec, inner = _validate(inner[index])
+    as_json = _to_json(dict(zip(_field_names(spec.name), inner))) if with_fields else None
+    return Message(spec.name, envelope, size, to, _event(spec, inner), as_json)
 
 
-def _checked(value: Any) -> tuple[schema.MessageSchema, list[Any]]:
+def _validate(value: Any) -> tuple[schema.MessageSchema, list[Any]]:
     if not isinstance(value, list) or not value or type(value[0]) is not int or value[0] not in _codes():
         raise Malformed("message: not in the schema")
-    table, checks = _codes()[value[0]]
-    if len(value) != len(checks) + 1 and not (table.may_end_early and len(value) == len(checks)):
-        raise Malformed(f"message: {table.name} has {len(checks)} fields, found {len(value) - 1}")
+    spec, checks = _codes()[value[0]]
+    if len(value) != len(checks) + 1 and not (spec.may_end_early and len(value) == len(checks)):
+        raise Malformed(f"message: {spec.name} has {len(checks)} fields, found {len(value) - 1}")
     fields = value[1:]
-    for one, check, field in zip(fields, checks, table.fields):
-        if not check(one) or field.omissible and not one:
-            raise Malformed(f"field: {table.name}.{field.name}")
-    return table, fields
+    for item, check, field in zip(fields, checks, spec.fields):
+        if not check(item) or field.omissible and not item:
+            raise Malformed(f"field: {spec.name}.{field.name}")
+    return spec, fields
 
 
 @cache
-def _codes() -> dict[int, tuple[schema.MessageSchema, list[Check]]]:
-    return {table.code: (table, [_check(field.type) for field in table.fields]) for table in schema.messages().values()}
+def _codes() -> dict[int, tuple[schema.MessageSchema, list[Validator]]]:
+    return {spec.code: (spec, [_validator(field.type) for field in spec.fields]) for spec in schema.messages().values()}
 
 
 @cache
-def _names(message: str) -> tuple[str, ...]:
+def _field_names(message: str) -> tuple[str, ...]:
     return tuple(field.name for field in schema.messages()[message].fields)
 
 
 @cache
-def _carried(message: str) -> int | None:
-    """The field of a message that holds another."""
+def _nested_field(message: str) -> int | None:
+    """Return the index of the field that holds a nested message, if any."""
     return next(
-        (place for place, field in enumerate(schema.messages()[message].fields) if field.type.kind == "message"), None
+        (index for index, field in enumerate(schema.messages()[message].fields) if field.type.kind == "message"), None
     )
 
 
-def _recipients(table: schema.MessageSchema, fields: list[Any]) -> list[dict[str, int | None]]:
-    """To whom a message is: of the fields `recipients` (node, link token, sequence number) and `recipient`."""
-    names = _names(table.name)
+def _recipients(spec: schema.MessageSchema, fields: list[Any]) -> list[Recipient]:
+    """Return the addressees in the field `recipients` or `recipient`."""
+    names = _field_names(spec.name)
     if "recipients" in names:
-        rows = [one if isinstance(one, list) else [one] for one in fields[names.index("recipients")]]
-        return [
-            {"node": row[0], "nonce": row[1] if len(row) > 1 else None, "sequence": row[2] if len(row) > 2 else None}
-            for row in rows
-        ]
-    if "recipient" in names and table.fields[names.index("recipient")].type.kind == "node":
+        entries = fields[names.index("recipients")]
+        return [Recipient(*entry[:3]) if isinstance(entry, list) else Recipient(entry) for entry in entries]
+    if "recipient" in names and spec.fields[names.index("recipient")].type.kind == "node":
         nonce = fields[names.index("link_token")] if "link_token" in names else None
-        return [{"node": fields[names.index("recipient")], "nonce": nonce, "sequence": None}]
+        return [Recipient(fields[names.index("recipient")], nonce)]
     return []
 
 
-def _event(table: schema.MessageSchema, fields: list[Any]) -> str | None:
-    """The event that a message is or holds. An event names itself by three fields."""
-    names = _names(table.name)
-    if all(name in names for name in (*_EVENT, "published")):
-        return ".".join(str(fields[names.index(name)]) for name in _EVENT)
-    place = _carried(table.name)
-    return None if place is None else _event(*_checked(fields[place]))
+def _event(spec: schema.MessageSchema, fields: list[Any]) -> str | None:
+    """Return the id of the event that a message is or holds."""
+    names = _field_names(spec.name)
+    if all(name in names for name in (*_EVENT_ID, "published")):
+        return ".".join(str(fields[names.index(name)]) for name in _EVENT_ID)
+    index = _nested_field(spec.name)
+    return None if index is None else _event(*_validate(fields[index]))
 
 
-def _hex(value: Any) -> str:
-    """What JSON does not have: bytes, in hex."""
-    if isinstance(value, bytes):
-        return value.hex()
-    raise TypeError
+_to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False, default=bytes.hex).encode
 
 
-_JSON = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False, default=_hex).encode
-
-
-def _check(kind: schema.Type) -> Check:
-    """Whether a value is of a type of the schema and within its bounds."""
-    name, bound, inner = kind.kind, kind.bound, [_check(item) for item in kind.items]
+def _validator(kind: schema.Type) -> Validator:
+    """Return a predicate for the values of a schema type."""
+    name, bound, inner = kind.kind, kind.bound, [_validator(item) for item in kind.items]
     if name in schema.UNSIGNED:
         low, high = int(name == "epoch"), 2 ** schema.UNSIGNED[name]
         return lambda value: type(value) is int and low <= value < high
@@ -187,12 +190,12 @@ def _check(kind: schema.Type) -> Check:
         return lambda value: (
             isinstance(value, list)
             and len(value) == len(inner)
-            and all(check(one) for check, one in zip(inner, value, strict=True))
+            and all(check(item) for check, item in zip(inner, value, strict=True))
         )
-    return _PLAIN[name](bound)
+    return _SIMPLE_VALIDATORS[name](bound)
 
 
-_PLAIN: dict[str, Callable[[int], Check]] = {
+_SIMPLE_VALIDATORS: dict[str, Callable[[int], Validator]] = {
     "f64": lambda bound: lambda value: isinstance(value, float) and math.isfinite(value),
     "bool": lambda bound: lambda value: isinstance(value, bool),
     "text": lambda bound: lambda value: isinstance(value, str) and len(value.encode(errors="replace")) <= bound,
@@ -201,8 +204,8 @@ _PLAIN: dict[str, Callable[[int], Check]] = {
         lambda value: (
             isinstance(value, dict)
             and all(
-                isinstance(name, str) and isinstance(one, str | int | float | bool | bytes)
-                for name, one in value.items()
+                isinstance(name, str) and isinstance(item, str | int | float | bool | bytes)
+                for name, item in value.items()
             )
         )
     ),

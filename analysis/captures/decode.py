@@ -1,38 +1,34 @@
-"""The table `frames`: its columns, and the rows of a part of a capture."""
+"""The table `frames`: its columns, and the conversion of packets to rows."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 from typing import Any, NamedTuple
 
 import pyarrow as pa
 
-from roamcast.analysis.captures import datagrams, headers, modulation
-from roamcast.analysis.captures.packet import Packet, Part
-from roamcast.analysis.captures.pcap import packets
+from roamcast.analysis.captures import datagrams
+from roamcast.analysis.captures.airtime import AMPDU_DELIMITER, DefaultRates, estimate_airtime
+from roamcast.analysis.captures.headers import COOKED_OUT, LINK_NAMES, LOOPBACK, MONITOR, Headers, decode_headers
+from roamcast.analysis.captures.packet import Packet
 from roamcast.analysis.captures.reassembly import Reassembler
+from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 
-BATCH = 5000  # rows
-_OURS = tuple(datagrams.HEADER.magic + bytes([version]) for version in datagrams.VERSIONS)  # how a datagram begins
-_UDP = re.compile(
-    re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?:%b)" % b"|".join(map(re.escape, _OURS)), re.DOTALL
+BATCH_ROWS = 5000
+_PREFIXES = tuple(datagrams.HEADER.magic + bytes([version]) for version in datagrams.VERSIONS)
+_UDP_HEADER = re.compile(  # from the destination port to the start of a datagram
+    re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?=%b)" % b"|".join(map(re.escape, _PREFIXES)), re.DOTALL
 )
-CHANNEL = pa.struct([("node", pa.int64()), ("nonce", pa.int64()), ("sequence", pa.int64())])
-MESSAGE = pa.struct(
-    [
-        ("type", pa.string()),
-        ("envelope", pa.string()),
-        ("bytes", pa.int64()),
-        ("to", pa.list_(CHANNEL)),
-        ("event", pa.string()),
-        ("fields", pa.string()),
-    ]
-)
+_STR, _INT, _FLOAT, _BOOL = pa.string(), pa.int64(), pa.float64(), pa.bool_()
+_RECIPIENTS = pa.list_(pa.struct(dict.fromkeys(datagrams.Recipient._fields, _INT)))
+MESSAGE = pa.struct({"type": _STR, "envelope": _STR, "bytes": _INT, "to": _RECIPIENTS, "event": _STR, "fields": _STR})
 
 
 class Column(NamedTuple):
+    """A documented column."""
+
     name: str
     type: pa.DataType
     unit: str
@@ -40,180 +36,123 @@ class Column(NamedTuple):
 
 
 COLUMNS = (
-    Column(
-        "capture",
-        pa.string(),
-        "",
-        "the file name up to its first dot (after a number, up to its endings); in a run, the id of the capturing host",
-    ),
-    Column("offset", pa.int64(), "B", "position of this row's data in the uncompressed file"),
-    Column(
-        "size",
-        pa.int64(),
-        "B",
-        "size of this row's data in the file, including format headers; the rows cover everything except the file "
-        "header and pcapng blocks without a packet",
-    ),
-    Column("time", pa.int64(), "ns", "time since 1970 by the capture's clock; null if not recorded"),
-    Column("length", pa.int64(), "B", "frame length according to the capture"),
-    Column("captured", pa.int64(), "B", "how much of the frame was captured"),
-    Column(
-        "interface",
-        pa.int64(),
-        "",
-        "number of the capturing interface in a pcapng file, over all sections; 0 in pcap; "
-        "the kernel's index in cooked v2",
-    ),
-    Column(
-        "link",
-        pa.string(),
-        "",
-        "`ethernet`, `radiotap`, `802.11`, `cooked`, `cooked outgoing`, or the number of another type",
-    ),
+    Column("capture", _STR, "", "the file's name without extensions; in a run, the id of the capturing host"),
+    Column("offset", _INT, "B", "position of this row's data in the uncompressed file"),
+    Column("size", _INT, "B", "size of this row's data in the file, including the record's header"),
+    Column("time", _INT, "ns", "time since 1970 by the capture's clock; null if not recorded"),
+    Column("length", _INT, "B", "frame length according to the capture"),
+    Column("captured", _INT, "B", "how much of the frame was captured"),
+    Column("interface", _INT, "", "the interface's number in pcapng; 0 in pcap; the kernel's index in cooked v2"),
+    Column("link", _STR, "", "`ethernet`, `radiotap`, `802.11`, `cooked`, `cooked outgoing`, or a link type number"),
     Column(
         "kind",
-        pa.string(),
+        _STR,
         "",
-        "`data`; for 802.11 also `encrypted data`, `relayed data` (by an access point or a mesh point), "
-        "`802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others; `ip fragment`; in cooked frames also "
-        "`loopback` and `monitor`",
+        "`data` or `ip fragment`; for 802.11 also `encrypted data`, `relayed data` (by an access point or a mesh "
+        "point), `802.11 beacon`, `802.11 ack`, `rts`, `cts` and others; for cooked also `loopback` and `monitor`",
     ),
-    Column(
-        "signal",
-        pa.int64(),
-        "dBm",
-        "signal strength; null if not recorded, as for frames that the capturing radio sent",
-    ),
-    Column("rate", pa.float64(), "bit/s", "data rate; null if not recorded"),
-    Column("frequency", pa.int64(), "MHz", "channel frequency; null if not recorded"),
-    Column("air", pa.int64(), "B", "size of the 802.11 frame, including its check sequence; null for Ethernet"),
-    Column(
-        "trailer",
-        pa.int64(),
-        "B",
-        "what follows the packet in an Ethernet frame, such as a check sequence; "
-        "plus the extra length of a cooked header",
-    ),
-    Column("airtime", pa.float64(), "s", "how long the frame took on the air; null if its rate is not recorded"),
-    Column("retry", pa.bool_(), "", "the frame is a retransmission; null for Ethernet"),
-    Column("retries", pa.int64(), "", "how often the capturing radio repeated this frame of its own; otherwise null"),
-    Column("failed", pa.bool_(), "", "this frame of the capturing radio was never acknowledged; null for other frames"),
-    Column("station", pa.string(), "", "the transmitter's Ethernet address; null if the frame has none"),
-    Column("target", pa.string(), "", "the recipient's Ethernet address; in cooked frames `host`, `group` or `other`"),
-    Column("cell", pa.string(), "", "the BSSID of an ad hoc data frame; null for other frames"),
-    Column("source", pa.string(), "", "IP address"),
-    Column("destination", pa.string(), "", "IP address"),
-    Column("sender", pa.int64(), "", "for a Roamcast datagram, the node that transmitted it"),
-    Column("epoch", pa.int64(), "", "the sender's boot epoch"),
-    Column(
-        "counter",
-        pa.int64(),
-        "",
-        "datagram counter; increases by one per datagram within a node's life; a copy has that of its unicast",
-    ),
-    Column("authenticated", pa.bool_(), "", "the datagram has an authentication tag; the tag is not verified"),
-    Column("bytes", pa.int64(), "B", "size of the datagram (UDP payload)"),
-    Column(
-        "messages",
-        pa.list_(MESSAGE),
-        "",
-        "the datagram's [messages](../how-to/captures.md#query-frames)",
-    ),
-    Column("malformed", pa.string(), "", "the defect, as a keyword, a colon and details; null if there is none"),
+    Column("signal", _INT, "dBm", "signal strength; null if not recorded, as for the capturing radio's own frames"),
+    Column("rate", _FLOAT, "bit/s", "data rate; null if not recorded"),
+    Column("frequency", _INT, "MHz", "channel frequency; null if not recorded"),
+    Column("air", _INT, "B", "size of the 802.11 frame, including its check sequence; null for Ethernet"),
+    Column("trailer", _INT, "B", "Ethernet padding and check sequence, plus the extra length of a cooked header"),
+    Column("airtime", _FLOAT, "s", "how long the frame took on the air; null if its rate is not recorded"),
+    Column("estimated_airtime", _FLOAT, "s", "`airtime`, or else the time at the scenario's or the default rates"),
+    Column("retry", _BOOL, "", "the frame is a retransmission; null for Ethernet"),
+    Column("retries", _INT, "", "how often the capturing radio repeated this frame of its own; otherwise null"),
+    Column("failed", _BOOL, "", "this frame of the capturing radio was never acknowledged; null for other frames"),
+    Column("station", _STR, "", "the transmitter's MAC address; null if the frame has none"),
+    Column("target", _STR, "", "the recipient's MAC address; in cooked frames `host`, `group` or `other`"),
+    Column("broadcast", _BOOL, "", "the frame is a broadcast or a multicast"),
+    Column("cell", _STR, "", "the BSSID of an ad hoc data frame; null for other frames"),
+    Column("source", _STR, "", "IP address"),
+    Column("destination", _STR, "", "IP address"),
+    Column("sender", _INT, "", "for a valid Roamcast datagram, the node that transmitted it"),
+    Column("epoch", _INT, "", "the sender's boot epoch"),
+    Column("counter", _INT, "", "datagram counter; increases by one per datagram within an epoch"),
+    Column("authenticated", _BOOL, "", "the datagram has an authentication tag; the tag is not verified"),
+    Column("bytes", _INT, "B", "size of the datagram (UDP payload)"),
+    Column("messages", pa.list_(MESSAGE), "", "the datagram's [messages](../how-to/captures.md#query-frames)"),
+    Column("malformed", _STR, "", "the defect, as a keyword, a colon and details; null if there is none"),
 )
 SCHEMA = pa.schema([(column.name, column.type) for column in COLUMNS])
+_NO_DATAGRAM = (None,) * len(datagrams.Datagram._fields)
 
 
-def batches(part: Part, capture: str) -> Iterator[pa.RecordBatch]:
-    """The rows of a part, some thousands at a time. Raises OSError."""
-    found = _rows(part, capture)
-    while rows := list(islice(found, BATCH)):
-        columns = zip(*rows, strict=True)
-        yield pa.record_batch(
-            [pa.array(values, column.type) for values, column in zip(columns, COLUMNS, strict=True)], schema=SCHEMA
-        )
+def decode_frames(
+    packets: Iterable[Packet], capture: str, rates: DefaultRates = DefaultRates(), schema: pa.Schema = SCHEMA
+) -> Iterator[pa.RecordBatch]:
+    """Yield a row per packet. `schema` may leave out columns of SCHEMA, and trailing fields of MESSAGE."""
+    message_fields = len(schema.field("messages").type.value_type) if "messages" in schema.names else 0
+    rows = _rows(packets, capture, rates, with_fields=message_fields == len(MESSAGE))
+    while batch := list(islice(rows, BATCH_ROWS)):
+        columns: dict[str, Any] = dict(zip(SCHEMA.names, zip(*batch, strict=True), strict=True))
+        if 0 < message_fields < len(MESSAGE):
+            columns["messages"] = [row and [item[:message_fields] for item in row] for row in columns["messages"]]
+        yield pa.RecordBatch.from_pydict(columns, schema)
 
 
-def _rows(part: Part, capture: str) -> Iterator[tuple[Any, ...]]:
-    before, reassembler = headers.Layers(), Reassembler()
-    for packet in packets(part):
-        head = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
-        if packet.link is None:
-            yield (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
+def drop_senders(packets: Iterable[Packet], senders: Collection[int]) -> Iterator[Packet]:
+    """Skip the packets that hold a datagram of `senders`, at a fraction of the cost of decoding them."""
+    for packet in packets:
+        match = _UDP_HEADER.search(packet.data)
+        if not match or datagrams.claimed_sender(packet.data[match.end() :]) not in senders:
+            yield packet
+
+
+def extract_datagram(headers: Headers, with_fields: bool = True) -> tuple[datagrams.Datagram | None, str | None]:
+    """Return a frame's Roamcast datagram and its defect. Both are None for valid foreign traffic."""
+    if headers.error:
+        return None, headers.error
+    if headers.ports and datagrams.PORT in headers.ports:
+        try:
+            return datagrams.decode_datagram(headers.payload or b"", with_fields), None
+        except datagrams.Malformed as error:
+            return None, str(error)
+    if _UDP_HEADER.search(headers.undecoded or headers.payload or b""):
+        return None, "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
+    if headers.ports and headers.payload and headers.payload.startswith(_PREFIXES):
+        return None, f"unread: a datagram on UDP port {headers.ports[1]}; only port {datagrams.PORT} is read"
+    return None, None
+
+
+def _rows(packets: Iterable[Packet], capture: str, rates: DefaultRates, with_fields: bool) -> Iterator[tuple[Any, ...]]:
+    previous, reassembler = Headers(), Reassembler()
+    for packet in packets:
+        record = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
+        if packet.link_type is None or packet.length is None:
+            yield (*record, *[None] * (len(COLUMNS) - len(record) - 1), packet.error)
             continue
-        found = headers.read(packet.link, packet.length or 0, packet.data, packet.checked, reassembler)
-        link = headers.COOKED_OUT if found.outgoing else headers.LINKS.get(packet.link, str(packet.link))
-        yield (*head, found.interface or packet.interface, link, *_contents(packet, found, before))
-        before = found
-
-
-def _airtime(found: headers.Layers, before: headers.Layers) -> float | None:
-    """s. Of the frames in an aggregate, only the first has a preamble."""
-    if found.sent is None or found.air is None:
-        return None
-    if found.aggregate is None:  # some drivers show an aggregate only by giving all its frames one stamp
-        follows = 0 != found.stamp == before.stamp
-    else:
-        follows = found.aggregate == before.aggregate and not before.last
-    follows &= found.station == before.station
-    if not found.sent.aggregates or found.aggregate is None and not follows:
-        return found.sent.seconds(found.air)
-    size = modulation.DELIMITER + found.air + -found.air % 4
-    return 8 * size / found.sent.rate if follows else found.sent.seconds(size)
-
-
-def _contents(packet: Packet, found: headers.Layers, before: headers.Layers) -> tuple[Any, ...]:
-    """The columns from `kind` on. `before`: the capture's previous frame."""
-    datagram, unread = datagram_of(found, packet.fault)
-    fault = packet.fault or found.fault or unread
-    ours: tuple[Any, ...] = (None,) * 6
-    if datagram is not None:
-        ours = (
-            datagram.sender,
-            datagram.epoch,
-            datagram.counter,
-            datagram.authenticated,
-            len(found.payload or b""),
-            [message._asdict() for message in datagram.messages],
+        headers = decode_headers(packet.link_type, packet.length, packet.data, packet.has_fcs, reassembler)
+        datagram, error = (None, packet.error) if packet.error else extract_datagram(headers, with_fields)
+        airtime, is_broadcast = _recorded_airtime(headers, previous), headers.is_broadcast
+        estimate = 0.0 if headers.kind in (LOOPBACK, MONITOR) else airtime
+        if estimate is None:
+            size = packet.length - (headers.trailer or 0) + EXTRA_HEADER_BYTES
+            estimate = estimate_airtime(size if headers.air_bytes is None else headers.air_bytes, is_broadcast, rates)
+        link = COOKED_OUT if headers.outgoing else LINK_NAMES.get(packet.link_type) or str(packet.link_type)
+        yield (
+            *record,
+            *(headers.interface or packet.interface, link, headers.kind),
+            *(headers.signal, headers.rate, headers.frequency, headers.air_bytes, headers.trailer, airtime, estimate),
+            *(headers.retry, headers.retries, headers.failed),
+            *(headers.station, headers.target, is_broadcast, headers.cell, headers.source, headers.destination),
+            *(datagram or _NO_DATAGRAM),
+            error,
         )
-    return (
-        found.kind,
-        found.signal,
-        found.rate,
-        found.frequency,
-        found.air,
-        found.trailer,
-        _airtime(found, before),
-        found.retry,
-        found.retries,
-        found.failed,
-        found.station,
-        found.target,
-        found.cell,
-        found.source,
-        found.destination,
-        *ours,
-        fault,
-    )
+        previous = headers
 
 
-def datagram_of(found: headers.Layers, fault: str | None) -> tuple[datagrams.Datagram | None, str | None]:
-    """The datagram of ours in a frame, or why it is not read; neither if there is none, or the frame has a fault."""
-    if fault or found.fault:
-        return None, None
-    if (why := _unread(found)) or found.payload is None or datagrams.PORT not in (found.ports or ()):
-        return None, why
-    try:
-        return datagrams.read(found.payload), None
-    except datagrams.Malformed as error:
-        return None, str(error)
-
-
-def _unread(found: headers.Layers) -> str | None:
-    """Why a datagram of ours in this frame is not read, so that it does not pass for other people's traffic."""
-    foreign = found.payload if found.ports and datagrams.PORT not in found.ports else None
-    if _UDP.search(found.unread or foreign or b""):
-        return "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
-    if found.ports and foreign and foreign.startswith(_OURS):
-        return f"unread: a datagram on UDP port {found.ports[1]}; only port {datagrams.PORT} is read"
-    return None
+def _recorded_airtime(frame: Headers, previous: Headers) -> float | None:
+    """Return the duration (s) at the recorded rate. Only the first subframe of an A-MPDU has a preamble."""
+    if frame.modulation is None or frame.air_bytes is None:
+        return None
+    if frame.aggregate is None:  # some drivers mark an A-MPDU only by giving its subframes one timestamp
+        continues = 0 != frame.tsft == previous.tsft
+    else:
+        continues = frame.aggregate == previous.aggregate and not previous.is_last_subframe
+    continues &= frame.station == previous.station
+    if not frame.modulation.aggregates or frame.aggregate is None and not continues:
+        return frame.modulation.duration(frame.air_bytes)
+    size = AMPDU_DELIMITER + frame.air_bytes + -frame.air_bytes % 4
+    return 8 * size / frame.modulation.rate if continues else frame.modulation.duration(size)

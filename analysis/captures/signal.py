@@ -1,290 +1,150 @@
-"""How strong the frames were that radios heard, where a capture tells: 802.11 frames behind radiotap headers.
+"""The table `signals`: the strength of each frame that a host received, and its deviation from the path loss model.
 
-The worlds hwsim and mininet write such captures, as does `roamcast capture --monitor` in the field. The sender of a
-frame is known from its datagram, and from then on by its address. Frames are read as everywhere
-(analysis/frames/).
+Signals come from radiotap headers, as written by the worlds hwsim and mininet and by `roamcast capture --monitor`.
 """
 
 from __future__ import annotations
 
-import math
-import sys
-from collections import Counter
 from collections.abc import Iterator
-from pathlib import Path
+from itertools import islice
 from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
-from roamcast.analysis.captures import datagrams, fades, headers, pcap, pcapng
-from roamcast.analysis.io import warehouse
-from roamcast.analysis.io.run import Run, some
+from roamcast.analysis.captures import datagrams, pcapng
+from roamcast.analysis.captures.checks import check_placeholders, check_skipped, check_time_span, problem
+from roamcast.analysis.captures.decode import BATCH_ROWS, extract_datagram
+from roamcast.analysis.captures.files import ETHERNET_WORLDS, CaptureSet
+from roamcast.analysis.captures.headers import RADIOTAP, RELAYED, Headers, decode_headers
+from roamcast.analysis.captures.pcap import FileSplit, read_packets
+from roamcast.analysis.io.filesystem import AnyPath, local_copy
+from roamcast.analysis.io.run import Run
 from roamcast.analysis.metrics.facts import Fades, Signals
+from roamcast.analysis.quality.messages import enumerate_briefly
+from roamcast.diagnostics import Diagnostic
 
-CAPTURED = pa.schema(
-    [
-        ("receiver", pa.int64()),
-        ("sender", pa.int64()),
-        ("t", pa.float64()),
-        ("signal", pa.int64()),
-        ("rate", pa.float64()),
-        ("bytes", pa.int64()),
-    ]
-)
-SCHEMA = pa.schema([*CAPTURED, *((name, pa.float64()) for name in ("distance", "model", "fade"))])
-WITH_SIGNALS = ("hwsim", "mininet", "field")  # worlds whose captures have some, or should
-ASTRAY = 5.0  # s before or behind a run that a capture may be by its clock
-# datagrams that a capture has again, at least so many and this share: more than a damaged driver makes
-LEAST_AGAIN = (10, 0.1)
-NEEDS = (  # of a frame whose signal counts
-    "has a radiotap header",
-    "has a signal in dBm, which not every driver reports",
-    "with a signal has a time",
-    f"is from another known host, which a whole datagram over UDP port {datagrams.PORT} would show",
-)
-
-Row = tuple[int, int, float, int, float | None, int]  # of CAPTURED
+_INT, _FLOAT = pa.int64(), pa.float64()
+_RECEIVED = pa.schema({"receiver": _INT, "sender": _INT, "t": _FLOAT, "signal": _INT, "rate": _FLOAT, "bytes": _INT})
+SCHEMA = pa.schema([*_RECEIVED, ("distance", _FLOAT), ("model", _FLOAT), ("fade", _FLOAT)])
 
 
-def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
-    """The captures that can hold signals, by host, and notes on files in the folder `captures` that are skipped.
-    Captures of worlds without signals are skipped silently."""
-    folder = run.path / "captures"
-    files, notes = [file for file in sorted(folder.glob("*")) if pcap.NAME.fullmatch(file.name)], list[str]()
-    found: dict[int, Path] = {}
-    for path in files:
-        name = pcap.name_of(path)
-        host = int(name) if name.isascii() and name.isdecimal() and str(int(name)) == name else -1
-        if host not in run.hosts:
-            why = (
-                "its name is not NUMBER.pcap with the number of one of the run's hosts; `roamcast frames` reads it as "
-                + ("a sniffer's" if host < 0 else f"that of a host {host}")
-            )
-        else:
-            link = _link(path)
-            if isinstance(link, str):
-                why = f"it is not a capture ({link})"
-            elif link is None or link == headers.RADIOTAP:
-                found[host] = path
-                continue
-            elif run.world in WITH_SIGNALS:
-                why = "its frames have no radiotap headers, which hold the signal"
-            else:
-                continue
-        notes.append(f"captures/{path.name} is excluded from the signals: {why}")
-    if found and run.began is None:
-        notes.append(
-            "the manifest has neither an epoch nor a start with a time zone: times in the table signals are "
-            "those of the wall clock, in s since 1970"
-        )
-    if folder.is_file():
-        notes.append("captures is not a folder and was skipped")
-    return dict(sorted(found.items())), notes
+class SignalResult(NamedTuple):
+    """A run's table `signals`, and the warnings about its captures."""
 
+    table: pa.Table
+    warnings: list[Diagnostic]
 
-def _link(path: Path) -> int | str | None:
-    """The link layer of a pcap file; None for one in pcapng, where each interface has its own; what is wrong with any
-    other."""
-    try:
-        part = pcap.parts(path, sys.maxsize)[0]
-    except OSError as error:
-        return f"cannot be read: {error.strerror}"
-    if part.form == "pcapng":
-        return None
-    return part.interfaces[0].link if part.form == "pcap" else part.form
-
-
-class Heard(NamedTuple):
-    """What captures told."""
-
-    levels: Counter[int]  # signal in dBm -> frames received so
-    damaged: dict[int, int]  # host -> places where its capture is damaged or cut, or missed packets
-    without: dict[int, str]  # host whose capture tells no signal -> why
-    spans: dict[int, tuple[float, float]]  # host -> s of the run, the earliest and the latest frame that counts
-    fades: tuple[float, ...] = (0.0, 0.0, 0.0)  # their number, sum (dB) and sum of squares
-    strangers: frozenset[int] = frozenset()  # senders that are not hosts of the run
-    doubts: tuple[str, ...] = ()  # notes on captures that may not be their host's alone
-
-
-class Read(NamedTuple):
-    """What one capture told."""
-
-    rows: list[Row]
-    damaged: int  # places where it is damaged or cut, or says that it missed packets
-    why_none: str  # why there are no rows, if there are none
-    doubts: tuple[str, ...] = ()  # as of Heard
-
-
-def signals(
-    run: Run, captures: dict[int, Path], tables: warehouse.RunTables, model: fades.Model | None = None
-) -> Heard:
-    """Write `out`/signals.parquet, one row a frame that was received and whose sender is known, one Spark job.
-
-    `t` in s of the run, `signal` in dBm, `rate` in bit/s (null where the header has none), `bytes` of the 802.11 frame
-    with its check sequence; `receiver` is the number in the capture's name. Frames whose check sequence is wrong do not
-    count, nor what the host itself sent, by whichever of its radios that was captured. `distance` (m), `model`
-    (dBm) and `fade` (dB) are null without a `model`.
-    """
-    began = run.began or 0.0
-    hosts, copied = frozenset(run.hosts), run.world == "field"  # elsewhere the world names and writes the captures
-
-    def written(host: int, path: str) -> Heard:
-        rows, damaged, why_none, doubts = heard(host, Path(path), began)
-        columns = zip(*rows, strict=True) if rows else [()] * len(CAPTURED)
-        table = pa.table(
-            [pa.array(column, field.type) for column, field in zip(columns, CAPTURED, strict=True)], schema=CAPTURED
-        )
-        table = _with_fades(table, host, model)
-        faded = table["fade"].drop_null().to_numpy()
-        tables.write("signals", table, host)
-        times = [row[2] for row in rows]
-        return Heard(
-            Counter(row[3] for row in rows),
-            {host: damaged} if damaged else {},
-            {} if rows else {host: why_none},
-            {host: (min(times), max(times))} if times else {},
-            (len(faded), float(faded.sum()), float(faded @ faded)),
-            frozenset(row[1] for row in rows) - hosts,
-            doubts if copied else (),
+    def facts(self) -> tuple[Signals | None, Fades | None]:
+        """Return the inputs of the signal and fading metrics, or None for those without data."""
+        levels, fades = self.table["signal"].to_numpy(), self.table["fade"].drop_null().to_numpy()
+        return (
+            Signals(np.sort(levels.astype(np.int16))) if len(levels) else None,
+            Fades(float(fades.mean()), float(fades.std())) if len(fades) else None,
         )
 
-    files = [(host, str(path.resolve())) for host, path in captures.items()]
-    found = [written(*file) for file in files]
-    return Heard(
-        sum((one.levels for one in found), Counter()),
-        {host: count for one in found for host, count in one.damaged.items()},
-        {host: why for one in found for host, why in one.without.items()},
-        {host: span for one in found for host, span in one.spans.items()},
-        tuple(sum(one.fades[k] for one in found) for k in range(3)),
-        frozenset(sender for one in found for sender in one.strangers),
-        tuple(doubt for one in found for doubt in one.doubts),
+
+def read_signals(run: Run) -> SignalResult:
+    """Read the signals in the captures of a run's hosts, without Spark. Raises OSError."""
+    if run.world in ETHERNET_WORLDS:
+        return SignalResult(SCHEMA.empty_table(), [])
+    captures = CaptureSet.of_run(run)
+    tables, warnings = [_RECEIVED.empty_table()], list(check_skipped(captures))
+    for capture in captures.captures:
+        key = f"captures/{capture.path.name}"
+        if capture.host is None or capture.host not in run.hosts:
+            message = "not named after a host of the run, so only `roamcast frames` reads it"
+            warnings.append(Diagnostic("capture-info", key, message))
+            continue
+        reader = _SignalReader(capture.host, run.began or 0.0)
+        tables.append(reader.read(capture.path))
+        warnings += reader.check(key, tables[-1], run)
+    received = pa.concat_tables(tables)
+    distance = model = np.full(len(received), np.nan)
+    if len(received) and "path_loss" in run.manifest and (run.path / "trace.movements.gz").is_file():
+        distance, model = _path_loss(received, run)
+    derived = (
+        pa.array(values, from_pandas=True) for values in (distance, model, received["signal"].to_numpy() - model)
     )
+    return SignalResult(pa.table([*received.columns, *derived], schema=SCHEMA), warnings)
 
 
-def _with_fades(table: pa.Table, receiver: int, model: fades.Model | None) -> pa.Table:
-    distance = expected = np.full(len(table), np.nan)
-    if model is not None:
-        distance = model.distances(receiver, table["sender"].to_numpy(), table["t"].to_numpy())
-        expected = model.expected(distance) + [model.gains.get(sender, 0.0) for sender in table["sender"].to_pylist()]
-    more = (distance, expected, table["signal"].to_numpy() - expected)
-    return pa.table([*table.columns, *(pa.array(values, mask=np.isnan(values)) for values in more)], schema=SCHEMA)
+class _SignalReader:
+    """Reads one host's capture. A transmitter is identified by its first datagram, and then by its MAC address."""
+
+    def __init__(self, host: int, start: float) -> None:
+        self._host, self._start = host, start
+        self._defects = 0
+        self._own_ids: set[int] = set()  # senders of the datagrams that the capturing radio transmitted
+
+    def read(self, path: AnyPath) -> pa.Table:
+        rows, batches = self._rows(path), []
+        while batch := list(islice(rows, BATCH_ROWS)):
+            batches.append(pa.record_batch(list(zip(*batch, strict=True)), schema=_RECEIVED))
+        return pa.Table.from_batches(batches, _RECEIVED)
+
+    def check(self, key: str, signals: pa.Table, run: Run) -> Iterator[Diagnostic]:
+        if self._defects:
+            message = f"damaged, cut or missing packets in {self._defects:,} places; the readable parts are used"
+            yield problem(key, message, "`roamcast frames` lists the defects")
+        if self._own_ids and self._host not in self._own_ids:
+            owners = enumerate_briefly(sorted(self._own_ids))
+            yield problem(key, f"captured by the radio of node {owners}", "name the file after that node")
+        if not len(signals):
+            hint = "capture with --monitor, on a radio that reports signals in dBm"
+            yield problem(key, "no frame from another host has a signal strength", hint)
+            return
+        yield from check_placeholders(key, signals["signal"].unique().to_pylist())
+        yield from check_time_span(key, signals["t"].to_numpy().min(), signals["t"].to_numpy().max(), run.ended)
+        if outsiders := sorted(set(signals["sender"].unique().to_pylist()) - run.hosts.keys()):
+            yield problem(key, f"the signals include nodes that are not in this run ({enumerate_briefly(outsiders)})")
+
+    def _rows(self, path: AnyPath) -> Iterator[tuple[float | None, ...]]:
+        nodes: dict[str, int] = {}  # by MAC address
+        for packet in read_packets(FileSplit(path)):
+            self._defects += packet.error not in (None, pcapng.FILTERED, pcapng.RECEIVE_ERROR)
+            if packet.link_type != RADIOTAP or packet.length is None or packet.error:
+                continue
+            frame = decode_headers(RADIOTAP, packet.length, packet.data)
+            is_snapped = len(packet.data) < packet.length  # an error, but the signal is intact
+            if frame.error and not is_snapped or frame.station is None:
+                continue
+            if (sender := _identify(frame, nodes.get(frame.station))) is None:
+                continue
+            nodes[frame.station] = sender
+            if frame.signal is None:
+                if frame.is_own:
+                    self._own_ids.add(sender)
+            elif sender != self._host and packet.time is not None:  # a host's second radio hears its first
+                yield self._host, sender, packet.time / 1e9 - self._start, frame.signal, frame.rate, frame.air_bytes
 
 
-def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
-    """Notes on captures that are damaged, hold no signals after all, or were made at another time than the run."""
-    notes = [
-        f"the capture of host {host} is damaged or cut in {count:,} place{'s' if count > 1 else ''}: the readable "
-        "parts are used; packets that the capturing host missed count as such places, and `roamcast frames` lists all"
-        for host, count in sorted(found.damaged.items())
-    ]
-    notes += [
-        f"the capture of host {host} has no signals: none of its frames {why}"
-        for host, why in sorted(found.without.items())
-    ]
-    notes += found.doubts
-    if count := sum(frames for level, frames in found.levels.items() if headers.is_placeholder(level)):
-        notes.append(f"the captures have {count:,} frames {headers.PLACEHOLDER}")
-    if found.strangers:
-        notes.append(f"the signals include frames from nodes that are not in this run: {some(sorted(found.strangers))}")
-    return notes + [
-        f"the capture of host {host} was made from {first:,.0f} to {last:,.0f} s of the run, which "
-        f"ended at {ended:g} s: its clock was wrong, or it covers other times too; its signals are "
-        "counted anyway"
-        for host, (first, last) in sorted(found.spans.items())
-        if last > ended + ASTRAY or first < -ASTRAY
-    ]
-
-
-def facts(found: Heard | None) -> Signals | None:
-    """None where no capture tells signals."""
-    if found is None or not found.levels:
-        return None
-    levels = sorted(found.levels)
-    return Signals(np.repeat(np.array(levels, dtype=np.int16), [found.levels[level] for level in levels]))
-
-
-def fade_facts(found: Heard | None) -> Fades | None:
-    """None where no signal could be compared with a model."""
-    if found is None or not found.fades[0]:
-        return None
-    count, total, squares = found.fades
-    return Fades(total / count, math.sqrt(max(squares / count - (total / count) ** 2, 0.0)))
-
-
-def heard(receiver: int, path: Path, began: float) -> Read:
-    """The rows of one capture. Raises OSError."""
-    rows: list[Row] = []
-    stations: dict[str, int] = {}
-    sent_as: set[int] = set()  # the ids in what the capturing radio sent
-    seen: Counter[bytes] = Counter()  # headers of datagrams that it received, without the radio's retries
-    interfaces: set[int] = set()  # of its rows
-    damaged = filtered = timeless = furthest = 0  # `furthest`: how many of NEEDS the best frame met
-    for packet in pcap.packets(pcap.parts(path, sys.maxsize)[0]):
-        damaged += packet.fault not in (None, pcapng.FILTERED)
-        filtered += packet.fault == pcapng.FILTERED
-        if packet.link != headers.RADIOTAP:
-            continue
-        found = headers.read(packet.link, packet.length or 0, packet.data)
-        snapped = packet.fault is None and len(packet.data) < (packet.length or 0)  # its signal is there all the same
-        unexplained = found.fault not in (None, headers.DAMAGED, headers.BAD_PLCP) and not snapped  # by the air
-        damaged += packet.fault is None and (unexplained or str(found.fault).startswith("radiotap"))
-        timeless += packet.fault is None and packet.time is None and found.signal is not None
-        furthest = max(furthest, 1 if found.signal is None else 2 if packet.time is None else 3)
-        if packet.fault == pcapng.GARBLED:
-            continue
-        is_sent = found.failed is not None and found.signal is None and found.kind != headers.RELAYED
-        if is_sent and (sender := _sender(found, receiver)) is not None:
-            sent_as.add(sender)
-        if (found.fault and not snapped) or found.station is None or found.signal is None or packet.time is None:
-            continue  # an acknowledgement names no sender; what the radio sent itself has no signal
-        if found.kind != headers.RELAYED and (sender := _sender(found, stations.get(found.station))) is not None:
-            stations[found.station] = sender
-            if found.payload and not found.retry and sender != receiver:
-                seen[found.payload[: datagrams.HEADER.layout.size]] += 1
-        if stations.get(found.station, receiver) != receiver:  # a host's second radio hears the first, at its antenna
-            rows.append(
-                (receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate, found.air or 0)
-            )
-            interfaces.add(packet.interface)
-    partial = _partial(receiver, timeless, bool(filtered), len(interfaces)) if rows else ()
-    return Read(rows, damaged, NEEDS[furthest], (*_doubts(receiver, sent_as, seen), *partial))
-
-
-def _partial(receiver: int, timeless: int, filtered: bool, interfaces: int) -> Iterator[str]:
-    """Notes on signals that are not simply all that one radio received."""
-    its = f"the capture of host {receiver}"
-    if timeless:
-        yield f"{its} has {timeless:,} frames without a time: their signals are left out"
-    if filtered:
-        yield f"{its} was made with a capture filter: the signals lack what it left out"
-    if interfaces > 1:
-        yield f"{its} has signals from {interfaces} interfaces: all count as that host's"
-
-
-def _doubts(receiver: int, sent_as: set[int], seen: Counter[bytes]) -> Iterator[str]:
-    if sent_as and receiver not in sent_as:
-        yield (
-            f"the capture of host {receiver} was made by the radio of node {some(sorted(sent_as))}, by the frames that "
-            f"it sent: its signals count as host {receiver}'s; name it after that node"
-        )
-    least, share = LEAST_AGAIN
-    if (again := seen.total() - len(seen)) >= max(least, share * seen.total()):
-        yield (
-            f"the capture of host {receiver} repeats {again:,} of its {seen.total():,} datagrams although no radio "
-            "retransmitted them, as happens in merged captures: the signals count every copy"
-        )
-
-
-def _sender(found: headers.Layers, known: int | None) -> int | None:
-    """Who sent the datagram of ours in a frame; None for any other frame. A device may restart with another id than the
-    `known` one. Only then is the datagram read whole, which takes long."""
-    if found.payload is None or found.ports is None or datagrams.PORT not in found.ports:
-        return None
-    if known is not None and datagrams.claimed_sender(found.payload) == known:
+def _identify(frame: Headers, known: int | None) -> int | None:
+    """Return the transmitting node. Decoding is slow, so it runs only if a datagram contradicts the `known` node."""
+    if frame.kind == RELAYED or frame.payload is None or datagrams.claimed_sender(frame.payload) == known:
         return known
-    try:
-        datagram = datagrams.read(found.payload)
-    except datagrams.Malformed:
-        return None
-    return None if datagram is None else datagram.sender
+    datagram, _ = extract_datagram(frame, with_fields=False)
+    return datagram.sender if datagram else known
+
+
+def _path_loss(received: pa.Table, run: Run) -> tuple[np.ndarray, np.ndarray]:
+    """Return each frame's distance (m) and mean signal (dBm), by the log-distance model in the run's manifest."""
+    from roamcast import mobility
+
+    with local_copy(run.path / "trace.movements.gz") as trace:
+        trajectories = mobility.read(trace, "bonnmotion").trajectories
+    times, senders = received["t"].to_numpy(), received["sender"].to_numpy()
+
+    def positions(hosts: np.ndarray) -> np.ndarray:
+        points = np.full((trajectories[0].points.shape[1], len(hosts)), np.nan)
+        for host, trajectory in enumerate(trajectories):
+            rows = hosts == host
+            points[:, rows] = [np.interp(times[rows], trajectory.times, axis) for axis in trajectory.points.T]
+        return points
+
+    distance = np.linalg.norm(positions(senders) - positions(received["receiver"].to_numpy()), axis=0)
+    model = run.manifest["path_loss"]
+    signal = model["signal"] - 10.0 * model["exponent"] * np.log10(np.maximum(distance / model["distance"], 1.0))
+    for host, power in run.per_host("tx_power").items():
+        signal[senders == host] += power - run.scenario["radio"]["tx_power"]
+    return distance, signal

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from roamcast.analysis.captures import pcap
+from roamcast.analysis.captures.files import capture_name
 from roamcast.util.checksums import (
     CHECKSUM_KEY,
     CHUNK,
@@ -78,7 +78,7 @@ def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> di
     gone = [name for name, now in found.items() if now is None and name not in packed]
     # a field's captures are copied in later, and so may a sniffer's be, whose name is no number
     captures = [] if manifest.get("world") == "field" else sorted(path.glob("captures/*"))
-    files = (*logs, *(file for file in captures if pcap.name_of(file).isdecimal()))
+    files = (*logs, *(file for file in captures if capture_name(file.name).isdecimal()))
     read = [file.relative_to(path).as_posix() for file in files]
     told = {
         "changed": [name for name, now in found.items() if now not in (None, written[name])]

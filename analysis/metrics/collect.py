@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from roamcast.analysis.captures import signal
 from roamcast.analysis.metrics import overhead, recovery, registry
 from roamcast.analysis.metrics.aggregate import Breakdown
 from roamcast.analysis.metrics.facts import (
@@ -103,8 +102,7 @@ def _facts(whole: RunResult) -> list[object]:
         ),
         whole.healed,
         overhead.protocol_facts(whole.ingest.counts, whole.sent),
-        signal.facts(whole.heard),
-        signal.fade_facts(whole.heard),
+        *whole.signals.facts(),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
         recovery.facts(whole.recoveries, whole.sent),
     ]

@@ -1,54 +1,46 @@
-"""The Spark data source `pcap`: captures as a DataFrame with the columns of analysis/captures/decode.py.
+"""The Spark data source `pcap`: captures as a DataFrame with the columns of `captures.decode.COLUMNS`.
 
-    from roamcast.analysis.captures import source
-    from roamcast.analysis.spark.session import session
-    spark = session()
-    source.register(spark)
-    frames = spark.read.format("pcap").load("captures")  # a file, or all captures in a folder
+    pcap_source.register(spark)
+    frames = spark.read.format("pcap").load("s3://lab/runs/first/captures")  # a file or a folder
 
-What is wrong with a file is in the column `malformed` of its rows; only a path where nothing is, or a folder
-with a capture that would count twice or not at all, raises an error. So does any option.
+Python data sources get no column pruning from Spark, so `.schema(...)` may name a subset of the columns. Defects of a
+file appear in the column `malformed`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
-from typing import Any
+import json
+import weakref
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
 
 import pyarrow as pa
-from pyspark.sql import SparkSession
+from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
-from pyspark.sql.pandas.types import from_arrow_schema
+from pyspark.sql.pandas.types import from_arrow_schema, to_arrow_schema
 from pyspark.sql.types import StructType
 
-from roamcast.analysis.captures import decode
-from roamcast.analysis.captures.pcap import Captured, cut, files, name_of
+from roamcast.analysis.captures import decode, pcap
+from roamcast.analysis.captures.airtime import DefaultRates
+from roamcast.analysis.captures.files import Capture, capture_name, list_captures
+from roamcast.analysis.io.filesystem import as_path
+
+MIN_PARTITION_BYTES = 4 << 20
+_registered: weakref.WeakSet[SparkSession] = weakref.WeakSet()
 
 
-class _Partition(InputPartition):
-    def __init__(self, captured: Captured) -> None:
-        super().__init__(captured)
-        self.captured = captured
+class Scan(NamedTuple):
+    """The captures of one run, and how to read them."""
+
+    run_id: str
+    paths: dict[str, str]  # by capture name
+    rates: Sequence[Any] = ()  # the fields of DefaultRates
+    sent_only: Sequence[int] = ()  # hosts whose datagrams are read only from their own capture
 
 
-class Reader(DataSourceReader):
-    def __init__(self, path: str) -> None:
-        self._path = path
+class PcapDataSource(DataSource):
+    """Options: `path`, or `scans` (a JSON list of `Scan`); `numPartitions`, a hint for inputs of medium size."""
 
-    def partitions(self) -> list[InputPartition]:
-        found, named = files(Path(self._path)), dict[str, Path]()
-        for file in found:
-            if (twin := named.setdefault(name_of(file), file)) != file:
-                raise ValueError(f"{file}: would be one capture with {twin.name}; let them differ before the first dot")
-        return [_Partition(captured) for captured in cut(found)]
-
-    def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        if isinstance(partition, _Partition):
-            yield from decode.batches(partition.captured.part, partition.captured.capture)
-
-
-class Pcap(DataSource):
     @classmethod
     def name(cls) -> str:
         return "pcap"
@@ -56,16 +48,71 @@ class Pcap(DataSource):
     def schema(self) -> StructType:
         return from_arrow_schema(decode.SCHEMA)
 
-    def reader(self, schema: StructType) -> Reader:
-        path = self.options.get("path")
-        if not path:
-            raise ValueError("pcap: no path; give load() a capture, or a folder of captures")
-        if others := sorted(set(self.options) - {"path"}):
-            raise ValueError(f"pcap: found the option {others[0]}, but it has none; give load() the file or folder")
-        return Reader(path)
+    def reader(self, schema: StructType) -> PcapReader:
+        if unknown := sorted(set(self.options) - {"path", "scans", "numpartitions"}):
+            raise ValueError(f"pcap: unknown option {unknown[0]}; give load() one capture or folder")
+        if "scans" in self.options:
+            scans = [Scan(*fields) for fields in json.loads(self.options["scans"])]
+        else:
+            scans = [Scan("", {name: str(path.resolve()) for name, path in _find(self.options.get("path", "."))})]
+        return PcapReader(scans, to_arrow_schema(schema), int(self.options.get("numPartitions", 8)))
+
+
+class PcapReader(DataSourceReader):
+    """Splits large files, and packs small ones into shared partitions."""
+
+    def __init__(self, scans: Sequence[Scan], schema: pa.Schema, parallelism: int) -> None:
+        self._scans, self._schema, self._parallelism = scans, schema, parallelism
+
+    def partitions(self) -> list[InputPartition]:
+        splits, sizes = [], []
+        for index, scan in enumerate(self._scans):
+            for name, location in scan.paths.items():
+                path = as_path(location)
+                size = path.stat().st_size
+                for split in pcap.split_file(path, size):
+                    splits.append((index, name, split))
+                    sizes.append((split.end or size) - split.start)
+        target = min(max(sum(sizes) // self._parallelism + 1, MIN_PARTITION_BYTES), pcap.SPLIT_BYTES)
+        # Keeping the order keeps a run's captures together, so that they share the cache of decoded datagrams.
+        partitions: dict[int, InputPartition] = {}
+        position = 0
+        for item, size in zip(splits, sizes, strict=True):
+            partitions.setdefault((position + size // 2) // target, InputPartition([])).value.append(item)
+            position += size
+        return list(partitions.values())
+
+    def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
+        decoded = pa.schema([field for field in self._schema if field.name != "run_id"])
+        for index, name, split in partition.value:
+            scan, packets = self._scans[index], pcap.read_packets(split)
+            if scan.sent_only:
+                packets = decode.drop_senders(packets, {host for host in scan.sent_only if str(host) != name})
+            for batch in decode.decode_frames(packets, name, DefaultRates(*scan.rates), decoded):
+                yield batch.append_column("run_id", pa.repeat(scan.run_id, len(batch))).select(self._schema.names)
 
 
 def register(spark: SparkSession) -> None:
-    """From here on the session knows the format `pcap`."""
-    kind: Any = Pcap
-    spark.dataSource.register(kind)
+    """Make the format `pcap` available in a session."""
+    if spark not in _registered:
+        spark.dataSource.register(PcapDataSource)
+        _registered.add(spark)
+
+
+def read_scans(spark: SparkSession, scans: Sequence[Scan], schema: pa.Schema, parallelism: int) -> DataFrame:
+    """Return the frames of many runs: `run_id`, then the columns of `schema`."""
+    register(spark)
+    reader = spark.read.format("pcap").schema(from_arrow_schema(pa.schema([("run_id", pa.string()), *schema])))
+    return reader.load(scans=json.dumps(scans), numPartitions=parallelism)
+
+
+def _find(location: str) -> list[Capture]:
+    path = as_path(location)
+    if path.is_file():
+        return [Capture(capture_name(path.name), path)]
+    captures, skipped = list_captures(path)
+    if skipped:
+        raise ValueError(f"{path / skipped[0]}: a second copy or an unsupported extension; rename, unpack or move it")
+    if not captures:
+        raise FileNotFoundError(f"{path}: no captures; give a file, or a folder with .pcap, .pcapng or .cap files")
+    return captures

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
@@ -64,26 +63,24 @@ def lines(path: Path) -> Iterator[str]:
 
     Raises OSError. Raises ValueError for an empty, truncated or damaged capture, after yielding the readable frames.
     """
-    from roamcast.analysis.captures import pcap as capture
-    from roamcast.analysis.captures import pcapng
+    from roamcast.analysis.captures import pcap
     from roamcast.analysis.captures.reassembly import Reassembler
 
-    part = capture.parts(path, sys.maxsize)[0]
-    if part.form not in ("pcap", "pcapng"):
+    if pcap.format_error(path):
         raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
     empty, reassembler = True, Reassembler()
-    for packet in capture.packets(part):
-        fault = packet.fault or ""
-        if packet.link is not None:
+    for packet in pcap.read_packets(pcap.FileSplit(path)):
+        error = packet.error or ""
+        if packet.link_type is not None:
             empty = False
-            yield _format_frame(packet, packet.link, reassembler)
-        if fault.startswith(("cut:", "gzip:")):
+            yield _format_frame(packet, packet.link_type, reassembler)
+        if error.startswith(("cut:", "gzip:")):
             raise ValueError(
                 f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
             )
-        if fault.startswith(("dropped:", pcapng.FILTERED, pcapng.UNKNOWN, f"block: {pcapng.MISCOUNTED}")):
-            yield f"({fault})"
-        elif packet.link is None:
+        if error.startswith(("dropped:", "filtered:")):
+            yield f"({error})"
+        elif packet.link_type is None:
             raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")
     if empty:
         raise ValueError(f"{path}: a capture without frames")
@@ -91,14 +88,14 @@ def lines(path: Path) -> Iterator[str]:
 
 def _format_frame(packet: Packet, link: int, reassembler: Reassembler) -> str:
     from roamcast.analysis.captures import datagrams, headers
-    from roamcast.analysis.captures.decode import datagram_of
+    from roamcast.analysis.captures.decode import extract_datagram
     from roamcast.emulation.capture import dissect
     from roamcast.topologies.errors import one_line
 
     timestamp = "(no time)"
     if packet.time is not None:
         timestamp = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
-    frame = headers.read(link, packet.length or 0, packet.data, packet.checked, reassembler)
+    frame = headers.decode_headers(link, packet.length or 0, packet.data, packet.has_fcs, reassembler)
     # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
     datagram = frame.payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(frame.payload)
     summary = f"{frame.source} > {frame.destination} {datagram}" if datagram else dissect.summary(link, packet.data)
@@ -111,10 +108,10 @@ def _format_frame(packet: Packet, link: int, reassembler: Reassembler) -> str:
         line += f" (sent {frame.retries + 1} times)"
     if frame.failed:
         line += " (not acknowledged)"
-    if packet.fault:
-        line += f" ({packet.fault})"
+    if packet.error:
+        line += f" ({packet.error})"
     elif len(packet.data) < (packet.length or 0):
         line += f" (only {len(packet.data)} of {packet.length} bytes were captured)"
-    if fault := frame.fault or datagram_of(frame, packet.fault)[1]:  # scapy validates less than a node
-        line += f" (malformed: {fault})"
+    if error := frame.error if packet.error else extract_datagram(frame)[1]:  # scapy validates less than a node
+        line += f" (malformed: {error})"
     return one_line(line)

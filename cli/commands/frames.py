@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import argparse
+from functools import cache
 from pathlib import Path
 
-from roamcast.cli.arguments import add_master, add_verbosity
+from roamcast.cli import spark_options
+from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.console import info, print_report
 from roamcast.cli.errors import UserError
 
@@ -13,9 +15,10 @@ HELP = "show who heard whom, losses and airtime, from captures alone"
 
 
 class Arguments(argparse.Namespace):
-    paths: list[Path]
+    paths: list[str]
     out: Path | None
     master: str | None
+    remote: str | None
     quiet: bool
     verbose: bool
 
@@ -23,7 +26,6 @@ class Arguments(argparse.Namespace):
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "paths",
-        type=Path,
         nargs="+",
         metavar="CAPTURE|RUN",
         help="captures, analysed together, or run directories, each compared with its records",
@@ -31,17 +33,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--out", type=Path, metavar="DIR", help="also write all rows of the tables, as Parquet, into this new folder"
     )
-    add_master(parser)
+    spark_options.add_arguments(parser)
     add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis import AnalysisError, captures
-    from roamcast.node import __version__
+    from roamcast.analysis.captures import commands
+    from roamcast.analysis.errors import AnalysisError
+    from roamcast.analysis.spark.session import get_session
+
+    @cache
+    def session() -> object:
+        spark_options.check(args)
+        info("Reading frames (Spark) ...")
+        return get_session(master=args.master, remote=args.remote)
 
     try:
-        for text in captures.tell(args.paths, __version__, args.out, args.master, info):
-            print_report(text)
+        for line in commands.frames(args.paths, session, args.out):
+            print_report(line)
     except AnalysisError as error:
         raise UserError(str(error)) from None
     return 0

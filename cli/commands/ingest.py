@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import argparse
-from pathlib import Path
+from functools import cache
 
-from roamcast.cli.arguments import add_master, add_verbosity
+from roamcast.cli import spark_options
+from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.console import info, print_report
 from roamcast.cli.errors import UserError
 
@@ -13,29 +14,37 @@ HELP = "read the records and captures of runs into Parquet tables"
 
 
 class Arguments(argparse.Namespace):
-    runs: list[Path]
+    runs: list[str]
     master: str | None
+    remote: str | None
     quiet: bool
     verbose: bool
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "A run is not read again unless the content or modification time of its files has changed. `analyse` and "
+        "A run is not read again unless the size or modification time of its files has changed. `sql` and "
         "`frames` reuse the tables."
     )
-    parser.add_argument("runs", type=Path, nargs="+", metavar="RUN", help="run directory, with or without captures")
-    add_master(parser)
+    parser.add_argument("runs", nargs="+", metavar="RUN", help="run directory, with or without captures")
+    spark_options.add_arguments(parser)
     add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis import AnalysisError, captures
-    from roamcast.node import __version__
+    from roamcast.analysis.captures import commands
+    from roamcast.analysis.errors import AnalysisError
+    from roamcast.analysis.spark.session import get_session
+
+    @cache
+    def session() -> object:
+        spark_options.check(args)
+        info("Ingesting (Spark) ...")
+        return get_session(master=args.master, remote=args.remote)
 
     try:
-        for report in captures.ingest(args.runs, __version__, args.master, info):
-            print_report(report)
+        for line in commands.ingest(args.runs, session):
+            print_report(line)
     except AnalysisError as error:
         raise UserError(str(error)) from None
     return 0

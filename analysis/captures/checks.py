@@ -1,0 +1,192 @@
+"""Warnings about captures whose numbers may mislead, and about network misconfigurations that captures reveal."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from os.path import commonprefix
+from typing import Any
+
+import pyarrow as pa
+
+from roamcast.analysis.captures.files import Capture, CaptureSet
+from roamcast.analysis.captures.headers import ENCRYPTED, LOOPBACK, MONITOR, RELAYED, is_placeholder
+from roamcast.analysis.captures.links import MAX_CLOCK_OFFSET, SEQUENCE_MODULUS
+from roamcast.analysis.captures.summary import CaptureSummary, Row
+from roamcast.analysis.quality.messages import enumerate_briefly
+from roamcast.diagnostics import Diagnostic
+
+MIN_PAUSE = 30.0  # s without any frame, in which a sniffer may not have listened
+TIME_MARGIN = 5.0  # s by which a capture may extend beyond its run
+MIN_EVIDENCE = 10  # late or repeated datagrams; fewer may be a driver's glitch
+MIN_DUPLICATE_SHARE = 0.1
+_CAPTURE_LOSSES = {"cut", "dropped", "filtered", "unread"}  # defects of frames that were intact on the air
+_OPAQUE_MESSAGES = {"FRAGMENT", "PART", "HANDED"}  # may hold events, which are not decoded
+
+
+def problem(key: str, message: str, hint: str = "") -> Diagnostic:
+    """Return a warning about the capture `key`."""
+    return Diagnostic("capture-problem", key, message, hint)
+
+
+def check_captures(summary: CaptureSummary) -> list[Diagnostic]:
+    """Return the diagnostics of a capture set."""
+    diagnostics, run = list(check_skipped(summary.captures)), summary.captures.run
+    profiles, links = _group(summary.profile, "capture"), _group(summary.links, "receiver")
+    defects = _group(summary.aggregates["malformed"].to_pylist(), "capture")
+    for capture in summary.captures.captures:
+        if losses := sorted({row["what"] for row in defects[capture.name]} & _CAPTURE_LOSSES):
+            message = f"frames are incomplete or missing ({', '.join(losses)}), and may count as lost on the air"
+            diagnostics.append(problem(capture.name, message))
+        if run and capture.host is not None and capture.host not in run.hosts:
+            hint = "give a sniffer's capture a name that is not a number"
+            diagnostics.append(problem(capture.name, "named after a host that this run does not have", hint))
+        if run is None or run.world == "field" or capture.host is None:  # an emulated world's captures are consistent
+            diagnostics += _check_frames(capture, profiles[capture.name])
+            diagnostics += _check_links(capture.name, links[capture.name], summary.captures)
+            diagnostics += _check_clock(capture, links[capture.name], profiles[capture.name])
+    return [*diagnostics, *_check_sniffers(summary), *_check_network(summary), *_check_coverage(summary)]
+
+
+def check_skipped(captures: CaptureSet) -> Iterator[Diagnostic]:
+    """Warn about captures that are not read."""
+    if captures.skipped:
+        message = f"skipped as second copies or for their extensions: {enumerate_briefly(captures.skipped)}"
+        yield problem("captures", message, "unpack or rename them")
+
+
+def check_placeholders(key: str, signals: Iterable[int | None]) -> Iterator[Diagnostic]:
+    """Warn about signals (dBm) that are not measurements."""
+    if values := sorted({signal for signal in signals if signal is not None and is_placeholder(signal)}):
+        yield problem(key, f"signals of {enumerate_briefly(values)} dBm count, but are probably a driver's placeholder")
+
+
+def check_time_span(key: str, first: float, last: float, duration: float) -> Iterator[Diagnostic]:
+    """Warn about frames from before or after the run. Times are s of the run."""
+    if first < -TIME_MARGIN or last > duration + TIME_MARGIN:
+        message = f"covers {first:,.0f} to {last:,.0f} s of a run of {duration:,.0f} s, and all its frames count"
+        yield problem(key, message, "shift or trim the capture with `editcap`")
+
+
+def check_disagreements(table: pa.Table) -> Iterator[Diagnostic]:
+    """Summarize the table `disagreements`, without its counts by message type."""
+    for what, rows in sorted(_group(table.to_pylist(), "what").items()):
+        if not what.endswith(("messages sent", "bytes sent")):
+            records, frames = _sum(rows, "records"), _sum(rows, "frames")
+            message = f"frames and records disagree about {what} (nodes {_nodes(rows, 'node')})"
+            yield problem("", f"{message}: {records:,} recorded, {frames:,} captured", "see `roamcast frames`")
+
+
+def _check_frames(capture: Capture, profile: list[Row]) -> Iterator[Diagnostic]:
+    name, ours = capture.name, [row for row in profile if row["sender"] is not None]
+    if not ours:
+        yield problem(name, "no frame holds a Roamcast datagram", "check the channel, the interface and the time")
+    if count := sum(row["frames"] for row in profile if row["kind"] == ENCRYPTED):
+        yield problem(name, f"{count:,} frames are encrypted, so any datagrams in them count as foreign traffic")
+    if count := sum(row["frames"] for row in ours if row["kind"] == RELAYED):
+        yield problem(name, f"{count:,} datagrams have the signal of the access point or mesh point that relayed them")
+    if len(interfaces := {row["interface"] for row in profile if row["kind"] not in (LOOPBACK, MONITOR)}) > 1:
+        hint = "extract the radio's frames with `tshark -Y 'frame.interface_id == 0' -w`, or by `sll.ifindex`"
+        yield problem(name, f"frames from {len(interfaces)} interfaces count as one receiver and one channel", hint)
+    if capture.host is None and any(row["link"] == "ethernet" or row["reports"] for row in ours):
+        message = "looks like a host's capture, but is read as a sniffer's, so the host's own datagrams count as heard"
+        yield problem(name, message, "give the run directory, with this file as captures/HOST.pcap")
+
+
+def _check_links(name: str, links: list[Row], captures: CaptureSet) -> Iterator[Diagnostic]:
+    yield from check_placeholders(name, (row[end] for row in links for end in ("signal_min", "signal_max")))
+    duplicates, originals = _sum(links, "duplicates"), _sum(links, "originals")
+    if duplicates >= max(MIN_EVIDENCE, MIN_DUPLICATE_SHARE * originals):
+        message = f"repeats {duplicates:,} of its {originals:,} datagrams without a radio retry, and every copy counts"
+        yield problem(name, message, "give the original captures instead of a merged one")
+    if nodes := _nodes(row for row in links if row["ambiguous_gaps"]):
+        message = f"`beacons_missed` may be too low by multiples of {SEQUENCE_MODULUS} (nodes {nodes})"
+        yield problem(name, message, "capture for longer")
+    if (run := captures.run) and (timed := [row for row in links if row["first"] is not None]):
+        yield from check_time_span(name, *_span(timed), run.duration)
+        if nodes := _nodes(row for row in timed if row["sender"] not in run.hosts):
+            yield problem(name, f"the tables include nodes that are not in this run ({nodes})")
+
+
+def _check_clock(capture: Capture, links: list[Row], profile: list[Row]) -> Iterator[Diagnostic]:
+    name, effect = capture.name, "so `first` and `last` may be off by that much"
+    if _sum(links, "late") > MIN_EVIDENCE:
+        lag = max(row["max_lag"] or 0 for row in links)
+        yield problem(name, f"the clock is up to {lag:,.1f} s ahead of another capture's, {effect}")
+    if (step := max((row["step_back"] or 0 for row in links), default=0)) > MAX_CLOCK_OFFSET:
+        yield problem(name, f"the clock steps back by {step:,.0f} s, {effect}")
+    slots = sorted(_span(rows) for slot, rows in _group(profile, "slot").items() if slot is not None)
+    pause, start = max(((after[0] - before[1], before[1]) for before, after in zip(slots, slots[1:])), default=(0, 0))
+    if pause <= MIN_PAUSE:  # if only a node slept, the sniffer kept hearing the others
+        return
+    if steps := [row["step_ahead"] for row in links if 0 < (row["step_ahead"] or 0) < 2 * pause]:
+        yield problem(name, f"the clock steps ahead by {min(steps):,.0f} s, or all nodes slept, {effect}")
+    elif _sum(links, "beacons_missed"):
+        yield problem(
+            name, f"no frame for {pause:,.0f} s from {start:.0f} s on; the beacons of that time count as lost"
+        )
+
+
+def _check_sniffers(summary: CaptureSummary) -> Iterator[Diagnostic]:
+    if len(channels := summary.distinct("capture", by="frequency")) > 1:
+        message = f"the airtime mixes {len(channels)} channels, in MHz: {_describe(channels)}"
+        yield problem("", message, "keep all sniffers on the network's channel")
+    timed = (row for row in summary.profile if row["slot"] is not None and row["sender"] is not None)
+    spans = {name: _span(rows) for name, rows in sorted(_group(timed, "capture").items())}
+    for name, (start, _) in spans.items():
+        if earlier := [
+            (len(commonprefix([name, other])), end, other) for other, (_, end) in spans.items() if end < start
+        ]:
+            message = f"begins after {max(earlier)[2]} ends, but counts as another receiver"
+            yield problem(name, message, "join the pieces of one capture with `mergecap -a`")
+
+
+def _check_network(summary: CaptureSummary) -> Iterator[Diagnostic]:
+    for node, radios in summary.distinct("station", by="sender").items():
+        if len(radios) > 1:
+            yield problem("", f"node {node} sent from {len(radios)} MAC addresses", "give each device its own id")
+    for column, difference, hint in (
+        ("cell", "their ad hoc cell", "see docs/how-to/real-radios.md"),
+        ("authenticated", "using a group key", "give all nodes the same key"),
+        ("broadcast_address", "their broadcast address", "give all nodes the same `family` and subnet"),
+    ):
+        if len(groups := summary.distinct("sender", by=column)) > 1:
+            yield problem("", f"nodes that differ in {difference} do not hear each other: {_describe(groups)}", hint)
+    if conflicts := summary.address_conflicts:
+        message = f"nodes that share an IP address do not hear each other: {_describe(conflicts)}"
+        yield problem("", message, "give each node its own address")
+    if nodes := _nodes(row for row in summary.links if row["counter_conflicts"]):
+        hint = "check that the captures are of one run, and that no node lost its state file"
+        yield problem("", f"different datagrams have the same counter (nodes {nodes})", hint)
+
+
+def _check_coverage(summary: CaptureSummary) -> Iterator[Diagnostic]:
+    if nodes := _nodes(row for row in summary.profile if row["sender"] not in {None, *summary.known_neighborhoods}):
+        message = f"the hidden terminals leave out nodes whose full neighbor list was not captured ({nodes})"
+        yield Diagnostic("capture-info", "", message, "capture for longer")
+    if types := sorted(_OPAQUE_MESSAGES.intersection(summary.aggregates["airtime"]["type"].to_pylist())):
+        message = f"events inside {' and '.join(types)} messages are not decoded, so the counts of events lack them"
+        yield Diagnostic("capture-info", "", message)
+
+
+def _group(rows: Iterable[Row], column: str) -> defaultdict[Any, list[Row]]:
+    groups = defaultdict(list)
+    for row in rows:
+        groups[row[column]].append(row)
+    return groups
+
+
+def _sum(rows: list[Row], column: str) -> int:
+    return sum(row[column] or 0 for row in rows)
+
+
+def _span(rows: list[Row]) -> tuple[float, float]:
+    return min(row["first"] for row in rows), max(row["last"] for row in rows)
+
+
+def _nodes(rows: Iterable[Row], column: str = "sender") -> str:
+    return enumerate_briefly(sorted({row[column] for row in rows}))
+
+
+def _describe(groups: Mapping[Any, set[Any]]) -> str:
+    return enumerate_briefly(f"{key} ({enumerate_briefly(sorted(members))})" for key, members in groups.items())

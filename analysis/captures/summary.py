@@ -1,0 +1,144 @@
+"""The collected tables of one capture set, and the hidden terminals that follow from them.
+
+These tables grow with the number of links, not of frames.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import combinations
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from roamcast.analysis.captures.files import CaptureSet
+
+Row = dict[str, Any]
+DELIVERED, UNRECORDED = "events delivered from other hosts", "datagrams of a node without records"
+_HEARING = (
+    *("receiver", "sender", "frames", "signal_median", "signal_weak", "beacons", "beacons_missed", "loss"),
+    *("datagrams", "datagrams_missed", "said", "first", "last"),
+)
+_CHANNELS = pa.schema(
+    dict.fromkeys(("sender", "receiver", "messages", "transmissions", "again"), pa.int64())
+    | {"share": pa.float64(), "radio_retries": pa.int64()}
+)
+_HIDDEN = pa.schema({"a": pa.int64(), "b": pa.int64(), "receivers": pa.list_(pa.string())})
+
+
+@dataclass(frozen=True)
+class CaptureSummary:
+    """The results for one capture set. Times are s since the start of the run or, without a run, since 1970."""
+
+    captures: CaptureSet
+    aggregates: Mapping[str, pa.Table]  # by function of `captures.tables`
+
+    @cached_property
+    def tables(self) -> dict[str, pa.Table]:
+        """The tables that `roamcast frames` prints and writes. `disagreements` is absent if nothing was compared."""
+        links = self.aggregates["links"]
+        tables = {
+            "hearing": links.filter(pc.field("frames").is_valid() | pc.field("said").is_valid()).select(_HEARING),
+            "channels": links.filter(pc.field("messages").is_valid()).select(_CHANNELS.names).cast(_CHANNELS),
+            "hidden": self._hidden_terminals(),
+        }
+        names = ("airtime", "rates", "events", "malformed", "disagreements")
+        return tables | {name: self.aggregates[name] for name in names if name in self.aggregates}
+
+    @cached_property
+    def links(self) -> list[Row]:
+        """The rows of `tables.links`."""
+        return list(self.aggregates["links"].to_pylist())
+
+    @cached_property
+    def profile(self) -> list[Row]:
+        """The rows of `tables.profile` for valid frames."""
+        return list(self.aggregates["profile"].filter(pc.field("valid")).to_pylist())
+
+    @property
+    def counts(self) -> tuple[int, int, int]:
+        """The numbers of all frames, of Roamcast's, and of malformed ones."""
+        malformed = sum(self.aggregates["malformed"]["rows"].to_pylist())
+        ours = sum(row["frames"] for row in self.profile if row["sender"] is not None)
+        return sum(row["frames"] for row in self.profile) + malformed, ours, malformed
+
+    @cached_property
+    def beaconing(self) -> set[int]:
+        """The nodes of which a beacon was captured."""
+        return {row["sender"] for row in self.links if row["beacons_sent"]}
+
+    @cached_property
+    def known_neighborhoods(self) -> set[int]:
+        """The nodes whose neighbors are all known, from their beacons or their own capture."""
+        listed = Counter(row["receiver"] for row in self.links if row["said"])
+        reports = (row for row in self.links if row["neighbors"] is not None)
+        nodes = {row["sender"] for row in reports if row["neighbors"] <= listed[row["receiver"]]}
+        active = self.distinct("sender", by="capture")
+        return nodes | {host for host in self.captures.hosts if str(host) in active}
+
+    @cached_property
+    def address_conflicts(self) -> dict[str, set[int]]:
+        """The nodes of each IP address that several nodes used on different radios."""
+        radios, nodes = self.distinct("station", by="source"), self.distinct("sender", by="source")
+        return {address: nodes[address] for address in radios if len(radios[address]) > 1 and len(nodes[address]) > 1}
+
+    def distinct(self, column: str, by: str) -> dict[Any, set[Any]]:
+        """Return the values of a profile column for each value of another, in sorted order and without nulls."""
+        values = defaultdict(set)
+        for row in self.profile:
+            if row[by] is not None and row[column] is not None:
+                values[row[by]].add(row[column])
+        return dict(sorted(values.items()))
+
+    def _hidden_terminals(self) -> pa.Table:
+        """Return the pairs a < b that are known never to have heard each other, although a receiver heard both."""
+        # Only neighbors open a channel, even if no captured beacon lists them.
+        met = {
+            (row["receiver"], row["sender"]) for row in self.links if row["frames"] or row["said"] or row["messages"]
+        }
+        receivers = defaultdict(set)
+        for row in self.links:
+            if (row["frames"] or row["said"]) and row["sender"] in self.known_neighborhoods:
+                receivers[row["sender"]].add(row["receiver"])
+        settings = [self.distinct(column, by="sender") for column in ("cell", "authenticated", "broadcast_address")]
+
+        def could_hear(a: int, b: int) -> bool:
+            return (
+                not self.beaconing.isdisjoint((a, b))  # two roaming clients send only to their brokers
+                and not any(nodes >= {a, b} for nodes in self.address_conflicts.values())
+                and all(values[a] & values[b] for values in settings if a in values and b in values)
+            )
+
+        rows = [
+            {"a": a, "b": b, "receivers": sorted(shared, key=lambda name: (len(name), name))}
+            for a, b in combinations(sorted(receivers), 2)
+            if (shared := receivers[a] & receivers[b])
+            and met.isdisjoint([(str(a), b), (str(b), a)])
+            and could_hear(a, b)
+        ]
+        return pa.Table.from_pylist(rows, _HIDDEN)
+
+
+def select_run(table: pa.Table, captures: CaptureSet) -> pa.Table:
+    """Return one capture set's rows of an aggregate, with `first` and `last` converted from ns to the run's time."""
+    table = table.filter(pc.field("run_id") == captures.run_id).drop_columns("run_id")
+    start = round(1e9 * (captures.run and captures.run.began or 0.0))
+    for index, name in enumerate(table.column_names):
+        if name in ("first", "last"):
+            elapsed = pc.subtract(table[name], start).cast(pa.float64(), safe=False)
+            table = table.set_column(index, name, pc.divide(elapsed, 1e9))
+    return table
+
+
+def relevant_disagreements(table: pa.Table, captures: CaptureSet) -> pa.Table:
+    """Keep the counts of the hosts that have a capture, and the datagrams of the nodes that left no records."""
+    recorded = captures.run.hosts.keys() - set(captures.run.silent) if captures.run else set()
+    hosts = captures.hosts
+    keep = [
+        row["node"] not in recorded if row["what"] == UNRECORDED else row["node"] in hosts for row in table.to_pylist()
+    ]
+    return table.filter(pa.array(keep, pa.bool_()))

@@ -1,0 +1,101 @@
+"""Run the DataFrames of `captures.tables`. The number of jobs does not grow with the number of runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack
+
+import pyarrow as pa
+import pyarrow.compute as pc
+from pyspark import StorageLevel, TaskContext
+from pyspark.sql import DataFrame, SparkSession
+
+from roamcast.analysis.captures import store, tables
+from roamcast.analysis.captures.files import CaptureSet
+from roamcast.analysis.captures.summary import CaptureSummary, relevant_disagreements, select_run
+from roamcast.analysis.io.schema import arrow_schema
+from roamcast.util.stages import stage
+
+_RECORDS = {"traffic": ("node", "datagrams_sent", "sent"), "delivered": ("node", "event")}
+
+
+def summarize(spark: SparkSession, sets: Sequence[CaptureSet], max_events: int | None = None) -> list[CaptureSummary]:
+    """Aggregate capture sets in one plan, and compare those of analysed runs with their records.
+
+    `max_events` keeps only the earliest rows of each set's `events`, the one table that grows with a run's length.
+    """
+    with ExitStack() as stack:
+
+        def persist(table: DataFrame) -> DataFrame:
+            stack.callback(table.unpersist)
+            return table.persist(StorageLevel.MEMORY_AND_DISK)
+
+        frames = tables.annotate(persist(tables.read_frames(spark, sets)))
+        transmissions, receptions = persist(tables.transmissions(frames)), persist(tables.receptions(frames))
+        events = tables.events(transmissions, receptions)
+        if max_events is not None:
+            rank = "row_number() OVER (PARTITION BY run_id ORDER BY first NULLS LAST, event) AS rank"
+            events = events.selectExpr("*", rank).where(f"rank <= {max_events}").drop("rank")
+        profile = _collect("profile", tables.profile(frames))
+        queries = {
+            "links": tables.links(frames),
+            "airtime": tables.airtime(transmissions),
+            "events": events,
+            # Usually empty, and then not worth a scan.
+            "rates": tables.rates(frames if pc.sum(profile["reports"]).as_py() else frames.limit(0)),
+            "malformed": tables.malformed(frames.limit(0) if pc.all(profile["valid"]).as_py() else frames),
+        }
+        results = {"profile": profile} | {name: _collect(name, query) for name, query in queries.items()}
+        differences = _compare(spark, sets, transmissions, receptions)
+    summaries = []
+    for captures in sets:
+        aggregates = {name: select_run(table, captures) for name, table in results.items()}
+        if captures.run_id in differences:
+            aggregates["disagreements"] = differences[captures.run_id]
+        summaries.append(CaptureSummary(captures, aggregates))
+    return summaries
+
+
+def store_frames(spark: SparkSession, sets: Sequence[CaptureSet]) -> None:
+    """Write the frames of runs into their own tables, uncommitted. Tasks write through pyarrow, which reaches S3."""
+    targets = {captures.run_id: store.own_tables(captures) for captures in sets}
+
+    def write(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        task = TaskContext.get()
+        assert task is not None
+        store.write_partition(batches, targets, task.partitionId())
+        yield from ()
+
+    _collect("stored frames", tables.read_frames(spark, sets).mapInArrow(write, "unused int"))
+
+
+def check_stored(spark: SparkSession, sets: Sequence[CaptureSet]) -> tuple[pa.Table, dict[str, pa.Table]]:
+    """Return (run_id, frames, malformed) of the output of `store_frames`, and the disagreements by run id."""
+    frames = tables.annotate(tables.read_stored(spark, sets))
+    counts = _collect("counts", tables.counts(frames))
+    return counts, _compare(spark, sets, tables.transmissions(frames), tables.receptions(frames))
+
+
+def _compare(
+    spark: SparkSession, sets: Sequence[CaptureSet], transmissions: DataFrame, receptions: DataFrame
+) -> dict[str, pa.Table]:
+    """Return the disagreements of each analysed run that has complete captures of its hosts."""
+    sets = [
+        captures
+        for captures in sets
+        if captures.run and captures.hosts and not captures.is_truncated
+        if store.own_tables(captures).is_current(captures.run)
+    ]
+    if not sets:
+        return {}
+    records = (
+        tables.read_stored(spark, sets, kind, pa.schema(map(arrow_schema(kind).field, columns)))
+        for kind, columns in _RECORDS.items()
+    )
+    rows = _collect("disagreements", tables.disagreements(transmissions, receptions, *records))
+    return {captures.run_id: relevant_disagreements(select_run(rows, captures), captures) for captures in sets}
+
+
+def _collect(name: str, query: DataFrame) -> pa.Table:
+    with stage(f"captures: {name}"):
+        return query.toArrow()
