@@ -1,40 +1,41 @@
-"""The charts of the report: SVG that takes its colors from the page, and the numbers that it draws as CSV.
+"""The charts of the HTML reports, each as inline SVG and as CSV.
 
-Matplotlib draws; each color it is given is a stand-in that becomes a CSS variable afterwards, so that
-one drawing serves light and dark pages. Text stays text: it can be selected and read aloud.
+Matplotlib draws with placeholder colors that are then replaced by CSS variables, so that one drawing serves light and
+dark pages. Margins are fixed, because automatic layout would double the time for a report's charts.
 """
 
 from __future__ import annotations
 
+import html
 import io
 import re
+import textwrap
 import zlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from itertools import cycle
 from typing import Any, NamedTuple
 
 import matplotlib
 import numpy as np
 import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.backends.backend_svg import FigureCanvasSVG
+from matplotlib.figure import Figure
+from matplotlib.ticker import MaxNLocator, PercentFormatter
 
-matplotlib.use("svg")
-from matplotlib.axes import Axes  # noqa: E402  the backend must be chosen first
-from matplotlib.figure import Figure  # noqa: E402
+from roamcast.analysis.report.text import format_seconds
+from roamcast.analysis.stats.confidence import estimate
 
-from roamcast.analysis.report.text import seconds  # noqa: E402
-from roamcast.analysis.stats.confidence import Estimate  # noqa: E402
-
-INK, FAINT, GRID = "#010101", "#020202", "#030303"
-MAIN, BOUND, WARM, QUIET = "#0a0101", "#0a0202", "#0a0303", "#0a0404"
-SIDES = ("#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#4aa3a2", "#8b93a1")  # more colors, as the map has them
-_VARIABLES = {
-    INK: "--ink",
-    FAINT: "--faint",
-    GRID: "--rule",
-    MAIN: "--main",
-    BOUND: "--bound",
-    WARM: "--warm",
-    QUIET: "--quiet",
+WIDTH = 5.4  # inches
+MAX_MESSAGE_TYPES = 12
+_PLACEHOLDERS = {
+    name: f"#0a010{index}" for index, name in enumerate(("ink", "faint", "rule", "main", "bound", "warm", "bad"))
 }
+INK, FAINT, GRID, MAIN, BOUND, WARM, BAD = _PLACEHOLDERS.values()
+GROUP_COLORS = (MAIN, WARM, "#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#4aa3a2", "#8b93a1")
+_QUANTILES = np.arange(101) / 100
+_GUIDE: dict[str, Any] = {"color": FAINT, "linewidth": 0.8, "linestyle": (0, (3, 3))}
 _STYLE: dict[Any, Any] = {
     "svg.fonttype": "none",
     "svg.hashsalt": "roamcast",
@@ -56,341 +57,255 @@ _STYLE: dict[Any, Any] = {
     "text.color": INK,
     "legend.frameon": False,
     "legend.fontsize": 9,
-    "axes.labelsize": 10,
     "lines.linewidth": 1.8,
+    "axes.titley": 1.0,  # skips the automatic placement
+    "text.parse_math": False,
 }
 
 
 class Chart(NamedTuple):
-    svg: str  # an element
-    csv: str  # a column for each thing drawn
+    """An `svg` element, and the plotted data as `csv`."""
+
+    svg: str
+    csv: str
 
 
-def ceiling(values: np.ndarray) -> float | None:
-    """Where to end an axis that a few high values, as at the start of a run, would flatten for all others; None:
-    nowhere."""
+def axis_limit(values: np.ndarray) -> float | None:
+    """Return an upper limit that clips a short spike, as at the start of a run, or None if there is no spike."""
     if not len(values):
         return None
-    usual, most = max(float(np.percentile(values, 98)), 1.0), float(np.max(values))
-    return max(1.25 * usual, usual + 1.2) if most > 2.5 * usual else None  # of small counts one more fits
+    typical = max(float(np.percentile(values, 98)), 1.0)
+    return max(1.25 * typical, typical + 1.2) if values.max() > 2.5 * typical else None
 
 
-def _chart(draw: Callable[[Axes], None], label: str, numbers: dict[str, Any], height: float = 2.6) -> Chart:
-    """`numbers`: column -> what is drawn."""
-    return Chart(_svg(draw, label, height=height), pd.DataFrame(numbers).to_csv(index=False, lineterminator="\n"))
-
-
-def _svg(draw: Callable[[Axes], None], label: str, width: float = 5.4, height: float = 2.6) -> str:
-    """The SVG element that `draw(axes)` makes; `label` says in words what it shows."""
-    with matplotlib.rc_context(_STYLE):
-        figure = Figure(figsize=(width, height), layout="constrained")
-        axes = figure.subplots()
-        draw(axes)
-        out = io.StringIO()
-        figure.savefig(out, format="svg", transparent=True, metadata={"Date": None})
-    text = out.getvalue()
-    text = text[text.index("<svg") :]
-    for stand_in, variable in _VARIABLES.items():
-        text = text.replace(stand_in, f"var({variable})")
-    text = re.sub(r"<metadata>.*?</metadata>", "", text, flags=re.S)
-    text = re.sub(r"font: ([^;\"']*?)(\d+(?:\.\d+)?px) [^;\"]*", r"font: \1\2 system-ui, sans-serif", text)
-    # ids must differ between the drawings of one page
-    salt = f"f{zlib.crc32(label.encode()):x}-"
-    text = re.sub(r'\bid="', f'id="{salt}', text)
-    text = re.sub(r"url\(#", f"url(#{salt}", text)
-    text = re.sub(r'href="#', f'href="#{salt}', text)
-    text = re.sub(r'width="[\d.]+pt" height="[\d.]+pt"', "", text, count=1).replace("<svg ", '<svg class="chart" ', 1)
-    return text.replace("<svg ", f'<svg role="img" aria-label="{label}" ', 1)
-
-
-def _legend(axes: Axes) -> None:
-    """Above the drawing, where no curve is."""
-    axes.legend(loc="lower left", bbox_to_anchor=(0.0, 1.0), ncols=2, borderaxespad=0.2)
-
-
-def _cut_off(axes: Axes, where: str) -> None:
-    axes.text(1.0, 1.03, f"cut off {where}", transform=axes.transAxes, ha="right", fontsize=9, color=FAINT)
-
-
-def _steps(shares: pd.Series, width: float) -> tuple[np.ndarray, np.ndarray]:
-    """A line through shares by the start of their bins (s). It breaks where no event was expected, or one loss would
-    seem to last until the next event."""
-    at, values = shares.index.to_numpy(float), shares.to_numpy(float)
-    breaks = 2 * (np.flatnonzero(np.diff(at) > 1.5 * width) + 1)
-    x, y = np.column_stack((at, at + width)).ravel(), np.repeat(values, 2)
-    return np.insert(x, breaks, x[breaks - 1]), np.insert(y, breaks, np.nan)
-
-
-def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, float], bounded: bool) -> Chart:
-    """Delivery ratio and bound of the events published in each bin."""
-
-    def draw(axes: Axes) -> None:
-        counts = bins.set_index("bin")
-        if bounded:
+def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, float], has_bound: bool) -> Chart:
+    """Draw the delivery ratio and the bound by time of publication, in bins of `width` seconds."""
+    counts = bins.set_index("bin")[["expected", "delivered", *(["reachable"] if has_bound else [])]].astype(int)
+    with _axes("published at (s)") as axes:
+        if has_bound:
             bound = _steps(counts["reachable"] / counts["expected"], width)
             axes.plot(*bound, color=BOUND, label="physical bound", linewidth=1.4)
-        ratio = _steps(counts["delivered"] / counts["expected"], width)
-        axes.plot(*ratio, color=MAIN, label="delivered in time")
-        axes.fill_between(*ratio, color=MAIN, alpha=0.15, linewidth=0)
-        axes.set(ylim=(0, 1.03), xlim=window, xlabel="published at (s)")
-        axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
+        _plot_shares(axes, *_steps(counts["delivered"] / counts["expected"], width), MAIN, "delivered in time")
+        axes.set_xlim(window)
         _legend(axes)
-
-    columns = ["expected", "delivered", *(["reachable"] if bounded else [])]
-    return _chart(
-        draw,
-        "Delivery ratio and physical bound by time of publication",
-        {"published_from_s": bins["bin"], **{name: bins[name].astype(int) for name in columns}},
-    )
-
-
-def delivery_of_runs(runs: Sequence[tuple[str, str, pd.DataFrame]], width: float) -> Chart:
-    """Delivery ratio by time of publication: a thin line for each run (side, name, bins), a thick one for all of a
-    side."""
-    ratios = pd.DataFrame(
-        {name: (bins["delivered"] / bins["expected"]).set_axis(bins["bin"]) for _, name, bins in runs}
-    ).sort_index()
-    sides = list(dict.fromkeys(side for side, *_ in runs))
-
-    def draw(axes: Axes) -> None:
-        for color, side in zip(_colors(len(sides)), sides, strict=True):
-            for name in (name for of, name, _ in runs if of == side):
-                axes.plot(*_steps(ratios[name], width), color=color, linewidth=0.8, alpha=0.35)
-            counts = (
-                pd.concat([bins.set_index("bin")[["delivered", "expected"]] for of, _, bins in runs if of == side])
-                .groupby(level=0)
-                .sum()
-            )
-            axes.plot(*_steps(counts["delivered"] / counts["expected"], width), color=color, label=side or "all runs")
-        axes.set(ylim=(0, 1.03), xlabel="published at (s)")
-        axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
-        _legend(axes)
-
-    return _chart(
-        draw,
-        "Delivery ratio by time of publication, for each run",
-        {"published_from_s": ratios.index, **{name: ratios[name].to_numpy() for name in ratios}},
-    )
-
-
-def losses_of_runs(runs: Sequence[tuple[str, str, pd.Series]]) -> Chart:
-    """Lost pairs by reason: a dot for each run (side, name, pairs by reason)."""
-    counts = pd.DataFrame({name: of for _, name, of in runs}).fillna(0).astype(int)
-    counts = counts.loc[counts.sum(axis=1).sort_values().index]
-    sides = list(dict.fromkeys(side for side, *_ in runs))
-
-    def draw(axes: Axes) -> None:
-        for place, (color, side) in enumerate(zip(_colors(len(sides)), sides, strict=True)):
-            at = np.arange(len(counts)) - 0.5 * (place - (len(sides) - 1) / 2) / max(1, len(sides))
-            names = [name for of, name, _ in runs if of == side]
-            for name in names:
-                axes.plot(counts[name], at, "o", color=color, markersize=4, alpha=0.6)
-            axes.plot(
-                counts[names].mean(axis=1),
-                at,
-                "|",
-                color=color,
-                markersize=18,
-                markeredgewidth=2.5,
-                label=side or "mean",
-            )
-        axes.set(xlabel="pairs not delivered in time, one dot per run", xlim=(0, None), ylim=(-0.6, len(counts) - 0.4))
-        axes.set_yticks(np.arange(len(counts)), [str(name).replace("_", " ") for name in counts.index])
-        _legend(axes)
-
-    return _chart(
-        draw,
-        "Pairs not delivered in time, by reason, for each run",
-        {"reason": counts.index, **{name: counts[name].to_numpy() for name in counts}},
-    )
-
-
-def spread(name: str, form: str, values: Mapping[str, Mapping[int, float]], means: Mapping[str, Estimate]) -> Chart:
-    """A number of several runs: a dot for each (side -> seed -> value), and the mean with its 95 % interval."""
-    small = all(abs(value) < 1 for of in values.values() for value in of.values())
-    factor, unit = {"share": (100.0, "%"), "seconds": (1000.0, "ms") if small else (1.0, "s")}.get(form, (1.0, ""))
-
-    def draw(axes: Axes) -> None:
-        for place, (color, side) in enumerate(zip(_colors(len(values)), values, strict=True)):
-            at, mean = -place, means[side]
-            axes.plot(
-                [value * factor for value in values[side].values()],
-                [at] * len(values[side]),
-                "o",
-                color=color,
-                markersize=6,
-                alpha=0.55,
-            )
-            if mean.runs > 1:
-                low, high = mean.interval(form)
-                axes.plot([low * factor, high * factor], [at - 0.28] * 2, color=color, linewidth=2.5)
-            axes.plot([mean.mean * factor], [at - 0.28], "D", color=color, markersize=6)
-        axes.set(xlabel=f"{name}{f' ({unit})' if unit else ''}", ylim=(0.5 - len(values) - 0.3, 0.5))
-        axes.set_yticks([-place for place in range(len(values))], [side or "runs" for side in values])
-        axes.grid(axis="y", visible=False)
-        axes.margins(x=0.1)
-        if axes.get_xlim()[0] < 0 <= min((value for of in values.values() for value in of.values()), default=0):
-            axes.set_xlim(left=0)  # what is never negative: an interval runs to the edge
-
-    rows = [(side, seed, value) for side, of in values.items() for seed, value in of.items()]
-    return _chart(
-        draw,
-        f"{name} of each run, and the mean with its 95 % interval",
-        {"side": [row[0] for row in rows], "seed": [row[1] for row in rows], "value": [row[2] for row in rows]},
-        height=1.5 + 0.4 * len(values),
-    )
-
-
-def _colors(sides: int) -> list[str]:
-    """A color for each side, told apart on light and dark pages; the first is the page's own."""
-    return [([MAIN, WARM, *SIDES])[k % (2 + len(SIDES))] for k in range(sides)]
+        data = counts.reset_index(names="published_from_s")
+        return _export(axes, "Delivery ratio and physical bound by time of publication", data)
 
 
 def latency(percentiles: np.ndarray) -> Chart:
-    """The distribution of latency, from percentiles 0 to 100 in s."""
-
-    def draw(axes: Axes) -> None:
-        milliseconds = np.maximum(percentiles * 1000, 0.01)
-        axes.plot(milliseconds, np.arange(101) / 100, color=MAIN)
-        axes.fill_between(milliseconds, np.arange(101) / 100, color=MAIN, alpha=0.15, linewidth=0)
+    """Draw the distribution of latency from its percentiles 0 to 100, in seconds."""
+    milliseconds = np.maximum(percentiles * 1000, 0.01)
+    with _axes("latency (ms)") as axes:
+        _plot_shares(axes, milliseconds, _QUANTILES, MAIN)
         if milliseconds[-1] / milliseconds[1] > 50:
             axes.set_xscale("log")
-            axes.xaxis.set_major_formatter(matplotlib.ticker.FuncFormatter(lambda x, _: f"{x:g}"))
-        for place in (50, 95):
-            axes.axhline(place / 100, color=FAINT, linewidth=0.8, linestyle=(0, (3, 3)))
-            axes.annotate(
-                f"{place} %: {seconds(percentiles[place])}",
-                (milliseconds[place], place / 100),
-                xytext=(8, -13),
-                textcoords="offset points",
-                fontsize=9,
-            )
-            axes.plot([milliseconds[place]], [place / 100], "o", color=MAIN, markersize=5)
-        axes.set(ylim=(0, 1.03), xlabel="latency (ms)")
-        axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
-
-    return _chart(
-        draw,
-        "Cumulative distribution of the latency of delivered events",
-        {"percentile": np.arange(101), "latency_s": percentiles},
-    )
+            axes.xaxis.set_major_formatter("{x:g}")
+            axes.minorticks_off()
+        low, high = axes.xaxis.get_transform().transform(milliseconds[[0, -1]])
+        for percent in (50, 95):
+            point = (milliseconds[percent], percent / 100)
+            axes.axhline(point[1], **_GUIDE)
+            axes.plot(*point, "o", color=MAIN, markersize=5)
+            fits = axes.xaxis.get_transform().transform([point[0]])[0] < low + 0.8 * (high - low)
+            offset, alignment = ((8, -13), "left") if fits else ((-8, 4), "right")
+            label = f"{percent} %: {format_seconds(percentiles[percent])}"
+            axes.annotate(label, point, offset, textcoords="offset points", ha=alignment, fontsize=9)
+        data = {"percentile": range(101), "latency_s": percentiles}
+        return _export(axes, "Cumulative distribution of the latency of delivered events", data)
 
 
 def hops(counts: pd.DataFrame) -> Chart:
-    """How many deliveries took how many hops."""
-
-    def draw(axes: Axes) -> None:
-        axes.bar(counts["hops"].to_numpy(float), counts["expected"].to_numpy(float), color=MAIN, width=0.8)
-        axes.set(xlabel="hops", ylabel="deliveries")
+    """Draw the number of deliveries (`expected`) by `hops`."""
+    data = {"hops": counts["hops"].astype(int), "deliveries": counts["expected"].astype(int)}
+    with _axes("hops", "deliveries") as axes:
+        axes.bar(data["hops"], data["deliveries"], color=MAIN)
         for axis in (axes.xaxis, axes.yaxis):
-            axis.set_major_locator(matplotlib.ticker.MaxNLocator("auto", integer=True, min_n_ticks=1))
+            axis.set_major_locator(MaxNLocator(6, integer=True, min_n_ticks=1))
         axes.grid(axis="x", visible=False)
-
-    return _chart(
-        draw,
-        "Deliveries by number of hops",
-        {"hops": counts["hops"].astype(int), "deliveries": counts["expected"].astype(int)},
-    )
+        return _export(axes, "Deliveries by number of hops", data)
 
 
 def losses(reasons: pd.DataFrame) -> Chart:
-    """Lost pairs by reason."""
-    counts = reasons.groupby("reason")["expected"].sum().sort_values()
-
-    def draw(axes: Axes) -> None:
-        names = [name.replace("_", " ") for name in counts.index]
-        bars = axes.barh(
-            names,
-            counts.to_numpy(float),
-            height=0.7,
-            color=[BOUND if name == "partitioned" else WARM for name in counts.index],
-        )
-        axes.bar_label(bars, fmt="{:,.0f}", padding=4, fontsize=9)
-        axes.set(xlabel="pairs not delivered in time")
-        axes.margins(x=0.12)
-        axes.grid(axis="y", visible=False)
-
-    return _chart(
-        draw, "Pairs not delivered in time, by reason", {"reason": counts.index[::-1], "pairs": counts.to_numpy()[::-1]}
-    )
+    """Draw the number of lost pairs (`expected`) by `reason`."""
+    counts = reasons.groupby("reason")["expected"].sum().sort_values(ascending=False)
+    with _axes("pairs not delivered in time", rows=[name.replace("_", " ") for name in counts.index]) as axes:
+        _plot_bars(axes, counts, [BOUND if name == "partitioned" else WARM for name in counts.index])
+        return _export(axes, "Pairs not delivered in time, by reason", counts.reset_index(name="pairs"))
 
 
 def overhead(sent: pd.DataFrame) -> Chart:
-    """Bytes sent by message type."""
-    shown = sent[sent["bytes"] > 0].head(12)[::-1]
-
-    def draw(axes: Axes) -> None:
-        bars = axes.barh(shown["type"].to_list(), shown["bytes"].to_numpy(float) / 1000, color=MAIN, height=0.7)
-        axes.bar_label(bars, fmt="{:,.0f}", padding=4, fontsize=9)
-        axes.set(xlabel="sent in the run (kB)")
-        axes.margins(x=0.12)
-        axes.grid(axis="y", visible=False)
-
-    return _chart(
-        draw,
-        "Bytes sent in the run by message type",
-        {"type": shown["type"][::-1], "bytes": shown["bytes"][::-1].astype(int)},
-    )
+    """Draw the `bytes` by message `type`, given in descending order."""
+    top = sent.loc[sent["bytes"] > 0, ["type", "bytes"]].head(MAX_MESSAGE_TYPES).astype({"bytes": int})
+    with _axes("sent in the run (kB)", rows=list(top["type"])) as axes:
+        _plot_bars(axes, top["bytes"] / 1000, [MAIN])
+        return _export(axes, "Bytes sent in the run by message type", top)
 
 
-def shape(samples: pd.DataFrame, radio_known: bool) -> Chart:
-    """Tree fragments over time, and radio partitions. A spike, as at the start, is cut off and named."""
-    shown = ["fragments", *(["partitions"] if radio_known else [])]
-    highest = samples[shown].max(axis=1)
-    top = ceiling(highest.to_numpy(float))
-
-    def draw(axes: Axes) -> None:
-        axes.step(samples["t"], samples["fragments"], where="mid", color=WARM, label="tree fragments", linewidth=1.4)
-        if radio_known:
-            axes.step(
-                samples["t"], samples["partitions"], where="mid", color=BOUND, label="radio partitions", linewidth=1.8
-            )
-        axes.set(xlabel="time (s)", ylim=(0, top), xlim=(0, float(samples["t"].iloc[-1])))
-        axes.yaxis.set_major_locator(matplotlib.ticker.MaxNLocator(integer=True))
-        if top is not None:
-            _cut_off(axes, f"above: up to {highest.max():,.0f}, at {samples['t'][highest.idxmax()]:.0f} s")
+def fragments(samples: pd.DataFrame, radio_known: bool) -> Chart:
+    """Draw the numbers of tree `fragments` and radio `partitions` over time `t`."""
+    counts = samples.set_index("t")[["fragments", *(["partitions"] if radio_known else [])]].astype(int)
+    highest = counts.max(axis=1)
+    limit = axis_limit(highest.to_numpy(float))
+    with _axes("time (s)") as axes:
+        for column, label, color in zip(counts, ("tree fragments", "radio partitions"), (WARM, BOUND)):
+            axes.step(counts.index, counts[column], where="mid", color=color, label=label, linewidth=1.5)
+        axes.set(ylim=(0, limit), xlim=(0, counts.index[-1]))
+        axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
+        if limit is not None:
+            _note_clipping(axes, f"above: up to {highest.max():,.0f}, at {highest.idxmax():.0f} s")
         _legend(axes)
-
-    return _chart(
-        draw,
-        f"Tree fragments {'and radio partitions ' if radio_known else ''}over time",
-        {"t_s": samples["t"], **{name: samples[name].astype(int) for name in shown}},
-    )
+        return _export(axes, "Tree fragments over time", counts.reset_index(names="t_s"))
 
 
 def seeking_times(percentiles: np.ndarray) -> Chart:
-    """The distribution of the time from noticing a lost link until joined, from percentiles 0 to 100 in s."""
-
-    def draw(axes: Axes) -> None:
-        axes.plot(percentiles, np.arange(101) / 100, color=WARM)
-        axes.fill_between(percentiles, np.arange(101) / 100, color=WARM, alpha=0.15, linewidth=0)
-        axes.set(ylim=(0, 1.03), xlim=(0, None), xlabel="from noticing the loss to joining (s)")
-        axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
+    """Draw the distribution of the time from detecting a lost link to joining, from its percentiles in seconds."""
+    with _axes("from noticing the loss to joining (s)") as axes:
+        _plot_shares(axes, percentiles, _QUANTILES, WARM)
+        axes.set_xlim(left=0)
         if percentiles[-1] > 4 * percentiles[95]:
-            axes.set_xlim(0, 2 * percentiles[95])
-            _cut_off(axes, f"at the right: up to {seconds(percentiles[-1])}")
-
-    return _chart(
-        draw, "Cumulative distribution of the seeking time", {"percentile": np.arange(101), "seconds": percentiles}
-    )
+            axes.set_xlim(right=2 * percentiles[95])
+            _note_clipping(axes, f"at the right: up to {format_seconds(percentiles[-1])}")
+        data = {"percentile": range(101), "seconds": percentiles}
+        return _export(axes, "Cumulative distribution of the seeking time", data)
 
 
-def outages(seconds: np.ndarray, left: np.ndarray) -> Chart:
-    """The share of outages that are over after so many s: waits in ascending order, and the share that lasts longer."""
-
-    def draw(axes: Axes) -> None:
-        over = np.concatenate([[0.0], 1 - left])
-        axes.step(np.concatenate([[0.0], seconds]), over, where="post", color=WARM)
-        axes.fill_between(np.concatenate([[0.0], seconds]), over, step="post", color=WARM, alpha=0.15, linewidth=0)
-        axes.axvline(2.0, color=FAINT, linewidth=0.8, linestyle=(0, (3, 3)))
-        if seconds[-1] > 60:
+def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
+    """Draw the share of outages that have ended, given ascending durations in seconds and their survival function."""
+    with _axes("from radio loss to one tree again (s)") as axes:
+        _plot_shares(axes, np.repeat([0, *durations], 2)[1:], 1 - np.repeat([1, *survival], 2)[:-1], WARM)
+        axes.axvline(2.0, **_GUIDE)
+        if durations[-1] > 60:
             axes.set_xscale("symlog", linthresh=10)
-            axes.xaxis.set_major_formatter(matplotlib.ticker.FuncFormatter(lambda x, _: f"{x:g}"))
-        axes.set(ylim=(0, 1.03), xlim=(0, None), xlabel="from radio loss to one tree again (s)")
-        axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
+            axes.xaxis.set_major_formatter("{x:g}")
+        axes.set_xlim(left=0)
+        data = {"seconds": durations, "over": 1 - survival}
+        return _export(axes, "Share of tree link outages that are over, by time since the radio loss", data)
 
-    return _chart(
-        draw,
-        "Share of tree link outages that are over, by time since the radio loss",
-        {"seconds": seconds, "over": 1 - left},
+
+def delivery_of_runs(groups: Mapping[str, Mapping[str, pd.DataFrame]], width: float) -> Chart:
+    """Draw the delivery ratio over time, thin for each run and thick for each group, from bins by group and run."""
+    ratios = {}
+    with _axes("published at (s)") as axes:
+        for (group, runs), color in zip(groups.items(), cycle(GROUP_COLORS)):
+            for name, bins in runs.items():
+                ratios[name] = (bins["delivered"] / bins["expected"]).set_axis(bins["bin"])
+                axes.plot(*_steps(ratios[name], width), color=color, linewidth=0.8, alpha=0.35)
+            total = pd.concat(runs.values()).groupby("bin")[["delivered", "expected"]].sum()
+            axes.plot(*_steps(total["delivered"] / total["expected"], width), color=color, label=group or "all runs")
+        _percent_axis(axes)
+        _legend(axes)
+        data = pd.DataFrame(ratios).sort_index().reset_index(names="published_from_s")
+        return _export(axes, "Delivery ratio by time of publication, for each run", data)
+
+
+def losses_of_runs(groups: Mapping[str, Mapping[str, pd.Series]]) -> Chart:
+    """Draw a dot for each run and loss cause, and each group's mean, from the lost pairs by group, run and cause."""
+    counts = pd.DataFrame({name: pairs for runs in groups.values() for name, pairs in runs.items()}).fillna(0)
+    counts = counts.loc[counts.sum(axis=1).sort_values(ascending=False).index].astype(int)
+    reasons = [name.replace("_", " ") for name in counts.index]
+    with _axes("pairs not delivered in time, one dot per run", rows=reasons) as axes:
+        for index, ((group, runs), color) in enumerate(zip(groups.items(), cycle(GROUP_COLORS))):
+            ys = np.arange(len(counts)) + 0.5 * (index - (len(groups) - 1) / 2) / len(groups)
+            values = counts[list(runs)].to_numpy()
+            axes.plot(values, ys, "o", color=color, markersize=4, alpha=0.6)
+            axes.plot(values.mean(axis=1), ys, "|", color=color, markersize=18, mew=2.5, label=group or "mean")
+        axes.set_xlim(left=0)
+        _legend(axes)
+        return _export(axes, "Pairs not delivered in time, by reason, for each run", counts.reset_index(names="reason"))
+
+
+def metric_of_runs(name: str, form: str, groups: Mapping[str, Mapping[int, float]]) -> Chart:
+    """Draw a dot for each run, and each group's mean with its 95 % interval, from the values by group and seed."""
+    rows = [(group, seed, value) for group, runs in groups.items() for seed, value in runs.items()]
+    data = pd.DataFrame(rows, columns=["side", "seed", "value"])
+    time_unit = (1000, " (ms)") if data["value"].max() < 1 else (1, " (s)")
+    factor, unit = {"share": (100, " (%)"), "seconds": time_unit}.get(form, (1, ""))
+    with _axes(name + unit, rows=[group or "runs" for group in groups], height=1.5 + 0.4 * len(groups)) as axes:
+        for y, (runs, color) in enumerate(zip(groups.values(), cycle(GROUP_COLORS))):
+            mean = estimate(runs.values())
+            axes.plot([value * factor for value in runs.values()], [y - 0.14] * len(runs), "o", color=color, alpha=0.55)
+            axes.plot(np.multiply(mean.interval(form), factor), [y + 0.14] * 2, color=color, linewidth=2.5)
+            axes.plot(mean.mean * factor, y + 0.14, "D", color=color)
+        axes.set_xmargin(0.1)
+        axes.set_xlim(left=max(0, axes.get_xlim()[0]))
+        return _export(axes, f"{name} of each run, and the mean with its 95 % interval", data)
+
+
+@contextmanager
+def _axes(xlabel: str, ylabel: str = "", rows: Sequence[str] = (), height: float = 2.6) -> Iterator[Axes]:
+    """Yield new axes in the report's style. `rows` are categories at y = 0, 1, ..., from the top."""
+    rows = [textwrap.fill(row, 24) for row in rows]
+    longest = max((len(line) for row in rows for line in row.splitlines()), default=0)
+    left = 0.25 + 0.095 * longest if rows else 0.85 if ylabel else 0.55  # inches
+    with matplotlib.rc_context(_STYLE):
+        figure = Figure(figsize=(WIDTH, height), frameon=False)
+        figure.subplots_adjust(left / WIDTH, 0.48 / height, 1 - 0.2 / WIDTH, 1 - 0.15 / height)
+        axes = figure.add_subplot(xlabel=xlabel, ylabel=ylabel, facecolor="none")
+        axes.xaxis.set_label_coords(0.5 + left / WIDTH / 2, 0.19 / height, figure.transFigure)
+        axes.yaxis.set_label_coords(0.18 / WIDTH, 0.55, figure.transFigure)
+        axes.locator_params(nbins=6)
+        if rows:
+            axes.set_yticks(range(len(rows)), rows)
+            axes.set_ylim(len(rows) - 0.4, -0.6)
+            axes.grid(axis="y", visible=False)
+        yield axes
+
+
+def _export(axes: Axes, description: str, data: pd.DataFrame | Mapping[str, Any]) -> Chart:
+    buffer = io.StringIO()
+    FigureCanvasSVG(axes.get_figure(root=True)).print_svg(buffer, metadata={"Date": None})  # type: ignore[no-untyped-call]
+    svg = buffer.getvalue().partition("<svg")[2]
+    for name, placeholder in _PLACEHOLDERS.items():
+        svg = svg.replace(placeholder, f"var(--{name})")
+    svg = re.sub(r'<metadata>.*?</metadata>|width="[\d.]+pt" height="[\d.]+pt"', "", svg, flags=re.S)
+    svg = re.sub(r'font-family: [^;"]*', "font-family: system-ui, sans-serif", svg)
+    prefix = f"f{zlib.crc32(description.encode()):x}-"  # ids must be unique in the page
+    svg = re.sub(r'\bid="|url\(#|href="#', rf"\g<0>{prefix}", svg)
+    return Chart(
+        f'<svg role="img" aria-label="{html.escape(description)}" class="chart"{svg}',
+        pd.DataFrame(data).to_csv(index=False, lineterminator="\n"),
     )
+
+
+def _plot_shares(axes: Axes, x: np.ndarray, shares: np.ndarray, color: str, label: str | None = None) -> None:
+    axes.plot(x, shares, color=color, label=label)
+    axes.fill_between(x, shares, color=color, alpha=0.15, linewidth=0)
+    _percent_axis(axes)
+
+
+def _plot_bars(axes: Axes, values: pd.Series, colors: list[str]) -> None:
+    bars = axes.barh(range(len(values)), values.to_numpy(float), height=0.7, color=colors)
+    axes.bar_label(bars, fmt="{:,.0f}", padding=4, fontsize=9)
+    axes.set_xmargin(0.12)
+
+
+def _percent_axis(axes: Axes, top: float = 1.0) -> None:
+    axes.set_ylim(0, 1.03 * top)
+    axes.yaxis.set_major_formatter(PercentFormatter(1.0, decimals=0))
+
+
+def _legend(axes: Axes) -> None:
+    """Add a legend above the axes, and make the figure higher for each row after the first."""
+    labels = axes.get_legend_handles_labels()[1]
+    columns = max(1, min(3, 56 // (6 + max(map(len, labels)))))
+    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncols=columns, borderaxespad=0.1, columnspacing=1)
+    figure = axes.get_figure(root=True)
+    assert figure is not None
+    extra = 0.2 * ((len(labels) - 1) // columns)
+    figure.set_figheight(figure.get_figheight() + extra)
+    figure.subplots_adjust(top=1 - (0.3 + extra) / figure.get_figheight())
+
+
+def _note_clipping(axes: Axes, text: str) -> None:
+    axes.text(0.99, 0.04, f"cut off {text}", transform=axes.transAxes, ha="right", fontsize=9, color=FAINT)
+
+
+def _steps(values: pd.Series, width: float) -> tuple[np.ndarray, np.ndarray]:
+    """Return a step line for values indexed by the start of their bins.
+
+    The line has a gap at empty bins. Otherwise one loss would seem to last until the next event.
+    """
+    starts = values.index.to_numpy(float)
+    gaps = 2 * (np.flatnonzero(np.diff(starts) > 1.5 * width) + 1)
+    x, y = np.column_stack((starts, starts + width)).ravel(), np.repeat(values.to_numpy(float), 2)
+    return np.insert(x, gaps, x[gaps - 1]), np.insert(y, gaps, np.nan)

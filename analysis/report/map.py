@@ -1,135 +1,175 @@
-"""The data of the map and the time line: movement, links and leaders, packed for the page; journeys.py has losses and
-events.
+"""The data for the report's map and timeline (templates/map.js): movement, links, leaders and the background.
 
-Everything is intervals or waypoints in rounded integers (centiseconds, decimeters); the page draws
-any moment from them, so nothing is sampled. What would make the page too heavy is left out and said.
+Times are integers in 0.01 s, and coordinates in 0.1 m. The page draws any moment from intervals and waypoints, so
+nothing is sampled. A layer that would make the page too large is omitted, with a note.
 """
 
 from __future__ import annotations
 
+import math
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
 import numpy as np
 import pandas as pd
+from matplotlib.ticker import MaxNLocator
 
 from roamcast import mobility
-from roamcast.analysis.report import charts
-from roamcast.analysis.report.journeys import journeys, left_out
-from roamcast.analysis.report.place import place
-from roamcast.analysis.report.setting import script
-from roamcast.analysis.result import RunResult
+from roamcast.analysis.io.filesystem import local_copy
+from roamcast.analysis.report.charts import axis_limit
+from roamcast.analysis.report.event_traces import trace_events
+from roamcast.analysis.report.run_details import mininet_script
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.io.trace import MOVEMENTS
 
-MAX_LINKS = 300_000  # intervals of one sort that the page holds
+if TYPE_CHECKING:
+    from roamcast.analysis.io.run import Run
+    from roamcast.analysis.result import RunResult
+
+MAX_INTERVALS = 300_000  # per layer
 MAX_WAYPOINTS = 1_000_000
+MAX_CORNERS = 200_000
+TIME_SCALE, LENGTH_SCALE = 100, 10  # units per s and per m
 
 
-def playback(whole: RunResult) -> tuple[dict[str, object], list[str], str]:
-    """The data for templates/*.js, notes about what is left out, and why there is no map ("" where there is one).
+class Playback(NamedTuple):
+    """The page's JSON `data`, `notes` about omitted data, and the reason why there is `no_map` (or "")."""
 
-    Times in 0.01 s, places in 0.1 m."""
-    run = whole.run
-    notes: list[str] = []
-    ways, spans, no_map = _ways(whole)
-    radio = whole.contacts
-    if len(radio) > MAX_LINKS:
-        notes.append(f"the map shows no radio links: the run had {len(radio):,}, the page holds {MAX_LINKS:,}")
-        radio = radio.head(0)
-    tree, leaders = whole.tree_links, _changes(whole.standings)
-    if len(tree) > MAX_LINKS:
-        notes.append(f"the map shows no tree links: the run had {len(tree):,}, the page holds {MAX_LINKS:,}")
-        tree = tree.head(0)
-    if len(leaders) > MAX_LINKS:
-        notes.append(f"the map shows no leaders: they changed {len(leaders):,} times, the page holds {MAX_LINKS:,}")
-        leaders = leaders.head(0)
-    shown = [*([] if run.treeless else ["fragments"]), *(["partitions"] if run.radio_known else [])]
-    events = journeys(whole)
-    box = _box(whole, ways)
-    ground, missing = ({}, []) if no_map else place(run, box)
-    notes += [*left_out(events), *missing]
-    return (
-        {
-            "end": int(round(run.ended * 100)),
-            "names": [run.hosts.get(i, str(i)) for i in range(max(len(ways), 1 + max(run.hosts, default=-1)))],
-            "ways": ways,
-            "present": spans,
-            "box": box,
-            **ground,
-            "lives": _rows(whole.lives, ["node"]),
-            "radio": _rows(radio, ["i", "j"]),
-            "tree": _rows(tree, ["i", "j"]),
-            "leaders": _leaders(leaders),
-            "shape": {name: whole.shape[name].astype(int).tolist() for name in shown},
-            "ceiling": charts.ceiling(whole.shape[shown].max(axis=1).to_numpy(float)) if shown else None,
-            "range": None if script(run) or run.per_host("range") else run.scenario.get("radio", {}).get("range"),
-            "window": [int(round(t * 100)) for t in run.window],
-            "treeless": run.treeless,
-            **events,
-        },
-        notes,
-        no_map,
-    )
+    data: dict[str, Any]
+    notes: list[str]
+    no_map: str
 
 
-def _ways(whole: RunResult) -> tuple[list[list[int]], list[list[int] | None], str]:
-    """Per host a flat list t, x, y, t, x, y, ...; its spans of presence, or null for always; and why there is
-    nothing."""
-    if whole.run.contacts_only:
-        return [], [], "Hosts followed a contact trace, which has no positions, so there is no map."
-    path = whole.run.path / "trace.movements.gz"
-    if not path.exists():
-        return (
-            [],
-            [],
-            "Host positions were not recorded, so there is no map."
-            if whole.run.world == "field"
-            else f"The run directory has no {path.name}, so there is no map: host positions are unknown.",
-        )
+def playback_data(result: RunResult) -> Playback:
+    """Return everything that the page's scripts need to play a run."""
+    run = result.run
+    trajectories, no_map = _read_trajectories(run)
+    box = _bounding_box(run, trajectories)
+    traces, notes = trace_events(result)
+    backdrop, backdrop_notes = ({}, []) if no_map else background(run, box)
+
+    def layer(name: str, rows: pd.DataFrame, columns: list[str]) -> list[int]:
+        """Return the rows as one flat list, sorted by start time."""
+        if len(rows) > MAX_INTERVALS:
+            notes.append(f"the map shows no {name}: the run had {len(rows):,}, and the limit is {MAX_INTERVALS:,}")
+            return []
+        scales = [TIME_SCALE if column in ("up", "down") else 1 for column in columns]
+        return _round((rows.sort_values("up", kind="stable")[columns].to_numpy(float) * scales).ravel())
+
+    curves = [name for name, known in (("fragments", not run.treeless), ("partitions", run.radio_known)) if known]
+    host_count = max(len(trajectories), 1 + max(run.hosts, default=-1))
+    data = {
+        "end": round(run.ended * TIME_SCALE),
+        "window": [round(t * TIME_SCALE) for t in run.window],
+        "names": [run.hosts.get(host, str(host)) for host in range(host_count)],
+        "waypoints": [
+            _round(np.column_stack([path.times * TIME_SCALE, path.points[:, :2] * LENGTH_SCALE]).ravel())
+            for path in trajectories
+        ],
+        "presence": [
+            None if path.always_present else _round(np.clip(path.presence * TIME_SCALE, 0, 1e9))
+            for path in trajectories
+        ],
+        "box": box,
+        "uptime": layer("uptime intervals", result.lives, ["node", "up", "down"]),
+        "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
+        "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
+        "leaders": layer("leader changes", _leader_changes(result.standings), ["node", "up", "leader", "seeking"]),
+        "shape": {name: result.shape[name].astype(int).tolist() for name in curves},
+        "shapeLimit": axis_limit(result.shape[curves].max(axis=1).to_numpy(float)) if curves else None,
+        "range": None if mininet_script(run) or run.per_host("range") else run.scenario.get("radio", {}).get("range"),
+        "treeless": run.treeless,
+    }
+    return Playback(data | backdrop | traces, notes + backdrop_notes, no_map)
+
+
+def background(run: Run, box: list[int]) -> tuple[dict[str, Any], list[str]]:
+    """Return the footprints and the graticule around `box` (left, bottom, right, top), and notes on omitted data."""
+    corners = np.reshape(box, (2, 2)) / LENGTH_SCALE
+    # The canvas may be wider than the box.
+    view = corners.mean(axis=0) + np.array([[-1.25], [1.25]]) * np.ptp(corners, axis=0).max()
+    data: dict[str, Any] = {"footprints": [], "osm": False, "graticule": [], "origin": None}
+    notes = []
+    recorded = run.manifest.get("origin")
+    origin = Origin(recorded["latitude"], recorded["longitude"]) if recorded else None
+    if obstacles := run.scenario.get("radio", {}).get("obstacles"):
+        origin = Origin(*obstacles["origin"]) if obstacles.get("origin") else origin
+        try:
+            data |= _footprints(run, obstacles, origin, view)
+        except (OSError, mobility.TraceError) as error:
+            notes.append(f"the map shows no footprints: {error}")
+    if origin is not None:
+        data["origin"] = f"{_format_degrees(origin.latitude, 'NS', 5)}, {_format_degrees(origin.longitude, 'EW', 5)}"
+        data["graticule"] = list(_graticule(origin, view))
+    return data, notes
+
+
+def _read_trajectories(run: Run) -> tuple[Sequence[mobility.Trajectory], str]:
+    """Return a trajectory per host, or none and the reason."""
+    if run.contacts_only:
+        return [], "Hosts followed a contact trace, which has no positions, so there is no map."
+    if not (run.path / MOVEMENTS).exists():
+        reason = "Host positions were not recorded" if run.world == "field" else f"The run directory has no {MOVEMENTS}"
+        return [], f"{reason}, so there is no map."
     try:
-        movement = mobility.read(path, "bonnmotion")
+        with local_copy(run.path / MOVEMENTS) as file:
+            trajectories = mobility.read(file, "bonnmotion").trajectories
     except (OSError, mobility.TraceError) as error:
-        return [], [], f"There is no map, because the movement cannot be read: {error}"
-    if sum(len(t.times) for t in movement.trajectories) > MAX_WAYPOINTS:
-        return [], [], f"There is no map: the trace has more than {MAX_WAYPOINTS:,} waypoints."
-    ways, spans = [], []
-    for way in movement.trajectories:
-        flat = np.column_stack([way.times * 100, way.points[:, :2] * 10])
-        ways.append(np.rint(flat).astype(int).ravel().tolist())
-        spans.append(None if way.always_present else np.clip(np.rint(way.presence * 100), 0, 1e9).astype(int).tolist())
-    return ways, spans, ""
+        return [], f"There is no map, because the movement cannot be read: {error}"
+    if sum(len(path.times) for path in trajectories) > MAX_WAYPOINTS:
+        return [], f"There is no map: the trace has more than {MAX_WAYPOINTS:,} waypoints."
+    return trajectories, ""
 
 
-def _box(whole: RunResult, ways: list[list[int]]) -> list[int]:
-    """What the map shows: left, bottom, right, top in 0.1 m."""
-    if whole.run.area:
-        width, height = (int(side * 10) for side in whole.run.area)
-        if not whole.run.placed_hosts:
-            return [0, 0, width, height]
-        ways = [*ways, [0, 0, 0, 0, width, height]]  # fixed hosts and groups may be outside the area
-    if not ways:
-        return [0, 0, 1000, 1000]
-    x, y = np.concatenate([way[1::3] for way in ways]), np.concatenate([way[2::3] for way in ways])
-    return [int(x.min()), int(y.min()), int(max(x.max(), x.min() + 10)), int(max(y.max(), y.min() + 10))]
+def _bounding_box(run: Run, trajectories: Sequence[mobility.Trajectory]) -> list[int]:
+    points = [np.array([(0, 0), run.area])] if run.area else []
+    if not run.area or run.placed_hosts:  # fixed hosts and groups may be outside the area
+        points += [path.points[:, :2] for path in trajectories]
+    stacked = np.concatenate(points) if points else np.zeros((1, 2))
+    low = stacked.min(axis=0)
+    return _round(np.concatenate([low, np.maximum(stacked.max(axis=0), low + 1)]) * LENGTH_SCALE)
 
 
-def _rows(frame: pd.DataFrame, keys: list[str]) -> list[int]:
-    """A flat list of keys, up, down (0.01 s), in the order of up."""
-    ordered = frame.sort_values("up")
-    times = np.rint(ordered[["up", "down"]].to_numpy(float) * 100)
-    return np.column_stack([ordered[keys].to_numpy(), times]).astype(int).ravel().tolist()
+def _leader_changes(states: pd.DataFrame) -> pd.DataFrame:
+    columns = ["leader", "seeking"]
+    return states[states.groupby("node")[columns].shift().ne(states[columns]).any(axis=1)].rename(columns={"t": "up"})
 
 
-def _changes(standings: pd.DataFrame) -> pd.DataFrame:
-    """The rows at which a node's leader changed, or whether it seeks one, in the order of time."""
-    before = standings.groupby("node")[["leader", "seeking"]].shift()
-    changed = (before["leader"] != standings["leader"]) | (before["seeking"] != standings["seeking"])
-    return standings[changed].sort_values("t", kind="stable")
+def _footprints(run: Run, table: dict[str, Any], origin: Origin | None, view: np.ndarray) -> dict[str, Any]:
+    from roamcast.topologies.schema.obstacles import FOOTPRINTS, Obstacles  # slow to import, and rarely needed
+
+    with local_copy(run.path / FOOTPRINTS) as file:
+        site = Obstacles.model_validate(table).model_copy(update={"file": str(file)}).site(origin)
+    visible = [site.footprints[index] for index in np.flatnonzero(site.distances(view) == 0).tolist()]
+    rows, corners = [], 0
+    for footprint in sorted(visible, key=lambda footprint: not footprint.terrain):  # buildings are drawn on top
+        outlines = [_round(outline * LENGTH_SCALE) for outline in footprint.outlines()]
+        if (corners := corners + sum(map(len, outlines))) > MAX_CORNERS:
+            raise mobility.TraceError(FOOTPRINTS, None, f"more than {MAX_CORNERS:,} corners are in view")
+        rows.append({"terrain": footprint.terrain, "solid": footprint.solid, "outlines": outlines})
+    return {"footprints": rows, "osm": site.from_osm}
 
 
-def _leaders(rows: pd.DataFrame) -> list[int]:
-    """A flat list of node, t (0.01 s), leader, seeking (0 or 1)."""
-    return (
-        np.column_stack(
-            [rows["node"], np.rint(rows["t"].astype(float) * 100), rows["leader"], rows["seeking"].astype(int)]
-        )
-        .astype(int)
-        .ravel()
-        .tolist()
-    )
+def _graticule(origin: Origin, view: np.ndarray) -> Iterator[dict[str, object]]:
+    """Yield parallels and meridians at round degrees, across the view."""
+    degrees = origin.to_degrees(np.array([(x, y) for x in view[:, 0] for y in view[:, 1]]))
+    if not np.isfinite(degrees).all():
+        return
+    degrees[:, 1] = np.unwrap(degrees[:, 1], period=360)
+    span = np.array([degrees.min(axis=0), degrees.max(axis=0)])
+    for axis, hemispheres in enumerate(("NS", "EW")):
+        ticks = MaxNLocator(12, steps=[1, 2, 5, 10]).tick_values(*span[:, axis])
+        digits = max(0, math.ceil(-math.log10(ticks[1] - ticks[0]) - 0.01))
+        for tick in (tick for tick in ticks if span[0, axis] <= tick <= span[1, axis]):
+            line = np.linspace(span[0], span[1], 11)
+            line[:, axis] = tick
+            label = _format_degrees((tick + 180) % 360 - 180, hemispheres, digits)
+            yield {"parallel": axis == 0, "label": label, "line": _round(origin.to_meters(*line.T) * LENGTH_SCALE)}
+
+
+def _format_degrees(value: float, hemispheres: str, digits: int) -> str:
+    return f"{abs(value):.{digits}f}° {hemispheres[1] if value < 0 else hemispheres[0]}"
+
+
+def _round(values: np.ndarray) -> list[Any]:
+    return list(np.rint(values).astype(int).tolist())

@@ -1,56 +1,41 @@
-"""Pages: templates with their style and scripts inside, so that each is one file that opens offline."""
+"""Rendering of HTML templates. Styles and scripts are inlined, so that each page is one file that opens offline."""
 
 from __future__ import annotations
 
-import json
 import math
-from collections.abc import Sequence
+from functools import cache
 from pathlib import Path
 
 import jinja2
 
-from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.report.text import seconds
-from roamcast.util.atomic_write import write_atomic
+from roamcast.analysis.report.text import format_value
 
-_TEMPLATES = Path(__file__).parent / "templates"
+MISSING = "–"
 
 
-def write(path: Path, template: str, scripts: Sequence[str], **values: object) -> None:
-    """Write a page. Raises AnalysisError."""
-    try:
-        write_atomic(path, text(template, scripts, **values))
-    except OSError as error:
-        raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
+def render_page(template: str, **values: object) -> str:
+    """Return the page for a file in templates/."""
+    return _environment().get_template(template).render(values)
 
 
-def text(template: str, scripts: Sequence[str], **values: object) -> str:
-    """A page; `style` and `script` are what the files beside the template say."""
-    environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(_TEMPLATES), autoescape=True, trim_blocks=True, lstrip_blocks=True
-    )
-    environment.filters |= {"percent": percent, "time": time, "number": number, "json": as_json}
-    return environment.get_template(template).render(
-        style=(_TEMPLATES / "report.css").read_text(),
-        script="".join((_TEMPLATES / name).read_text() for name in scripts),
-        **values,
-    )
+def format_cell(value: float | None, form: str) -> str:
+    """Return a value in one of the metrics' forms, such as "share", without a line break before its unit."""
+    return MISSING if value is None or math.isnan(value) else format_value(value, form).replace(" ", "\u00a0")
 
 
-def as_json(found: object) -> str:
-    """As a script element holds it: nothing in it ends the element."""
-    return json.dumps(found, separators=(",", ":")).replace("<", "\\u003c")
+def _format_number(value: float | None, digits: int = 0) -> str:
+    return MISSING if value is None or math.isnan(value) else f"{value:,.{digits}f}"
 
 
-def percent(x: float) -> str:
-    return "–" if math.isnan(x) else f"{100 * x:.1f}\u00a0%"
-
-
-def time(x: float | None) -> str:
-    if x is None or math.isnan(x):
-        return "–"
-    return seconds(x).replace(" ", "\u00a0")
-
-
-def number(x: float | None, digits: int = 0) -> str:
-    return "–" if x is None or math.isnan(x) else f"{x:,.{digits}f}"
+@cache
+def _environment() -> jinja2.Environment:
+    loader = jinja2.FileSystemLoader(Path(__file__).parent / "templates")
+    environment = jinja2.Environment(loader=loader, autoescape=True, trim_blocks=True, lstrip_blocks=True)
+    environment.filters |= {
+        "percent": lambda value: format_cell(value, "share"),
+        "time": lambda value: format_cell(value, "seconds"),
+        "number": _format_number,
+    }
+    environment.tests["known"] = lambda value: not math.isnan(value)
+    environment.policies["json.dumps_kwargs"] = {"separators": (",", ":")}
+    return environment

@@ -1,7 +1,4 @@
-"""The headline numbers of one run or of several seeds, and the table that is printed.
-
-Over several runs of one scenario every number is a mean with its 95% confidence interval.
-"""
+"""The metrics of one run or of several seeds as text. Over several runs, each is a mean with its 95 % interval."""
 
 from __future__ import annotations
 
@@ -38,7 +35,7 @@ Row = tuple[str, str, str, str]  # section, label, value, explanation
 
 
 class Summary(Mapping[str, float]):
-    """Headline numbers by key (METRICS); a number that a run cannot give is nan."""
+    """Mean metrics by key, over one or more runs. A metric that no run has is NaN."""
 
     def __init__(
         self,
@@ -72,12 +69,12 @@ class Summary(Mapping[str, float]):
         return len(self.numbers[0]) if self.numbers else 0
 
     def estimate(self, key: str) -> Estimate:
-        """The mean of `key` over the runs that have it. Raises KeyError for a key that none has."""
+        """Return a metric's mean over the runs that have a value. Raises KeyError for an unknown key."""
         return estimate(n[key] for n in self.numbers)
 
     @property
     def correct(self) -> bool:
-        """No delivery of any run broke a safety property."""
+        """Whether every delivery of every run was safe."""
         return all(n[key] == 0 for n in self.numbers for key in SAFETY)
 
     @property
@@ -99,7 +96,7 @@ class Summary(Mapping[str, float]):
             self._row(m)
             for m in known
             if (m.key in headline or m not in OURS or m.key in SAFETY and self[m.key])
-            and _worth(m, self.estimate(m.key))
+            and _is_shown(m, self.estimate(m.key))
         ]
         losses = [m for m in known if m in OURS and m.section == "Lost" and self[m.key]]
         losses.sort(key=lambda m: -self[m.key])
@@ -107,30 +104,34 @@ class Summary(Mapping[str, float]):
             return [*rows, *map(self._row, losses)]
         frequent, rare = losses[: MAX_LOSS_ROWS - 1], losses[MAX_LOSS_ROWS - 1 :]
         rest = estimate(sum(numbers[m.key] for m in rare) for numbers in self.numbers)
-        return [*rows, *map(self._row, frequent), ("Lost", f"{len(rare)} other reasons", show(rest, "count"), "")]
+        return [
+            *rows,
+            *map(self._row, frequent),
+            ("Lost", f"{len(rare)} other reasons", format_estimate(rest, "count"), ""),
+        ]
 
     def rows(self) -> list[Row]:
-        """(section, label, value, note) of everything worth a line."""
-        return [self._row(m) for m in METRICS if m.key in self and _worth(m, self.estimate(m.key))]
+        """Return the rows of the full table."""
+        return [self._row(m) for m in METRICS if m.key in self and _is_shown(m, self.estimate(m.key))]
 
     def _row(self, metric: Metric) -> Row:
         value = self.estimate(metric.key)
-        return metric.section, metric.label, show(value, metric.form), self._says(metric, value)
+        return metric.section, metric.label, format_estimate(value, metric.form), self._explanation(metric, value)
 
-    def _says(self, metric: Metric, found: Estimate) -> str:
-        """The runs without a number are often the worst ones, so a mean says when it leaves some out."""
-        fewer = f"only {found.runs} of {len(self.numbers)} runs have it" if 0 < found.runs < len(self.numbers) else ""
+    def _explanation(self, metric: Metric, value: Estimate) -> str:
+        """Runs without a value are often the worst ones, so the row says when the mean omits some."""
+        fewer = f"only {value.runs} of {len(self.numbers)} runs have it" if 0 < value.runs < len(self.numbers) else ""
         return "; ".join(filter(None, [fewer, "" if metric.plain else metric.says]))
 
     def _by_seed(self) -> list[str]:
-        """What each of several runs said, a line a seed."""
+        """Return a line for each seed, if there are several."""
         if len(self.numbers) < 2:
             return []
         shown = [m for m in METRICS if m.by_seed and m.key in self]
         width = max(len(str(seed)) for seed in self.seeds)
         return [
             f"{head:<12} {seed:>{width}}: "
-            + ", ".join(f"{m.name} {show(Estimate(numbers[m.key], 0.0, 1), m.form)}" for m in shown)
+            + ", ".join(f"{m.name} {format_estimate(Estimate(numbers[m.key], 0.0, 1), m.form)}" for m in shown)
             for head, seed, numbers in zip(["By seed", *[""] * len(self.seeds)], self.seeds, self.numbers, strict=False)
         ]
 
@@ -181,55 +182,52 @@ def world_label(run: Run) -> str:
 
 
 def notes_cell(notes: Sequence[object]) -> str:
-    """Notes for the column `notes` of a CSV file, one per line. They stand in the first row of what they are about."""
+    """Return the content of the column `notes` in a CSV file, with one note per line."""
     return "\n".join(one_line(str(note)) for note in notes)
 
 
-def _worth(metric: Metric, found: Estimate) -> bool:
-    """Whether the table has a line for it."""
-    known = not math.isnan(found.mean)
-    return {"always": True, "known": known, "some": known and found.mean > 0, "never": False}[metric.shown]
+def _is_shown(metric: Metric, value: Estimate) -> bool:
+    """Return whether the table has a row for the metric."""
+    known = not math.isnan(value.mean)
+    return {"always": True, "known": known, "some": known and value.mean > 0, "never": False}[metric.shown]
 
 
-def seconds(x: float) -> str:
-    """A time with three significant digits, in ms or s."""
-    factor, unit = _scale(x)
-    return f"{x * factor:,.{_digits(x * factor)}f}{unit}"
+def format_seconds(x: float) -> str:
+    """Return a time with three significant digits, in ms or s."""
+    factor, unit = _time_unit(x)
+    return f"{x * factor:,.{_decimals(x * factor)}f}{unit}"
 
 
-def _scale(x: float) -> tuple[float, str]:
-    return (1000, " ms") if abs(x) < 0.9995 else (1, " s")  # what rounds to 1000 ms is 1 s
+def _time_unit(x: float) -> tuple[float, str]:
+    return (1000, " ms") if abs(x) < 0.9995 else (1, " s")  # avoids "1000 ms"
 
 
-def _digits(x: float) -> int:
-    """Decimals that leave three significant digits; of less than 0.001 only those down to there."""
+def _decimals(x: float) -> int:
+    """Return the number of decimals for three significant digits, but at most three."""
     rounded = float(f"{x:.2e}")
     return 0 if rounded == 0 else min(3, max(0, 2 - math.floor(math.log10(abs(rounded)))))
 
 
-def show(found: Estimate, form: str) -> str:
-    """A number with its unit, and the confidence interval when there are several runs."""
-    if math.isnan(found.mean):
+def format_estimate(value: Estimate, form: str) -> str:
+    """Return a mean with its unit, and with its confidence interval if there are several runs."""
+    if math.isnan(value.mean):
         return "-"
-    if found.runs < 2:
-        return one(found.mean, form)
+    if value.runs < 2:
+        return format_value(value.mean, form)
     factor, unit, _, digits = FORMS[form]
     if form == "seconds":
-        factor, unit = _scale(found.mean)
-        digits = _digits(found.mean * factor)
-    ends = found.interval(form)
-    if form == "share" and (ends[0] == 0 or ends[1] == 1) and found.half:
+        factor, unit = _time_unit(value.mean)
+        digits = _decimals(value.mean * factor)
+    ends = value.interval(form)
+    if form == "share" and (ends[0] == 0 or ends[1] == 1) and value.half:
         low, high = (f"{end * factor:.{digits}f}" for end in ends)
-        return f"{found.mean * factor:.{digits}f} [{low}, {high}]{unit}"
-    return f"{found.mean * factor:,.{digits}f} ± {found.half * factor:,.{digits}f}{unit}"
+        return f"{value.mean * factor:.{digits}f} [{low}, {high}]{unit}"
+    return f"{value.mean * factor:,.{digits}f} ± {value.half * factor:,.{digits}f}{unit}"
 
 
-def one(x: float, form: str) -> str:
-    """The number of one run with its unit."""
+def format_value(x: float, form: str) -> str:
+    """Return a value with its unit. `form` is a key of FORMS."""
     if form == "seconds":
-        return seconds(x)
-    factor, unit, digits, of_mean = FORMS[form]
-    return f"{x * factor:,.{digits if form != 'count' or x == int(x) else of_mean}f}{unit}"
-
-
-format_estimate, format_value, format_seconds = show, one, seconds
+        return format_seconds(x)
+    factor, unit, digits, mean_digits = FORMS[form]
+    return f"{x * factor:,.{digits if form != 'count' or x == int(x) else mean_digits}f}{unit}"

@@ -39,16 +39,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.analysis import AnalysisError
-    from roamcast.analysis.report.server import HOST, listed, server
+    from roamcast.analysis.report.server import HOST, ReportServer, find_runs
 
     try:
-        httpd = server(args.folder, args.port)
+        httpd = ReportServer(args.folder, args.port)
     except AnalysisError as error:
         raise UserError(str(error)) from None
     with httpd:
         try:
             print(
-                f"{len(listed(args.folder)[0])} runs in {args.folder}: http://{HOST}:{httpd.port}/ (Ctrl-C to stop)",
+                f"{len(find_runs(args.folder))} runs in {args.folder}: http://{HOST}:{httpd.port}/ (Ctrl-C to stop)",
                 flush=True,
             )
             httpd.serve_forever()

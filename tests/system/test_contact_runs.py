@@ -15,7 +15,6 @@ from roamcast.analysis import AnalysisError
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
 from roamcast.analysis.report import html
-from roamcast.analysis.report.text import Summary
 from roamcast.analysis.sql import over
 from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
@@ -60,7 +59,7 @@ def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_
     assert len(found.moves) and found.moves["speed"].isna().all()
     numbers = backends.run_and_analyse({"scenario": tomllib.loads(meeting.to_toml())})["numbers"]
     assert numbers["delivered"] == found.numbers["delivered"] > 0
-    page = html.write(found, Summary("contacts", [found.numbers], found.notes)).read_text()
+    page = html.render(found)
     assert "no positions, so there is no map" in page and '<canvas id="map"' not in page and "range 150 m" not in page
     with pytest.raises(AnalysisError, match="a contact trace has no speeds"):
         over._speed(found.run, pd.DataFrame())

@@ -154,7 +154,7 @@ def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
     summary = Summary("chain", [found.numbers], found.notes)
     assert summary["heal_never"] == 1 and math.isnan(summary["heal_tables"]) and math.isnan(summary["heal_deliveries"])
     assert "faults[0] at 8.0 s: never healed" in summary.table()
-    assert "<td>never healed</td>" in html.write(found, summary).read_text()
+    assert "<td>never healed</td>" in html.render(found)
 
 
 @pytest.mark.extended

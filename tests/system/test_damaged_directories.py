@@ -97,7 +97,7 @@ def test_a_damaged_summary_is_written_again(run, cli):
 @pytest.mark.extended
 def test_one_damaged_run_does_not_break_a_list(run, cli):
     change(run / "summary.json", numbers={"ratio": 10**400})
-    assert server.listed(run.parent)[0][0].ratio == "–"
+    assert server.list_runs(run.parent)[0].ratio is None
     change(run / "manifest.json", started="0001-01-01T00:00:00+10:00")
     cli(0, "runs --folder .")
 

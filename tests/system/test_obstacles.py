@@ -11,7 +11,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import run as analysis_run
-from roamcast.analysis.report.place import place
+from roamcast.analysis.report.map import background
 from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
 from roamcast.emulation.realtime import probe
@@ -105,13 +105,13 @@ def test_a_run_directory_runs_again_and_draws_its_map_without_the_original_file(
     (tmp_path / "house.geojson").unlink()
     second = runs.run(first / "scenario.toml", tmp_path / "second")
     assert runs.contents(first) == runs.contents(second)
-    data, notes = place(analysis_run.read(first), [0, 0, 700, 400])
+    data, notes = background(analysis_run.read(first), [0, 0, 700, 400])
     corners = {tuple(at) for at in data["footprints"][0]["outlines"][0]}
     assert corners == {(x, y) for x in (223, 445) for y in (-111, 111)} and not notes and not data["osm"]
     lines = {line["label"]: np.array(line["line"]) for line in data["graticule"]}
     assert set(lines["0.0004° E"][:, 0]) == {445} and set(lines["0.0002° S"][:, 1]) == {-221}
     (second / "footprints").write_text("{")
-    assert "the map shows no footprints" in place(analysis_run.read(second), [0, 0, 700, 400])[1][0]
+    assert "the map shows no footprints" in background(analysis_run.read(second), [0, 0, 700, 400])[1][0]
     with pytest.raises(AnalysisError, match="the obstacles differ"):
         groups.sides([first], [second], [])
 
@@ -126,7 +126,7 @@ def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(exam
     with pytest.raises(topologies.ScenarioError, match="but the movement has"):
         topologies.load(example, {"radio.obstacles.origin": [0, 0.002]})
     plain = runs.run(example, tmp_path / "plain", radio={"model": "unit_disk"})
-    assert place(analysis_run.read(plain), [0, 0, 700, 400])[0]["origin"] == "0.00000° N, 0.00060° E"
+    assert background(analysis_run.read(plain), [0, 0, 700, 400])[0]["origin"] == "0.00000° N, 0.00060° E"
 
 
 def test_a_sweep_knows_a_map_by_its_content(example, tmp_path):

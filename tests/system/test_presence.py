@@ -12,8 +12,8 @@ from roamcast import mobility, topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
 from roamcast.analysis.metrics.streaming import Tally
-from roamcast.analysis.report import map as playback
-from roamcast.analysis.report.setting import headline
+from roamcast.analysis.report.map import playback_data
+from roamcast.analysis.report.run_details import headline
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from tests.emulation.worlds.netns import test_world
@@ -80,7 +80,7 @@ def test_gps_tracks_with_elevations_come_and_go_in_the_run_its_repetition_and_it
     assert times(path, 1, "host_up", "host_down") == pytest.approx([5, 15])
     assert bool(times(path, 0, "neighbor_up")) == meet
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
-    assert playback._ways(analyse_run(analysed.read(path)))[1:] == ([None, [[500, 1500]], []], "")
+    assert playback_data(analyse_run(analysed.read(path))).data["presence"] == [None, [[500, 1500]], []]
 
 
 @pytest.mark.extended

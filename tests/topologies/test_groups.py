@@ -10,7 +10,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.captures import fades
 from roamcast.analysis.io.run import read
-from roamcast.analysis.report import setting
+from roamcast.analysis.report import run_details
 from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
 
@@ -89,7 +89,9 @@ def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
     assert records[0] and records[0] == records[1]
     run = read(first)
     assert groups.moves_by_seed(run)
-    assert "1 fixed, 2 cars (random_waypoint) · radio unit_disk, range 150 m (2 with 300 m)" in setting.headline(run)
+    assert "1 fixed, 2 cars (random_waypoint) · radio unit_disk, range 150 m (2 with 300 m)" in run_details.headline(
+        run
+    )
 
 
 def test_fades_allow_for_the_power_of_each_sender(load, tmp_path):

@@ -1,7 +1,7 @@
-// Every chart saves as SVG, in the light page's colors, and as CSV of what it draws.
+// Download buttons for each chart: SVG in the light theme's colors, and its data as CSV.
 "use strict";
 (() => {
-  // of the first rule, :root, whatever the page looks like now
+  // The first rule is the light theme's :root.
   const light = document.styleSheets[0].cssRules[0].style;
 
   function save(name, type, text) {
@@ -12,18 +12,23 @@
     URL.revokeObjectURL(link.href);
   }
 
-  function alone(svg) {
-    const copy = svg.cloneNode(true), [, , width, height] = copy.getAttribute("viewBox").split(" ");
+  function standaloneSvg(svg) {
+    const copy = svg.cloneNode(true);
+    const [, , width, height] = copy.getAttribute("viewBox").split(" ");
     copy.setAttribute("width", width + "pt");
     copy.setAttribute("height", height + "pt");
     const text = new XMLSerializer().serializeToString(copy);
-    return '<?xml version="1.0" encoding="UTF-8"?>\n' + text.replace(/var\((--[\w-]+)\)/g, (_, name) => light.getPropertyValue(name).trim());
+    return (
+      '<?xml version="1.0" encoding="UTF-8"?>\n' +
+      text.replace(/var\((--[\w-]+)\)/g, (_, name) => light.getPropertyValue(name).trim())
+    );
   }
 
   for (const figure of document.querySelectorAll("figure[data-name]")) {
-    const row = document.createElement("span"), name = figure.dataset.name;
+    const row = document.createElement("span");
+    const name = figure.dataset.name;
     row.className = "save";
-    const offer = (kind, type, text) => {
+    const addButton = (kind, type, text) => {
       const button = document.createElement("button");
       button.type = "button";
       button.textContent = kind.toUpperCase();
@@ -31,8 +36,8 @@
       button.addEventListener("click", () => save(`${name}.${kind}`, type, text()));
       row.append(button);
     };
-    offer("svg", "image/svg+xml", () => alone(figure.querySelector("svg.chart")));
-    offer("csv", "text/csv", () => JSON.parse(figure.querySelector("script").textContent));
+    addButton("svg", "image/svg+xml", () => standaloneSvg(figure.querySelector("svg.chart")));
+    addButton("csv", "text/csv", () => JSON.parse(figure.querySelector("script").textContent));
     figure.querySelector("h3").append(row);
   }
 })();

@@ -6,7 +6,7 @@ import math
 
 import pytest
 
-from roamcast.analysis.report.html import write
+from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log
 
@@ -77,5 +77,5 @@ def test_there_is_no_word_of_a_tree(flooded):
     summary = Summary("flood", [flooded.numbers], flooded.notes)
     assert not [row for row in summary.rows() if row[0] == "Tree" or row[1].startswith("normalized cost")]
     assert "beyond the bound" in summary.table()
-    report = write(flooded, summary).read_text()
+    report = render(flooded)
     assert "<h2>The tree</h2>" not in report and "<h2>Overhead</h2>" in report

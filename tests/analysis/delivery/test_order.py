@@ -99,7 +99,7 @@ def answer_before_question(tmp_path, order):
     log.lines[1].sort(key=lambda line: line[1]["kind"] == "published")  # in one instant: the lines decide
     whole = analyse_run(runs.read(log.write(tmp_path / "run")))
     summary = Summary("", [whole.numbers], whole.notes)
-    return whole, summary.table(), html.write(whole, summary).read_text()
+    return whole, summary.table(), html.render(whole)
 
 
 @pytest.mark.extended

@@ -11,7 +11,6 @@ import pytest
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import records, run
 from roamcast.analysis.report import html
-from roamcast.analysis.report.text import Summary
 from roamcast.emulation.field import logs
 from roamcast.node import schema
 from roamcast.node.optimize.consensus import MAX_ESTIMATE
@@ -89,4 +88,4 @@ def test_strangers_change_no_delivery_and_size_no_table(tmp_path):
     found = analyse_run(run.read(log.write(tmp_path / "run")))
     assert not found.ingest.malformed
     assert (found.numbers["expected"], found.numbers["delivered"], found.numbers["unpublished"]) == (2, 1, 2)
-    assert str(TOP) in html.write(found, Summary("", [found.numbers], found.notes)).read_text()
+    assert str(TOP) in html.render(found)

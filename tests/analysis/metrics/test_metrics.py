@@ -11,7 +11,7 @@ import pytest
 from roamcast.analysis.delivery.loss_causes import DROPS, REASONS
 from roamcast.analysis.metrics import facts
 from roamcast.analysis.metrics.registry import BY_KEY, FORMS, METRICS, numbers
-from roamcast.analysis.report.text import Summary, show
+from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.stats.confidence import Estimate
 
 
@@ -68,8 +68,8 @@ def test_names_stand_alone():
 
 @pytest.mark.parametrize("form", FORMS)
 def test_every_form_is_written_for_one_run_and_for_several(form):
-    assert show(Estimate(0.5, 0.0, 1), form) and "±" in show(Estimate(0.5, 0.25, 3), form)
-    assert show(Estimate(math.nan, 0.0, 0), form) == "-"
+    assert format_estimate(Estimate(0.5, 0.0, 1), form) and "±" in format_estimate(Estimate(0.5, 0.25, 3), form)
+    assert format_estimate(Estimate(math.nan, 0.0, 0), form) == "-"
     whole = dict.fromkeys(BY_KEY, 0.0)
     assert {row[1] for row in Summary("", [whole]).rows()} == {
         metric.label for metric in METRICS if metric.shown in ("always", "known")

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.analysis.network import roaming
-from roamcast.analysis.report.html import write
+from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log
 
@@ -169,7 +169,7 @@ def test_what_came_to_a_client_was_not_misrouted(found):
 
 @pytest.mark.extended
 def test_the_report_has_a_section_of_moves_by_speed(found):
-    page = write(found, Summary("title", [found.numbers])).read_text()
+    page = render(found)
     assert "Roaming clients" in page and "<td>1.5 to 3</td><td>1</td>" in page and "250 ms" in page
 
 
@@ -182,4 +182,4 @@ def test_nothing_is_said_where_no_client_roams(tmp_path, study):
         math.isnan(value) for key, value in quiet.numbers.items() if key.startswith("roam_")
     )
     assert "Roaming" not in Summary("title", [quiet.numbers]).table()
-    assert "Roaming clients" not in write(quiet, Summary("title", [quiet.numbers])).read_text()
+    assert "Roaming clients" not in render(quiet)

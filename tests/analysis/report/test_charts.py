@@ -1,17 +1,65 @@
-"""The report's charts."""
+"""The charts of the HTML reports."""
 
 from __future__ import annotations
 
+import io
 import re
 
+import numpy as np
 import pandas as pd
 import pytest
 
 from roamcast.analysis.report import charts
 
+BINS = pd.DataFrame({"bin": [0.0, 200.0, 205.0], "expected": [1, 8, 8], "delivered": [0, 8, 4], "reachable": [1, 8, 8]})
+
+
+@pytest.fixture
+def return_axes(monkeypatch):
+    monkeypatch.setattr(charts, "_export", lambda axes, *_: axes)
+
 
 @pytest.mark.parametrize("counts", [{1: 3}, {1: 16, 2: 1}])
-def test_hops_and_deliveries_are_labeled_in_whole_numbers(counts):
+def test_hops_have_integer_ticks(counts):
     chart = charts.hops(pd.DataFrame(counts.items(), columns=["hops", "expected"]))
     ticks = re.findall(r">([\d.]+)</text>", chart.svg)
     assert ticks and all(map(str.isdigit, ticks))
+
+
+def test_lines_cover_only_bins_with_events(return_axes):
+    lines = [
+        *charts.delivery_over_time(BINS, 5.0, (0.0, 210.0), True).lines,
+        *charts.delivery_of_runs({"": {"seed 1": BINS}}, 5.0).lines,
+    ]
+    points = [line.get_xydata().T for line in lines]
+    assert [np.diff(x)[~np.isnan(y[1:] + y[:-1])].sum() for x, y in points] == [15] * 4
+
+
+@pytest.mark.parametrize(
+    "draw",
+    [
+        lambda: charts.hops(pd.DataFrame({"hops": [1], "expected": [800_000]})),
+        lambda: charts.latency(np.linspace(0.1, 0.9, 101)),
+        lambda: charts.overhead(pd.DataFrame({"type": ["UNADVERTISE_COMMAND"], "bytes": [9e8]})),
+        lambda: charts.delivery_of_runs({f"node.reconcile = {index}": {"1": BINS} for index in range(6)}, 5.0),
+    ],
+)
+def test_labels_fit_within_the_fixed_margins(return_axes, draw):
+    figure = draw().figure
+    content = figure.get_tightbbox()
+    assert (content.min >= 0).all() and (content.max <= figure.get_size_inches()).all()
+
+
+def test_a_spike_is_clipped_in_the_drawing_but_not_in_the_data():
+    samples = pd.DataFrame({"t": np.arange(0.5, 300), "fragments": [30, 30] + [2] * 298, "partitions": 1})
+    chart = charts.fragments(samples, True)
+    assert "cut off above: up to 30, at 0 s" in chart.svg
+    assert pd.read_csv(io.StringIO(chart.csv))["fragments"].max() == 30
+    assert "cut off" not in charts.fragments(samples.assign(fragments=2), True).svg
+
+
+@pytest.mark.parametrize(
+    ("values", "limit"), [([], None), ([1] * 199 + [40], 2.2), ([10] * 50 + [20] * 50, None), ([0] * 5, None)]
+)
+def test_axis_limit(values, limit):
+    assert charts.axis_limit(np.array(values, dtype=float)) == limit

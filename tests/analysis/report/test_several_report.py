@@ -16,7 +16,7 @@ from roamcast.analysis import AnalysisError, analyse
 from roamcast.analysis.io import study_table as table
 from roamcast.analysis.metrics.registry import METRICS
 from roamcast.analysis.report import several
-from roamcast.analysis.report.text import show
+from roamcast.analysis.report.text import format_estimate
 from roamcast.analysis.stats import compare
 from roamcast.cli.main import main
 from tests.analysis.support.rundirs import network
@@ -65,7 +65,11 @@ def test_the_runs_of_a_scenario_are_one_report(seeds):
         f"{100 * counted(folder / name)['in_time'].mean():.1f} %" for name in ("seed-1", "seed-2")
     ]
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
-    assert numbers["Delivery: delivery ratio"] == [show(summary.estimate("ratio"), "share"), runs[0][2], runs[1][2]]
+    assert numbers["Delivery: delivery ratio"] == [
+        format_estimate(summary.estimate("ratio"), "share"),
+        runs[0][2],
+        runs[1][2],
+    ]
     assert numbers["Delivery: expected"][1:] == [str(len(counted(folder / name))) for name in ("seed-1", "seed-2")]
     assert "Safety holds in every run" in page and "2 runs are few for an interval" in page and "Not valid" not in page
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.analysis import analyse
-from roamcast.analysis.report.text import show
+from roamcast.analysis.report.text import format_estimate
 from tests.analysis.support.rundirs import network
 
 pytestmark = pytest.mark.extended
@@ -34,7 +34,7 @@ def test_every_number_is_a_mean_with_its_interval(both):
         assert estimate.half == pytest.approx(12.7062 * abs(first[key] - second[key]) / 2, rel=1e-4)
     line = next(line for line in summary.table().splitlines() if "delivery ratio" in line)
     assert f" {50 * (first['ratio'] + second['ratio']):.1f} " in line and line.split()[0] == "delivery"
-    assert line.endswith(show(summary.estimate("ratio"), "share"))
+    assert line.endswith(format_estimate(summary.estimate("ratio"), "share"))
     cost = next(line for line in summary.table().splitlines() if "bytes per delivery" in line)
     assert f"{(first['bytes_per_delivery'] + second['bytes_per_delivery']) / 2:,.0f} ± " in cost
 

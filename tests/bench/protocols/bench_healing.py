@@ -11,7 +11,7 @@ import math
 import time
 from pathlib import Path
 
-from roamcast.analysis.report.text import show
+from roamcast.analysis.report.text import format_estimate
 from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation.studies.backends import run_and_analyse
 from tests.bench import measured
@@ -45,11 +45,11 @@ def row(hosts: int, cure: str, seeds: int) -> str:
     runs = [run_and_analyse({"scenario": scenario(hosts, cure, seed)})["numbers"] for seed in range(1, seeds + 1)]
     times = [run["heal_tables"] for run in runs if run["heal_tables"] is not None]
     cells = [
-        show(estimate(run["bytes_per_host_second"] for run in runs), "rate"),
+        format_estimate(estimate(run["bytes_per_host_second"] for run in runs), "rate"),
         f"{len(times)} of {seeds}",
-        show(estimate(times), "seconds"),
-        show(estimate(run["delivered"] / run["expected"] for run in runs), "share"),
-        show(estimate(run["lost_corrupted"] / run["expected"] for run in runs), "share"),
+        format_estimate(estimate(times), "seconds"),
+        format_estimate(estimate(run["delivered"] / run["expected"] for run in runs), "share"),
+        format_estimate(estimate(run["lost_corrupted"] / run["expected"] for run in runs), "share"),
     ]
     return f"| {hosts} | {cure} | {' | '.join(cells)} |\n"
 

@@ -12,7 +12,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.analysis.io import run
-from roamcast.analysis.report import setting, trace_figures
+from roamcast.analysis.report import run_details, trace_figures
 from roamcast.cli.commands import sweep
 from roamcast.cli.commands._batch import run_batch
 from roamcast.cli.commands.trace.text import distributions, facts, with_flags
@@ -82,7 +82,7 @@ def test_every_command_shows_the_summary(trace, tmp_path):
         here("run", "x.toml", "--no-analysis", "--no-capture", "--out", "run", cwd=tmp_path),
     ):
         assert f"{summary}\n" in done.stdout, done.stderr
-    assert summary in dict(setting.facts(run.read(tmp_path / "run"))).values()
+    assert summary in run_details.provenance(run.read(tmp_path / "run")).values()
 
 
 def test_a_sweep_shows_each_distinct_summary_once(tmp_path, capsys):

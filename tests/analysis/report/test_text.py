@@ -8,12 +8,12 @@ import pytest
 
 from roamcast.analysis.metrics.registry import METRICS
 from roamcast.analysis.quality.notes import Info, merge, of_fidelity
-from roamcast.analysis.report.text import Summary, seconds, show
+from roamcast.analysis.report.text import Summary, format_estimate, format_seconds
 from roamcast.emulation.realtime import virtual
 
 
-def numbers(**some: float) -> dict[str, float]:
-    return {**{metric.key: 0 for metric in METRICS}, **some}
+def numbers(**overrides: float) -> dict[str, float]:
+    return {**{metric.key: 0 for metric in METRICS}, **overrides}
 
 
 def test_one_run_shows_its_numbers():
@@ -33,7 +33,7 @@ def test_several_runs_show_mean_and_interval():
     mean, half, runs = summary.estimate("ratio")
     # t quantile of 2 degrees of freedom, 4.3027, times 0.1 / sqrt(3)
     assert (mean, runs) == (pytest.approx(0.9), 3) and half == pytest.approx(4.30265 * 0.1 / math.sqrt(3), rel=1e-4)
-    assert show(summary.estimate("ratio"), "share") == "90.0 [65.2, 100.0] %"  # no share is above 1
+    assert format_estimate(summary.estimate("ratio"), "share") == "90.0 [65.2, 100.0] %"  # no share is above 1
     lines = Summary("park", summary.numbers, seeds=[4, 7, 12]).table().splitlines()
     assert [line for line in lines if " 7: delivery ratio 90.0 %" in line]
 
@@ -53,7 +53,7 @@ def test_several_runs_show_mean_and_interval():
     ],
 )
 def test_a_time_has_three_significant_digits(time, text):
-    assert seconds(time) == text
+    assert format_seconds(time) == text
 
 
 def test_runs_that_lack_a_number_do_not_count_in_its_mean():

@@ -1,5 +1,4 @@
-"""The report in a real browser: from a file, offline, without an error; its map plays, its losses can be chosen, its
-charts saved."""
+"""The report in Chromium: playback, the selection of losses, downloads and layout."""
 
 from __future__ import annotations
 
@@ -18,7 +17,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from roamcast.analysis import analyse
+from roamcast.analysis.driver import analyse_run
 from tests.analysis.support.rundirs import network
 
 pytestmark = pytest.mark.extended
@@ -37,23 +36,23 @@ FLAGS = [
 
 
 @pytest.fixture(scope="module")
-def report(tmp_path_factory, spark):
+def report(tmp_path_factory):
     log = network(8, 60.0, 4, radius=200.0, side=400.0, kinds=4, crash=True, window=[0.0, 50.0], loss=0.15)
     path = log.write(tmp_path_factory.mktemp("browser") / "run")
-    analyse(path)
+    analyse_run(path, report=True)
     return path / "report.html"
 
 
 @pytest.fixture(scope="module")
-def saved(tmp_path_factory):
+def downloads(tmp_path_factory):
     """Where the browser saves files."""
     return tmp_path_factory.mktemp("saved")
 
 
 @pytest.fixture(scope="module")
-def browser(report, saved, tmp_path_factory):
+def browser(report, downloads, tmp_path_factory):
     options = Options()
-    options.add_experimental_option("prefs", {"download.default_directory": str(saved)})
+    options.add_experimental_option("prefs", {"download.default_directory": str(downloads)})
     options.binary_location = shutil.which("chromium") or shutil.which("google-chrome") or ""
     for flag in [*FLAGS, f"--user-data-dir={tmp_path_factory.mktemp('profile')}", "--window-size=1280,1000"]:
         options.add_argument(flag)
@@ -79,7 +78,7 @@ def lost(outcomes):
 
 @pytest.fixture(autouse=True)
 def paused(browser):
-    browser.execute_script("run.setPlaying(false); run.setSpeed(10)")
+    browser.execute_script("player.setPlaying(false); player.setSpeed(10)")
 
 
 def picture(browser) -> str:
@@ -96,7 +95,7 @@ def move_slider(browser, value: int) -> None:
     )
 
 
-def test_the_page_is_whole_and_without_errors(browser):
+def test_the_page_loads_without_errors(browser):
     assert "made" in browser.title
     assert len(browser.find_elements(By.CSS_SELECTOR, "svg.chart")) >= 6
     assert browser.find_element(By.ID, "correctness").text.startswith("Safety holds")
@@ -115,15 +114,15 @@ def test_the_page_says_what_was_run(browser):
     scenario.find_element(By.TAG_NAME, "summary").click()
 
 
-def test_the_page_asks_the_network_for_nothing(browser):
+def test_the_page_makes_no_network_request(browser):
     page = browser.current_url
     browser.get(page)
-    asked = []
+    requests = []
     for entry in browser.get_log("performance"):
         message = json.loads(entry["message"])["message"]
         if message["method"] == "Network.requestWillBeSent" and message["params"]["documentURL"] == page:
-            asked.append(message["params"]["request"]["url"])
-    assert page in asked and all(url.startswith(("file:", "data:")) for url in asked)
+            requests.append(message["params"]["request"]["url"])
+    assert page in requests and all(url.startswith(("file:", "data:")) for url in requests)
 
 
 def test_the_slider_moves_time_and_the_drawing(browser):
@@ -141,7 +140,7 @@ def test_the_slider_moves_time_and_the_drawing(browser):
 
 @pytest.mark.real_time
 def test_play_moves_on_and_pause_stops(browser):
-    browser.execute_script("run.setSpeed(0.1)")  # or it can reach the end first, and the second click plays it again
+    browser.execute_script("player.setSpeed(0.1)")  # or it can reach the end first, and the second click plays it again
     move_slider(browser, 0)
     button = browser.find_element(By.ID, "play")
     button.click()
@@ -167,18 +166,18 @@ def lanes(browser) -> list:
 
 
 def card(browser) -> dict[str, str]:
-    """What the card says of the chosen loss."""
+    """Return the texts in the selected loss's card."""
     box = browser.find_element(By.ID, "loss")
     facts = dict(
         zip(
-            [one.text for one in box.find_elements(By.TAG_NAME, "dt")],
-            [one.text for one in box.find_elements(By.TAG_NAME, "dd")],
+            [element.text for element in box.find_elements(By.TAG_NAME, "dt")],
+            [element.text for element in box.find_elements(By.TAG_NAME, "dd")],
             strict=True,
         )
     )
     return facts | {
         "reason": box.find_element(By.TAG_NAME, "h3").text,
-        "way": box.find_element(By.CLASS_NAME, "way").text,
+        "route": box.find_element(By.CLASS_NAME, "route").text,
     }
 
 
@@ -221,21 +220,21 @@ def test_a_mark_on_the_time_line_shows_where_an_event_ended(browser, lost):
     ActionChains(browser).scroll_to_element(canvas).move_to_element_with_offset(
         canvas, round(at * canvas.size["width"]), 0
     ).click().perform()
-    said = card(browser)
-    published = float(said["published"].split()[0])
+    details = card(browser)
+    published = float(details["published"].split()[0])
     near = lost[(lost["published"] - published).abs() < 0.001]
     assert (
         len(near)
-        and set(near["reason"].str.replace("_", " ")) >= {said["reason"]}
+        and set(near["reason"].str.replace("_", " ")) >= {details["reason"]}
         and abs(published - loss["published"]) < 1.0
     )
-    assert said["event"] in set(near["event"]) and said["evidence"] in set(near["detail"])
+    assert details["event"] in set(near["event"]) and details["evidence"] in set(near["detail"])
     assert clock(browser) == pytest.approx(published, abs=0.05) and picture(browser) != before
 
 
-def test_losses_can_be_walked_through_by_keys(browser, lost):
+def test_losses_can_be_selected_with_the_keyboard(browser, lost):
     reason = lost["reason"].value_counts().index[0]
-    mine = lost[lost["reason"] == reason]
+    same_reason = lost[lost["reason"] == reason]
     canvas = next(lane for lane in lanes(browser) if lane.text.startswith(reason.replace("_", " "))).find_element(
         By.TAG_NAME, "canvas"
     )
@@ -244,9 +243,9 @@ def test_losses_can_be_walked_through_by_keys(browser, lost):
     for _ in range(3):
         canvas.send_keys(Keys.ARROW_RIGHT)
         events.append(card(browser)["event"])
-    assert events == mine["event"].to_list()[:4]
+    assert events == same_reason["event"].to_list()[:4]
     canvas.send_keys(Keys.END, Keys.ARROW_LEFT)
-    assert card(browser)["event"] == mine["event"].iloc[-2]
+    assert card(browser)["event"] == same_reason["event"].iloc[-2]
     with_hop = lost[lost["near"].notna()].iloc[0]
     browser.execute_script(
         "document.querySelectorAll('#lanes canvas')[arguments[0]].focus()",
@@ -254,7 +253,7 @@ def test_losses_can_be_walked_through_by_keys(browser, lost):
     )
     steps = lost[lost["reason"] == with_hop["reason"]].index.get_loc(with_hop.name)
     browser.switch_to.active_element.send_keys(Keys.HOME, *[Keys.ARROW_RIGHT] * steps)
-    assert card(browser)["way"].endswith(f"; it ended between h{with_hop['near']:.0f} and h{with_hop['far']:.0f}")
+    assert card(browser)["route"].endswith(f"; it ended between h{with_hop['near']:.0f} and h{with_hop['far']:.0f}")
 
 
 @pytest.mark.real_time
@@ -264,7 +263,7 @@ def test_an_event_is_played_slowly(browser, lost):
         browser.find_element(By.ID, "next-loss").click()
     start = clock(browser)
     slow.click()
-    assert browser.execute_script("return run.speed") < 0.1
+    assert browser.execute_script("return player.speed") < 0.1
     until = time.monotonic() + 300
     while browser.find_element(By.ID, "play").text == "Pause" and time.monotonic() < until:
         time.sleep(0.1)
@@ -272,14 +271,15 @@ def test_an_event_is_played_slowly(browser, lost):
     assert browser.find_element(By.ID, "play").text == "Play" and start - 0.1 < clock(browser) < start + 10
     browser.find_element(By.XPATH, "//div[@id='loss']//button[text()='Close']").click()
     assert (
-        "Choose a mark" in browser.find_element(By.ID, "loss").text and browser.execute_script("return run.speed") == 10
+        "Choose a mark" in browser.find_element(By.ID, "loss").text
+        and browser.execute_script("return player.speed") == 10
     )
 
 
-def test_a_chart_saves_as_svg_that_stands_alone(browser, saved):
+def test_a_chart_saves_as_svg_that_stands_alone(browser, downloads):
     browser.find_element(By.CSS_SELECTOR, "figure[data-name=made-hops] .save button").click()
     until = time.monotonic() + 300
-    file = saved / "made-hops.svg"
+    file = downloads / "made-hops.svg"
     while not (file.is_file() and file.stat().st_size) and time.monotonic() < until:  # an empty one may hold its place
         time.sleep(0.1)
     text = file.read_text()
