@@ -71,6 +71,7 @@ nav:
       - results/mobile.md
       - results/protocols.md
       - results/exchange.md
+      - results/radio.md
       - results/worlds.md
       - results/losses.md
       - results/performance.md

@@ -14,6 +14,7 @@ from typing import Any
 
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
+from roamcast.node.schema.ieee80211 import default_rates
 from roamcast.topologies.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
 from roamcast.topologies.groups import add_hosts, names_beside_trace, subtables
 from roamcast.topologies.hosts import HostError, Naming
@@ -35,11 +36,10 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
         )
         run["window"] = [float(warm_up), float(duration - deadline)] if numbers else [0.0, 0.0]
     radio, node = _table(tables, "radio"), _table(tables, "node")
+    rates = default_rates(radio.get("standard")) | radio
     for rate in ("base_rate", "data_rate"):
-        if rate in radio:
-            node.setdefault(rate, radio[rate])
-    if radio.get("model") == "log_distance" and "sensitivity" in radio:
-        radio.setdefault("data_sensitivity", radio["sensitivity"])
+        if rate in rates:
+            node.setdefault(rate, rates[rate])
     workload = _table(tables, "workload")
     workload.setdefault("kinds", 0 if _is_explicit(workload) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)

@@ -13,7 +13,8 @@ from roamcast.topologies.schema.radio import LogDistanceRadio
 def derived_values(scenario: Scenario) -> Iterator[str]:
     """Yield a line each for the radio's range, unexpected host ids and the stabilization time, where they apply."""
     if isinstance(radio := scenario.radio, LogDistanceRadio):
-        broadcast, unicast = half_range(radio, radio.sensitivity), half_range(radio, radio.data_sensitivity)
+        broadcast = half_range(radio, radio.broadcast_sensitivity)
+        unicast = half_range(radio, radio.unicast_sensitivity)
         yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"
     if scenario.naming.is_ambiguous:
         yield f"records and captures use ids, not names: {scenario.naming.example()}"

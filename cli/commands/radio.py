@@ -141,6 +141,7 @@ def _read_config(path: Path) -> NodeFile:
 
 
 def _up(args: Arguments, name: str, network: Network) -> int:
+    from roamcast.node.config import NodeConfig
     from roamcast.node.host import wifi_setup
 
     interface = _check_interface(args, name)
@@ -151,7 +152,8 @@ def _up(args: Arguments, name: str, network: Network) -> int:
     _, radio = _run_command("iw", "phy", f"phy{interface.phy}", "info")
     domain = _run_command("iw", "reg", "get")[1]
     megahertz = wifi_setup.frequency(network, wifi_setup.parse_phy(radio), wifi_setup.parse_country(domain))
-    steps = wifi_setup.up(interface, network, megahertz)
+    config = NodeConfig() if args.config is None else _read_config(args.config).config
+    steps = wifi_setup.up(interface, network, megahertz, config.base_rate)
     _print_steps(steps)
     if args.dry_run:
         return 0

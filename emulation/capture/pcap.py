@@ -12,7 +12,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from roamcast.emulation import addresses
-from roamcast.emulation.radio.medium import Frame
+from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.records import AppendOnlyFile, flush_all
 
 MAGIC = 0xA1B23C4D  # time stamps in nanoseconds

@@ -2,30 +2,31 @@
 
 A frame occupies the channel around its sender for its airtime. A sender waits until the channel is idle and then backs
 off, counting idle slots only (distributed coordination function, clause 10.3.4.3). Broadcasts go out once at the base
-rate, and unicasts at the data rate with acknowledgement and retries. Two frames that overlap at a receiver are both
-lost there. This affects hidden terminals, and senders that start in the same slot. There is no capture effect.
+rate, and unicasts with acknowledgement and retries. A `Channel` decides who senses a frame and who can decode it.
 
 The medium has no clock of its own. A `Scheduler` drives it, in virtual or in real time.
 """
 
 from __future__ import annotations
 
-import math
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.radio.airtime import ack_time, backoff_window, frame_time
+from roamcast.emulation.radio.backoff import ROUNDING, Backoff
+from roamcast.emulation.radio.channel import Channel, DiskChannel
+from roamcast.emulation.radio.frame import Frame, Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import Locator, LogDistance, UnitDisk
+from roamcast.emulation.radio.sinr import SinrChannel
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
-from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, SLOT
+from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
-ROUNDING = 1e-8  # s: sums of slots that differ by less are the same instant, in runs of up to 100 days
+CONGESTED_WAIT = 0.05  # s in the queue, from which a host is recorded as congested
 
 
 class Capture(Protocol):
@@ -33,43 +34,6 @@ class Capture(Protocol):
 
     def sent(self, frame: Frame, time: float) -> None: ...
     def received(self, frame: Frame, hosts: list[int], time: float) -> None: ...
-
-
-class Frame:
-    """One datagram on its way through the medium."""
-
-    __slots__ = ("acknowledged", "arrived", "destination", "ethernet", "payload", "sender", "tries")
-    defers = False  # whether it backs off even on an idle channel
-
-    def __init__(self, sender: int, destination: int | None, payload: bytes) -> None:
-        self.sender = sender
-        self.destination = destination  # None: broadcast
-        self.payload = payload
-        self.tries = 0
-        self.acknowledged = False
-        self.arrived = False  # a retry after a lost acknowledgement is not handed up again
-        self.ethernet: bytes | None = None  # the captured bytes, cached
-
-
-class Transmission:
-    """One attempt to send a frame, on the air from `start` to `end` (s).
-
-    `receivers` are the hosts in range at the start. `collided` has those that heard an overlapping frame, or is None.
-    """
-
-    __slots__ = ("end", "frame", "receivers", "collided", "start")
-
-    def __init__(self, frame: Frame, start: float, end: float, receivers: tuple[int, ...]) -> None:
-        self.frame = frame
-        self.start = start
-        self.end = end
-        self.receivers = receivers
-        self.collided: set[int] | None = None
-
-    def mark_collision(self, host: int) -> None:
-        if self.collided is None:
-            self.collided = set()
-        self.collided.add(host)
 
 
 Deliver = Callable[[int, Frame], None]  # the receiver and the frame
@@ -80,29 +44,16 @@ Done = Callable[[Frame], None]  # the sender's radio has finished with the frame
 class _Radio:
     """The transmitter of one host: the current frame, the queue and the back-off state."""
 
-    __slots__ = ("count_from", "frame", "host", "leaving", "generation", "on", "slots", "waiting")
+    __slots__ = ("backoff", "frame", "host", "leaving", "generation", "on", "waiting")
 
-    def __init__(self, host: int) -> None:
+    def __init__(self, host: int, backoff: Backoff) -> None:
         self.host = host
         self.frame: Frame | None = None
         self.waiting: deque[Frame] = deque()
-        self.slots = 0  # remaining back-off slots
-        self.count_from = 0.0  # s, when the countdown resumes
+        self.backoff = backoff
         self.on = True
         self.leaving = False  # switches off once the queue is empty
         self.generation = 0  # incremented on switch-off, which cancels pending actions
-
-    @property
-    def backoff_end(self) -> float:
-        """When the back-off runs out, in s, if the channel stays idle."""
-        return self.count_from + self.slots * SLOT
-
-    def freeze(self, transmission: Transmission) -> None:
-        """Stop the back-off while a frame that begins now is on the air, unless it runs out before that is sensed."""
-        if self.backoff_end < transmission.start + SLOT - ROUNDING:
-            return
-        self.slots -= max(0, math.ceil((transmission.start - self.count_from - ROUNDING) / SLOT))
-        self.count_from = max(self.count_from, transmission.end + DIFS)
 
 
 class Medium:
@@ -148,23 +99,24 @@ class Medium:
         self._queue_limit = radio.queue
         self._delay = radio.delay
         self._max_tries = radio.retries + 1
-        self._carrier_sense = radio.carrier_sense
         self._overhead = overhead
-        self._rates = {True: radio.base_rate, False: radio.data_rate}
-        self._airtimes: dict[tuple[bool, int], float] = {}
-        self._ack = ack_time(radio.base_rate)
+        self._phy = phy = radio.phy
+        self._difs = phy.difs
+        self._windows = [phy.contention_window(failures) + 1 for failures in range(self._max_tries)]
+        self._base_rate = radio.base_rate
+        self._airtimes: dict[tuple[float, int], float] = {}
+        self._ack = phy.ack_time(radio.base_rate)
         count = len(movement.names)
         self._loss = radio.loss
         self._link_loss = {(link.from_, link.to): link.loss for link in radio.links}
         self._propagation = propagation_of(radio, movement, seed, overrides)
-        self._obstacles = self._propagation.obstacles if isinstance(self._propagation, LogDistance) else None
-        self._lossless = not (self._propagation.varies or self._loss or self._link_loss)
+        self._lossless = not (self._loss or self._link_loss)
         self._keys = [keyed_random.key(seed, "radio", host) for host in range(count)]
-        silence = Transmission(Frame(-1, None, b""), -1.0, -1.0, ())
-        self._on_air = [silence] * count  # by host: the audible transmission that ends last
-        self._busy_since = [-1.0] * count  # s, when each host's channel last ceased to be idle for DIFS
-        self._backing_off: set[int] = set()
-        self._radios = [_Radio(host) for host in range(count)]
+        self._backoffs: dict[int, Backoff] = {}  # the running counters, by host
+        self._radios = [_Radio(host, Backoff(phy)) for host in range(count)]
+        self._total_wait = 0.0  # s; this and the next two are since the last record
+        self._longest_waits = [0.0] * count  # s
+        self._longest_queue = 0
         self.counts = dict.fromkeys(COUNTS, 0)
         self.receptions = 0  # in the whole run
         self.airtime = 0.0  # s of frames on the air, all hosts together
@@ -182,6 +134,11 @@ class Medium:
             movement.duration if end is None else end,
             off,
         )
+        self._channel: Channel
+        if isinstance(radio, LogDistanceRadio) and isinstance(self._propagation, LogDistance):
+            self._channel = SinrChannel(radio, self._propagation, self.neighborhood, self._backoffs, seed)
+        else:
+            self._channel = DiskChannel(radio, self.neighborhood, self._backoffs)
 
     # ---- calls from hosts and faults------------------------------------------------------------
     def transmit(self, sender: int, destination: int | None, payload: bytes) -> None:
@@ -193,10 +150,16 @@ class Medium:
         radio = self._radios[frame.sender]
         if not radio.on or radio.leaving:
             return False
+        now = frame.queued = self._now()
         if radio.frame is None:
-            self._contend(radio, frame)
+            radio.frame = frame
+            if frame.defers or self._channel.senses(radio.host, now):
+                self._back_off(radio, frame)
+            else:
+                self._send(radio, frame, now)
         elif len(radio.waiting) < self._queue_limit:
             radio.waiting.append(frame)
+            self._longest_queue = max(self._longest_queue, len(radio.waiting))
         else:
             self.counts["overflowed"] += 1
             self._overflowed[frame.sender] = self._overflowed.get(frame.sender, 0) + 1
@@ -218,7 +181,7 @@ class Medium:
         radio.generation += 1
         radio.frame = None
         radio.waiting.clear()
-        self._backing_off.discard(host)
+        self._backoffs.pop(host, None)
         self.neighborhood.down(host)
         if self._done is not None:
             for frame in lost:
@@ -245,60 +208,67 @@ class Medium:
         return round(propagation.power(sender, receiver, now) + propagation.fading * draw)
 
     def record_traffic(self) -> None:
-        """Record the counts since the last call, and which queues overflowed."""
+        """Record the counts and the load since the last call, and which queues overflowed."""
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)
         airtime, self.airtime = self.airtime, 0.0
         if self._now() != self._reported or airtime or any(counts.values()):  # avoids a duplicate record
             self._record("radio_traffic", **counts, airtime=round(airtime, 6))
+        if airtime and (elapsed := self._now() - (self._reported or 0.0)) > 0:
+            self._record_load(elapsed, counts["broadcasts"] + counts["unicasts"])
         self._reported = self._now()
         for host, frames in self._overflowed.items():
             self._record("radio_overflow", host=host, frames=frames)
         self._overflowed = {}
 
+    def _record_load(self, elapsed: float, frames: int) -> None:
+        occupancy = [seconds for seconds, radio in zip(self._channel.take_occupancy(), self._radios) if radio.on]
+        self._record(
+            "radio_load",
+            load_mean=round(sum(occupancy) / max(len(occupancy), 1) / elapsed, 4),
+            load_max=round(max(occupancy, default=0.0) / elapsed, 4),
+            wait_mean=round(self._total_wait / max(frames, 1), 6),
+            wait_max=round(max(self._longest_waits), 6),
+            queued_max=self._longest_queue,
+            congested=[host for host, wait in enumerate(self._longest_waits) if wait >= CONGESTED_WAIT],
+        )
+        self._total_wait, self._longest_waits = 0.0, [0.0] * len(self._radios)
+        self._longest_queue = max(len(radio.waiting) for radio in self._radios)
+
     # ---- access to the channel -----------------------------------------------------------------
-    def _contend(self, radio: _Radio, frame: Frame) -> None:
-        """Send at once when the channel has been idle for DIFS and the frame does not defer, else back off."""
-        radio.frame = frame
-        now = self._now()
-        if frame.defers or self._senses(radio.host, now):
-            self._back_off(radio, frame)
-        else:
-            self._send(radio, frame, now)
-
-    def _senses(self, host: int, now: float) -> bool:
-        """Return whether `host` has sensed a frame within the last DIFS; sensing takes one slot."""
-        return self._busy_since[host] + SLOT - ROUNDING <= now < self._on_air[host].end + DIFS - ROUNDING
-
     def _back_off(self, radio: _Radio, frame: Frame) -> None:
         """Draw a number of slots, which count once the channel has been idle for DIFS."""
-        radio.count_from = max(self._now(), self._on_air[radio.host].end + DIFS)
-        draw = keyed_random.uniform(self._keys[radio.host], int(radio.count_from * 1e9))
-        radio.slots = int(draw * (backoff_window(frame.tries) + 1))
-        self._backing_off.add(radio.host)
-        self._call_at(radio.backoff_end, partial(self._attempt, radio, frame, radio.generation))
+        count_from = max(self._now(), self._channel.busy_until(radio.host) + self._difs)
+        draw = keyed_random.uniform(self._keys[radio.host], int(count_from * 1e9))
+        backoff = self._backoffs[radio.host] = radio.backoff
+        backoff.start(count_from, int(draw * self._windows[frame.tries]))
+        self._call_at(backoff.end, partial(self._attempt, radio, frame, radio.generation))
 
     def _attempt(self, radio: _Radio, frame: Frame, generation: int) -> None:
         """Send if the back-off has run out; keep waiting if other frames have frozen it."""
         if radio.generation != generation:
             return  # the radio was switched off in the meantime
         now = self._now()
-        if radio.backoff_end > now + ROUNDING:
-            self._call_at(radio.backoff_end, partial(self._attempt, radio, frame, generation))
+        if radio.backoff.end > now + ROUNDING:
+            self._call_at(radio.backoff.end, partial(self._attempt, radio, frame, generation))
             return
-        self._backing_off.remove(radio.host)
+        del self._backoffs[radio.host]
+        if not frame.tries:
+            wait = now - frame.queued
+            self._total_wait += wait
+            if wait > self._longest_waits[radio.host]:
+                self._longest_waits[radio.host] = wait
         self._send(radio, frame, now)
 
     # ---- on the air ----------------------------------------------------------------------------
     def _send(self, radio: _Radio, frame: Frame, now: float) -> None:
+        host, to, size = radio.host, frame.destination, len(frame.payload)
+        rate = frame.bitrate = self._base_rate if to is None else self._channel.unicast_rate(host, to, frame.tries, now)
         frame.tries += 1
-        to = frame.destination
-        broadcast = to is None
-        size = len(frame.payload)
-        airtime = self._airtimes.get((broadcast, size))
+        airtime = self._airtimes.get((rate, size))
         if airtime is None:
-            airtime = self._airtimes[broadcast, size] = frame_time(self._overhead + size, self._rates[broadcast])
+            airtime = self._airtimes[rate, size] = self._phy.frame_time(self._overhead + size, rate)
         self.airtime += airtime
-        if broadcast:
+        if to is None:
             self.counts["broadcasts"] += 1
             end = now + airtime
         else:
@@ -306,14 +276,8 @@ class Medium:
             end = now + airtime + self._ack  # the neighbors' network allocation vector covers both
         if self._capture is not None and frame.tries == 1:
             self._capture.sent(frame, now)
-        host = radio.host
-        receivers = self.neighborhood.of[host]
-        if (obstacles := self._obstacles) is not None:  # a blocked host neither senses the frame nor suffers from it
-            receivers = tuple(other for other in receivers if not obstacles.between(host, other, now).blocked)
-        transmission = Transmission(frame, now, end, receivers)
-        self._occupy(host, transmission, now)
-        if self._carrier_sense:
-            self._occupy_neighbors(transmission, now)
+        transmission = Transmission(frame, now, end, self.neighborhood.of[host])
+        self._channel.start(transmission, airtime)
         self._call_at(
             now + airtime,
             partial(self._end_broadcast, radio, radio.generation, transmission)
@@ -321,39 +285,18 @@ class Medium:
             else partial(self._end_unicast, radio, radio.generation, transmission, to),
         )
 
-    def _occupy_neighbors(self, transmission: Transmission, now: float) -> None:
-        """Occupy the channel of all hosts in range, and stop their back-offs."""
-        on_air, busy_since, idle_before = self._on_air, self._busy_since, now - DIFS + ROUNDING
-        for receiver in transmission.receivers:  # hot path: inlines _occupy for an idle channel
-            if on_air[receiver].end > idle_before:
-                self._occupy(receiver, transmission, now)
-            else:
-                on_air[receiver] = transmission
-                busy_since[receiver] = now
-        if self._backing_off:
-            for host in self._backing_off.intersection(transmission.receivers):
-                self._radios[host].freeze(transmission)
-
-    def _occupy(self, host: int, transmission: Transmission, now: float) -> None:
-        heard = self._on_air[host]
-        if heard.end <= now - DIFS + ROUNDING:
-            self._busy_since[host] = now
-        elif heard.end > now:
-            heard.mark_collision(host)
-            transmission.mark_collision(host)
-            if heard.end > transmission.end:
-                return
-        self._on_air[host] = transmission
-
     def _end_broadcast(self, radio: _Radio, generation: int, transmission: Transmission) -> None:
         if radio.generation != generation:
             return  # the sender went down during the frame
+        reached = self._channel.finish(transmission)
+        if reached is not transmission.receivers:
+            self.counts["lost"] += len(transmission.receivers) - len(reached)
         self._dequeue(radio)
         if self._lossless and transmission.collided is None:
             radios = self._radios
-            arrived = [host for host in transmission.receivers if radios[host].on]
+            arrived = [host for host in reached if radios[host].on]
         else:
-            arrived = [host for host in transmission.receivers if self._is_received(transmission, host, True)]
+            arrived = [host for host in reached if self._is_received(transmission, host)]
         if self._tried is not None:
             self._tried(transmission, arrived)
         if self._done is not None:
@@ -365,9 +308,16 @@ class Medium:
         if radio.generation != generation:
             return
         frame = transmission.frame
-        arrived = to in transmission.receivers and self._is_received(transmission, to, False)
-        in_reach = self.neighborhood.symmetric or arrived and frame.sender in self.neighborhood.of[to]  # of the ACK
-        frame.acknowledged = arrived and in_reach and not self._is_lost(to, frame.sender, transmission.end, True)
+        if to in self._channel.finish(transmission):
+            arrived = self._is_received(transmission, to)
+        else:
+            arrived = False
+            self.counts["lost"] += to in transmission.receivers
+        frame.acknowledged = (
+            arrived
+            and self._channel.acknowledge(transmission, to)
+            and not self._is_lost(to, frame.sender, transmission.end)
+        )
         done = frame.acknowledged or frame.tries >= self._max_tries
         if done:
             self.counts["gave_up"] += not frame.acknowledged
@@ -407,23 +357,22 @@ class Medium:
             deliver(host, frame)
 
     # ---- random loss ---------------------------------------------------------------------------
-    def _is_received(self, transmission: Transmission, host: int, base_rate: bool) -> bool:
+    def _is_received(self, transmission: Transmission, host: int) -> bool:
         if not self._radios[host].on:
             return False
         if transmission.collided is not None and host in transmission.collided:
             self.counts["collided"] += 1
             return False
-        if self._is_lost(transmission.frame.sender, host, transmission.start, base_rate):
+        if self._is_lost(transmission.frame.sender, host, transmission.start):
             self.counts["lost"] += 1
             return False
         return True
 
-    def _is_lost(self, sender: int, receiver: int, time: float, base_rate: bool) -> bool:
-        """Draw whether the channel loses a frame sent at `time`."""
+    def _is_lost(self, sender: int, receiver: int, time: float) -> bool:
+        """Draw whether `radio.loss` or `radio.links` drops a frame sent at `time`."""
         if self._lossless:
             return False
-        probability = self._propagation.probability(sender, receiver, time, base_rate)
-        probability *= 1.0 - self._loss_of(sender, receiver)
+        probability = 1.0 - self._loss_of(sender, receiver)
         if probability >= 1.0:
             return False
         key = keyed_random.mix(self._keys[sender] + 3 * self._keys[receiver])
@@ -453,7 +402,7 @@ def propagation_of(
         sigma=radio.shadowing,
         coherence=radio.coherence,
         fading=radio.fading,
-        sensitivity=radio.sensitivity,
-        data_sensitivity=radio.data_sensitivity,
+        sensitivity=radio.broadcast_sensitivity,
+        noise=radio.noise_floor,
         wall_index=radio.obstacles.site(movement.origin).wall_index if radio.obstacles else None,
     )

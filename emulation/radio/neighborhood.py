@@ -122,7 +122,7 @@ class Neighborhood:
     def _record_change(self, sender: int, receiver: int) -> None:
         recorded = self._recorded[sender]
         exists = receiver in self.of[sender] and link_exists(
-            self._propagation.probability(sender, receiver, self._scheduler.now(), True)
+            self._propagation.probability(sender, receiver, self._scheduler.now())
             * (1.0 - self._losses(sender, receiver))
         )
         if exists and receiver not in recorded:

@@ -3,7 +3,7 @@
 Two models: the unit disk of the papers' evaluations, and log-distance path loss with log-normal
 shadowing (Rappaport, "Wireless communications", section 4.9), whose shadowing drifts slowly and
 whose reception probability falls smoothly with the distance. A model gives the probability that
-one frame is received; the medium draws. Obstacles add to the log-distance path loss.
+a broadcast is received on a quiet channel. Obstacles add to the log-distance path loss.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
     from roamcast.mobility.obstacles.attenuation import WallIndex
 
 TRUTH_INTERVAL = 0.5  # s between two samples of links whose quality varies
+POWER_INTERVAL = TRUTH_INTERVAL / 8  # s for which `LogDistance.powers` stays constant
+NEGLIGIBLE = 7.0  # dB below the noise, as ns-3's RxSensitivity
 NOMINAL = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
 
 
@@ -105,13 +108,25 @@ class UnitDisk:
     def __init__(self, reach: Sequence[float]) -> None:
         self.reach = reach  # m, by sender
 
-    def probability(self, sender: int, receiver: int, time: float, base_rate: bool) -> float:
+    def probability(self, sender: int, receiver: int, time: float) -> float:
         """Return the reception probability for a receiver within the sender's reach."""
         return 1.0
 
     def power(self, sender: int, receiver: int, time: float) -> float:
         """Return a nominal received power (dBm), since the model has no path loss."""
         return NOMINAL
+
+
+@dataclass(slots=True)
+class _Row:
+    """The cached powers of one sender."""
+
+    receivers: tuple[int, ...]
+    knot: int
+    indices: np.ndarray  # the receivers
+    draws: np.ndarray  # (receivers, 2): the shadowing at this knot and the next
+    powers: np.ndarray
+    time: float = -1.0
 
 
 class LogDistance:
@@ -137,7 +152,7 @@ class LogDistance:
         coherence: float,
         fading: float,
         sensitivity: float,
-        data_sensitivity: float,
+        noise: float,
         wall_index: WallIndex | None = None,
     ) -> None:
         self._locator = locator
@@ -148,11 +163,13 @@ class LogDistance:
         self._sigma = sigma
         self._coherence = coherence
         self.fading = fading
-        self._sensitivity = {True: sensitivity, False: data_sensitivity}
+        self._sensitivity = sensitivity
         self._knots: dict[tuple[int, int], tuple[int, float, float]] = {}
-        weakest, tail = min(sensitivity, data_sensitivity), TAIL * math.hypot(sigma, fading)
-        # m, by sender: the distance beyond which reception is too unlikely to consider
-        self.reach = [self._d0 * 10.0 ** (max(budget - weakest + tail, 0.0) / self._slope) for budget in self._budget]
+        self._positions = 0.0, locator.positions(0.0)
+        self._rows: dict[int, _Row] = {}
+        weakest = min(sensitivity - TAIL * math.hypot(sigma, fading), noise - NEGLIGIBLE)
+        # m, by sender: the distance beyond which neither reception nor interference is considered
+        self.reach = [self._d0 * 10.0 ** (max(budget - weakest, 0.0) / self._slope) for budget in self._budget]
         self.obstacles = None if wall_index is None else ObstacleLoss(locator, wall_index, self.reach, self._slope)
 
     def mean_power(self, sender: int, distance: float) -> float:
@@ -163,20 +180,29 @@ class LogDistance:
         """Return the shadowing gain (dB) between two hosts at `time` (s)."""
         if self._sigma == 0.0:
             return 0.0
-        pair = (a, b) if a < b else (b, a)
+        knot, before, after = self._blend(time)
+        first, second = self._draws(a, b, knot)
+        return self._sigma * (first * before + second * after)
+
+    def _blend(self, time: float) -> tuple[int, float, float]:
+        """Return the latest knot, and weights for it and the next one that keep the variance constant."""
         knot = int(time / self._coherence)
+        angle = (time / self._coherence - knot) * (math.pi / 2)
+        return knot, math.cos(angle), math.sin(angle)
+
+    def _draws(self, a: int, b: int, knot: int) -> tuple[float, float]:
+        pair = (a, b) if a < b else (b, a)
         cached = self._knots.get(pair)
         if cached is None or cached[0] != knot:
             key = keyed_random.key(self._seed, "shadowing", *pair)
             cached = self._knots[pair] = knot, keyed_random.normal(key, knot), keyed_random.normal(key, knot + 1)
-        angle = (time / self._coherence - knot) * (math.pi / 2)  # keeps the variance at all times
-        return self._sigma * (cached[1] * math.cos(angle) + cached[2] * math.sin(angle))
+        return cached[1:]
 
-    def probability(self, sender: int, receiver: int, time: float, base_rate: bool) -> float:
-        """Return the reception probability of a frame sent at `time` (s)."""
+    def probability(self, sender: int, receiver: int, time: float) -> float:
+        """Return the reception probability of a broadcast sent at `time` (s)."""
         if self.obstacles is not None and self.obstacles.between(sender, receiver, time).blocked:
             return 0.0
-        margin = self.power(sender, receiver, time) - self._sensitivity[base_rate]
+        margin = self.power(sender, receiver, time) - self._sensitivity
         return _normal_cdf(margin, self.fading)
 
     def power(self, sender: int, receiver: int, time: float) -> float:
@@ -185,6 +211,29 @@ class LogDistance:
         if self.obstacles is not None:
             power -= self.obstacles.between(sender, receiver, time).loss
         return power + self.shadowing(sender, receiver, time)
+
+    def powers(self, sender: int, receivers: tuple[int, ...], time: float) -> np.ndarray:
+        """Return `power` in mW for all hosts, with 0 outside `receivers`. The array is valid until the next call."""
+        time -= time % POWER_INTERVAL
+        row = self._rows.get(sender)
+        if row is not None and row.receivers is receivers and row.time == time:
+            return row.powers
+        knot, before, after = self._blend(time)
+        if row is None or row.receivers is not receivers or row.knot != knot:
+            draws = np.array([self._draws(sender, other, knot) for other in receivers]).reshape(-1, 2)
+            row = _Row(receivers, knot, np.array(receivers, dtype=int), draws, np.zeros(len(self.reach)))
+            self._rows[sender] = row
+        if self._positions[0] != time:
+            self._positions = time, self._locator.positions(time)
+        at = self._positions[1]
+        distance = np.sqrt(((at[row.indices] - at[sender]) ** 2).sum(axis=1))
+        power = self._budget[sender] - self._slope * np.log10(np.maximum(distance / self._d0, 1.0))
+        power += self._sigma * (row.draws[:, 0] * before + row.draws[:, 1] * after)
+        if self.obstacles is not None:
+            obstructions = (self.obstacles.between(sender, other, time) for other in receivers)
+            power -= [math.inf if blocked else loss for loss, blocked in obstructions]
+        row.time, row.powers[row.indices] = time, 10.0 ** (power / 10)
+        return row.powers
 
 
 def _normal_cdf(margin: float, deviation: float) -> float:

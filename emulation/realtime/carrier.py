@@ -11,7 +11,8 @@ from os import read
 from pathlib import Path
 from typing import Protocol
 
-from roamcast.emulation.radio.medium import Capture, Frame, Medium
+from roamcast.emulation.radio.frame import Frame
+from roamcast.emulation.radio.medium import Capture, Medium
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import ProcessStats

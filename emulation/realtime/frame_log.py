@@ -10,7 +10,7 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
-from roamcast.emulation.radio.medium import Transmission
+from roamcast.emulation.radio.frame import Transmission
 from roamcast.emulation.records import AppendOnlyFile
 
 

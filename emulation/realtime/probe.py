@@ -119,7 +119,7 @@ def _by_distance(at: np.ndarray, propagation: UnitDisk | LogDistance, edge: floa
     if isinstance(propagation, LogDistance):
         for sender, receiver in np.argwhere(result > 0.0).tolist():
             if sender != receiver:
-                result[sender, receiver] = propagation.probability(sender, receiver, 0.0, True)
+                result[sender, receiver] = propagation.probability(sender, receiver, 0.0)
     else:
         result[np.abs(distance - reach) <= np.maximum(EDGE, edge * reach)] = np.nan
     return result

@@ -185,7 +185,7 @@ def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
 def _trees(scenario: Scenario) -> Iterator[tuple[list[int], list[int]]]:
     """The hosts and `parents` of each connected part in each snapshot. As in `maodv`, the lowest id is the root."""
     radio, movement, (low, high) = scenario.radio, scenario.movement(), scenario.run.window
-    radius = half_range(radio, radio.sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
+    radius = half_range(radio, radio.broadcast_sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
     for snapshot in range(SNAPSHOTS):
         adjacent = _in_range(movement, radius, low + (high - low) * (snapshot + 0.5) / SNAPSHOTS)
         graph, unvisited = csr_array(adjacent, dtype=float), set(np.flatnonzero(adjacent.any(axis=0)).tolist())

@@ -20,6 +20,7 @@ from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import wifi_setup
 from roamcast.node.schema.config import keys as known_keys
+from roamcast.node.schema.ieee80211 import default_rates
 from roamcast.node.types import NodeId
 
 MEGABYTE = 10**6
@@ -117,6 +118,7 @@ def _from_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) 
             "give the scenario.toml of a run directory, which has the id"
         )
     radio, node = _table(path, document, "radio"), _table(path, document, "node")
+    radio = {**default_rates(radio.get("standard")), **radio}
     rates = {rate: radio[rate] for rate in RATES if rate in radio and rate not in node}
     _config(path, rates, "radio")  # so that an error names the right table
     return NodeFile({}, None, _config(path, node | rates), tuple(node), scenario=True)

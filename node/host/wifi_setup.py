@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
+from roamcast.node.schema.ieee80211 import DSSS, OFDM
+
 MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # as `iw phy` names them
 TYPES = {"ibss": "ibss", "mesh": "mp"}  # as `iw dev ... set type` names them
 NAME_BYTES = 32  # of an SSID or a mesh id
@@ -232,8 +234,13 @@ def eui64(mac: str) -> str:
     return f"{ipaddress.IPv6Address(bytes.fromhex('fe80').ljust(8, bytes(1)) + identifier)}/64"
 
 
-def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
-    """Return the commands that join the network, in order."""
+def up(interface: Interface, network: Network, megahertz: int, base_rate: float = OFDM[0]) -> list[Step]:
+    """Return the commands that join the network, in order.
+
+    Broadcasts get the band's closest rate to `base_rate` (bit/s). Linux would choose 1 Mbit/s on 2.4 GHz.
+    """
+    rate = min(DSSS + OFDM if megahertz < 3000 else OFDM, key=lambda known: abs(known - base_rate))
+    mcast = "mcast-rate", f"{rate / 1e6:g}"
     dev, type_ = interface.name, TYPES[network.mode]
     addresses = list(network.addresses)
     if not any(":" not in address for address in addresses):
@@ -251,10 +258,10 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
     ]
     if network.mode == "ibss":
         cell = (network.bssid,) if network.bssid else ()
-        join = ("iw", "dev", dev, "ibss", "join", network.name, str(megahertz), "fixed-freq", *cell)
+        join = ("iw", "dev", dev, "ibss", "join", network.name, str(megahertz), "fixed-freq", *cell, *mcast)
         steps.append(Step(join, "join or create the cell"))
     else:
-        join = ("iw", "dev", dev, "mesh", "join", network.name, "freq", str(megahertz), "mesh_fwding=0")
+        join = ("iw", "dev", dev, "mesh", "join", network.name, "freq", str(megahertz), *mcast, "mesh_fwding=0")
         steps.append(Step(join, "join the mesh; the node routes, not the mesh"))
     for address in addresses:
         broadcast = () if ":" in address else ("brd", "+")

@@ -14,7 +14,7 @@ UNIQUE_KINDS = frozenset(
     """node_started node_stopped traffic clock machine_clock settings datagram_sent datagram_heard records_limited
     published publication_dropped event_recovered link_gained link_lost repair_started repair_ended exchange_started
     moved_in let_in moved_out session_opened handoff_waited table_watched host_up radio_traffic
-    radio_overflow""".split()
+    radio_load radio_overflow""".split()
 )
 # Only a faulty node repeats these within an instant. Removing them would hide the fault, so they are just reported.
 DELIVERY_KINDS = frozenset({"delivered", "undelivered"})

@@ -1,9 +1,13 @@
-"""Timing constants of IEEE 802.11-2020, for computing airtime.
+"""The physical layers of IEEE 802.11-2020: timing, rates and frame sizes.
 
-Nodes assume OFDM (clause 17; 20 MHz, 5 GHz timing). DSSS (clauses 15 and 16) and HT (clause 19) occur in captures.
+Nodes assume OFDM (clause 17; 20 MHz, 5 GHz timing). The medium uses one of `STANDARDS`. HT (clause 19) occurs only in
+captures.
 """
 
 from __future__ import annotations
+
+import math
+from typing import NamedTuple
 
 SLOT = 9e-6  # s; also the carrier sense delay
 SIFS = 16e-6  # s, between a frame and its acknowledgement
@@ -29,3 +33,71 @@ IP_BYTES = 20
 UDP_BYTES = 8
 OVERHEAD_BYTES = MAC_BYTES + LLC_BYTES + IP_BYTES + UDP_BYTES  # per datagram
 ACK_BYTES = 14  # of the MAC's acknowledgement
+
+# dB of SINR at which half of the frames of 1,000 bytes arrive, by rate. The OFDM values follow from the NIST model (Pei
+# and Henderson, "Validation of OFDM error rate model in ns-3", 2010), rounded up to 0.5 dB. The others are estimates.
+OFDM_SINR = dict(zip(OFDM, (3.5, 6.5, 6.5, 9.5, 13.0, 16.0, 21.0, 22.0)))
+DSSS_SINR = dict(zip(DSSS, (-3.0, 1.5, 4.0, 7.0)))
+
+
+class Phy(NamedTuple):
+    """A physical layer. Times are in s and rates in bit/s. The defaults are those of 802.11a."""
+
+    sinr: dict[float, float] = OFDM_SINR  # dB, by rate
+    base_rate: float = 6e6
+    data_rate: float = 24e6
+    reference_loss: float = 46.7  # dB, of free space at 1 m
+    sensitivity: float = -88.0  # dBm
+    slot: float = SLOT
+    sifs: float = SIFS
+    cw_min: int = CW_MIN
+    preamble: float = PREAMBLE  # of OFDM frames
+    symbol: float = SYMBOL
+    dsss: bool = False  # whether the DSSS rates are sent as such, with the long preamble
+
+    @property
+    def difs(self) -> float:
+        return self.sifs + 2 * self.slot
+
+    def frame_time(self, size: int, rate: float) -> float:
+        """Return the airtime of a frame of `size` bytes, all headers included."""
+        if self.dsss and rate in DSSS:
+            return DSSS_PREAMBLE + 8 * size / rate
+        symbols = math.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * self.symbol) - 1e-9)
+        return self.preamble + symbols * self.symbol
+
+    def ack_time(self, rate: float) -> float:
+        """Return the time from the end of a unicast frame to the end of its acknowledgement."""
+        return self.sifs + self.frame_time(ACK_BYTES, rate)
+
+    def contention_window(self, failures: int) -> int:
+        """Return the contention window, in slots, after `failures` failed attempts to send one frame."""
+        return min(((self.cw_min + 1) << failures) - 1, CW_MAX)
+
+    def min_sinr(self, rate: float) -> float:
+        """Return the SINR (dB) that a rate needs. A nonstandard rate needs that of the next faster one."""
+        return self.sinr[min((known for known in self.sinr if known >= rate), default=max(self.sinr))]
+
+
+_ISM = Phy(reference_loss=40.1, slot=20e-6, sifs=10e-6, dsss=True)  # 2.4 GHz, where an ad hoc cell uses the long slot
+STANDARDS = {
+    "802.11a": Phy(),
+    "802.11b": _ISM._replace(sinr=DSSS_SINR, base_rate=1e6, data_rate=11e6, cw_min=31),
+    "802.11g": _ISM._replace(sinr=DSSS_SINR | OFDM_SINR, preamble=PREAMBLE + 6e-6),  # with the signal extension
+    "802.11p": Phy(  # 10 MHz at 5.9 GHz: half the clock rate and half the noise
+        {rate / 2: sinr for rate, sinr in OFDM_SINR.items()},
+        data_rate=6e6,
+        reference_loss=47.9,
+        sensitivity=-91.0,
+        slot=13e-6,
+        sifs=32e-6,
+        preamble=2 * PREAMBLE,
+        symbol=2 * SYMBOL,
+    ),
+}
+
+
+def default_rates(standard: object) -> dict[str, float]:
+    """Return the settings `base_rate` and `data_rate` for a value of `radio.standard`; nothing if it is unknown."""
+    phy = STANDARDS.get(str(standard))
+    return {"base_rate": phy.base_rate, "data_rate": phy.data_rate} if phy else {}

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from roamcast.emulation.radio.medium import Frame, Medium
+from roamcast.emulation.radio.frame import Frame
+from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio

@@ -9,7 +9,7 @@ from __future__ import annotations
 import random
 from typing import NamedTuple
 
-from roamcast.emulation.radio.medium import Frame
+from roamcast.emulation.radio.frame import Frame
 from tests.support.air import Air, standing
 
 PAYLOAD = bytes(1000)

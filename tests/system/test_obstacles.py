@@ -85,7 +85,7 @@ def test_frames_arrive_exactly_while_a_link_is_recorded(example):
 
 @pytest.mark.parametrize(("wall_loss", "received"), [(0, 0), (9, 2)])
 def test_frames_do_not_collide_through_a_building_that_blocks_them(example, wall_loss, received):
-    found = air(example, standing((0, 0), (5, 0), (70, 0), (75, 0)), wall_loss=wall_loss, depth_loss=0)
+    found = air(example, standing((0, 0), (-170, 0), (70, 0), (240, 0)), wall_loss=wall_loss, depth_loss=0)
     found.at(1, 0, None)
     found.at(1, 2, None)
     assert len(found.run(2).got) == received

@@ -279,10 +279,16 @@ def test_log_distance_reads_its_parameters(tmp_path):
     assert isinstance(scenario.radio, LogDistanceRadio) and scenario.radio.tx_power == 10.0
 
 
+def test_a_standard_sets_the_defaults_of_radio_and_node(tmp_path):
+    scenario = load(tmp_path, BASE + '[radio]\nmodel = "log_distance"\nstandard = "802.11b"\ndata_rate = 2e6\n')
+    assert (scenario.radio.base_rate, scenario.radio.data_rate, scenario.radio.reference_loss) == (1e6, 2e6, 40.1)
+    assert (scenario.node.base_rate, scenario.node.data_rate) == (1e6, 2e6)
+
+
 def test_both_rates_reach_equally_far_by_default(tmp_path):
     def sensitivities(keys: str) -> tuple[float, float]:
         radio = load(tmp_path, BASE + f'[radio]\nmodel = "log_distance"\n{keys}\n').radio
-        return radio.sensitivity, radio.data_sensitivity
+        return radio.broadcast_sensitivity, radio.unicast_sensitivity
 
     assert sensitivities("") == (-88.0, -88.0)
     assert sensitivities("sensitivity = -95") == (-95.0, -95.0)

@@ -119,7 +119,8 @@ def test_no_shipped_scenario_or_study_has_a_warning(path):
         scenarios = [setting.scenario for setting in study.load(path).settings]
     else:
         scenarios = [topologies.load(path)]
-    assert [warning for scenario in scenarios for warning in runner.warnings(scenario)] == []
+    expected = ["unmeasured-events"] if path.stem == "burst" else []  # only the aftermath of the burst is measured
+    assert [warning.code for scenario in scenarios for warning in runner.warnings(scenario)] == expected
 
 
 @pytest.mark.parametrize("name", ["park-12", "fading-links", "split-and-merge", "roaming-clients"])

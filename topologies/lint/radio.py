@@ -44,7 +44,7 @@ def max_range(scenario: Scenario) -> float:
     strongest = max(overrides.get(host, default) for host in range(len(scenario.names)))
     if isinstance(radio, UnitDiskRadio):
         return strongest
-    sensitivity = min(radio.sensitivity, radio.data_sensitivity) - (strongest - default)
+    sensitivity = min(radio.broadcast_sensitivity, radio.unicast_sensitivity) - (strongest - default)
     return half_range(radio, sensitivity - TAIL * math.hypot(radio.shadowing, radio.fading))
 
 

@@ -53,9 +53,9 @@ def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
     if run.world == "mininet":  # wmediumd models the signal
         return
     if isinstance(radio, LogDistanceRadio):
-        if node.make_before_break != "off" and node.weak_signal <= radio.data_sensitivity:
-            message = f"links break at {radio.data_sensitivity:g} dBm, before their signal counts as weak"
-            yield "weak_signal", message, f"use about {radio.data_sensitivity + 3:g}"
+        if node.make_before_break != "off" and node.weak_signal <= radio.unicast_sensitivity:
+            message = f"links break at {radio.unicast_sensitivity:g} dBm, before their signal counts as weak"
+            yield "weak_signal", message, f"use about {radio.unicast_sensitivity + 3:g}"
         return
     hint = 'use radio.model = "log_distance"'
     if node.make_before_break != "off":

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
-from pydantic import Discriminator, Field, Tag
+from pydantic import Discriminator, Field, Tag, model_validator
 
+from roamcast.node.schema.ieee80211 import STANDARDS, Phy
 from roamcast.topologies.schema.base import AsTuple, Host, NotNegative, Section, Share
 from roamcast.topologies.schema.obstacles import Obstacles
 
 LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
-TAIL = 3.0  # standard deviations of shadowing and fading beyond which the medium ignores a frame
+TAIL = 3.0  # standard deviations of shadowing and fading beyond which no frame is received
+NOISE_MARGIN = 6.0  # dB by which the noise lies below the sensitivity
 
 
 def link_exists(probability: float) -> bool:
@@ -30,13 +32,30 @@ class AnyRadio(Section):
     """The keys that all models of the radio have."""
 
     base_rate: float = Field(6e6, ge=1e3, le=1e11, description="bit/s: rate of broadcasts")
-    data_rate: float = Field(24e6, ge=1e3, le=1e11, description="bit/s: rate of unicasts")
+    data_rate: float = Field(24e6, ge=1e3, le=1e11, description="bit/s: rate of unicasts; the highest, if it adapts")
+    standard: Literal["802.11a", "802.11b", "802.11g", "802.11p"] = Field(
+        "802.11a", description="sets the timing, and the defaults of the rates, reference_loss and sensitivity"
+    )
     retries: int = Field(7, ge=0, le=100, description="retries of a unicast that is not acknowledged")
     queue: int = Field(64, ge=1, le=100_000, description="frames that may wait at a radio; more are dropped")
     loss: Share = Field(0.0, description="share of frames lost in addition to propagation")
     carrier_sense: bool = Field(True, description="one transmission at a time around a sender; overlaps collide")
     delay: float = Field(0.0, ge=0, le=10, description="s: between a frame's end and its delivery to the node")
     links: Annotated[tuple[RadioLink, ...], AsTuple] = Field((), description="directions with their own loss")
+
+    @model_validator(mode="before")
+    @classmethod
+    def _apply_standard(cls, table: Any) -> Any:
+        if not isinstance(table, dict) or (phy := STANDARDS.get(str(table.get("standard")))) is None:
+            return table
+        fields = cls.model_fields
+        return {
+            key: value for key, value in phy._asdict().items() if key in fields and value != fields[key].default
+        } | table
+
+    @property
+    def phy(self) -> Phy:
+        return STANDARDS[self.standard]
 
 
 class UnitDiskRadio(AnyRadio):
@@ -49,8 +68,7 @@ class UnitDiskRadio(AnyRadio):
 class LogDistanceRadio(AnyRadio):
     """Log-distance path loss with log-normal shadowing; reception falls smoothly with distance.
 
-    The defaults are an 802.11a radio near the ground; docs/concepts/radio.md has their sources. Both rates
-    reach equally far unless the sensitivities say otherwise: a radio that adapts its rate does so too.
+    The defaults are an 802.11a radio near the ground; docs/concepts/radio.md has their sources.
     """
 
     model: Literal["log_distance"] = Field("log_distance", description="path loss grows with the log of distance")
@@ -69,12 +87,36 @@ class LogDistanceRadio(AnyRadio):
     )
     fading: NotNegative = Field(2.0, le=30, description="dB: width of the reception curve, frame by frame")
     sensitivity: float = Field(
-        -88.0, ge=-200, le=50, description="dBm: power at which half of the base-rate frames are received"
+        -88.0, ge=-200, le=50, description="dBm: the weakest signal that is sensed or received; the noise is 6 dB lower"
     )
-    data_sensitivity: float = Field(
-        -88.0, ge=-200, le=50, description="dBm: the same for data-rate frames; by default `sensitivity`"
+    adaptive_rate: bool = Field(True, description="on weak links, unicasts slow down from data_rate to base_rate")
+    data_sensitivity: float | None = Field(
+        None, ge=-200, le=50, description="dBm: if given, unicasts always use data_rate and need this power"
     )
     obstacles: Obstacles | None = Field(None, description="buildings and terrain: the table [radio.obstacles]")
+
+    @property
+    def noise_floor(self) -> float:
+        """The noise power, in dBm."""
+        return self.sensitivity - NOISE_MARGIN
+
+    @property
+    def broadcast_sensitivity(self) -> float:
+        """The mean power (dBm) at which half of the broadcasts are received."""
+        return max(self.sensitivity, self.noise_floor + self.phy.min_sinr(self.base_rate))
+
+    @property
+    def unicast_sensitivity(self) -> float:
+        """The mean power (dBm) at which half of the unicasts are received, at their most robust rate."""
+        return max(self.sensitivity, self.noise_floor + min(self.unicast_rates().values()))
+
+    def unicast_rates(self) -> dict[float, float]:
+        """Return the SINR (dB) needed by each rate (bit/s) that unicasts may use."""
+        if self.data_sensitivity is not None:
+            return {self.data_rate: self.data_sensitivity - self.noise_floor}
+        slower = (self.base_rate, *self.phy.sinr) if self.adaptive_rate else ()
+        rates = [rate for rate in slower if self.base_rate <= rate < self.data_rate]
+        return {rate: self.phy.min_sinr(rate) for rate in (*rates, self.data_rate)}
 
 
 def _kind(table: object) -> str | None:

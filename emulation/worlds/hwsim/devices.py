@@ -13,7 +13,7 @@ from pathlib import Path
 from roamcast.emulation.capture import radiotap
 from roamcast.emulation.capture.pcap import RADIOTAP, Captures
 from roamcast.emulation.linux import genetlink, port
-from roamcast.emulation.radio.medium import Frame
+from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.emulation.records import AppendOnlyFile
@@ -23,17 +23,19 @@ from roamcast.emulation.worlds.hwsim import frames, radio
 class RadioFrame(Frame):
     """A frame between radios: 802.11 header and body."""
 
-    __slots__ = ("content", "rate", "sent", "signals")
+    __slots__ = ("content", "sent", "signals")
 
-    def __init__(
-        self, sender: int, destination: int | None, data: bytes, rate: int, sent: frames.Sent | None = None
-    ) -> None:
+    def __init__(self, sender: int, destination: int | None, data: bytes, sent: frames.Sent | None = None) -> None:
         """`sent` is hwsim's message, needed for the status report; None for a real device's frame."""
         super().__init__(sender, destination, data)
         self.sent = sent
-        self.rate = rate  # hwsim's index
         self.content = b""  # cached netlink attributes, shared by all receivers
         self.signals: dict[int, int] = {}  # dBm by receiver
+
+    @property
+    def rate(self) -> int:
+        """hwsim's index of the rate of the latest attempt."""
+        return frames.rate_index(self.bitrate)
 
     def signal(self, receiver: int, power: Power) -> int:
         """Return the received power in dBm, measured once per receiver."""
@@ -107,8 +109,6 @@ class Radios:
         self._now = context.scheduler.now
         self._endpoints, self._stations, self._power = context.endpoints, context.stations, power
         self._radios = [b"" if namespace < 0 else radio.station(namespace) for namespace in context.namespaces]
-        scenario = context.plan.scenario.radio
-        self._rates = {True: frames.rate_index(scenario.base_rate), False: frames.rate_index(scenario.data_rate)}
         with genetlink.open_socket() as control:
             self._family = genetlink.family(control, radio.HWSIM)
 
@@ -167,7 +167,7 @@ class Radios:
     def _make_frame(self, host: int, data: bytes, sent: frames.Sent | None = None) -> RadioFrame:
         to = self._stations.owner(data[4:10])
         kind = Beacon if data[0] == frames.BEACON_FRAME else RadioFrame
-        return kind(host, to, data, self._rates[to is None], sent)
+        return kind(host, to, data, sent)
 
     def _write(self, host: int, message: bytes) -> None:
         try:

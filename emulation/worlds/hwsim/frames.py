@@ -16,7 +16,7 @@ from roamcast.node.schema.ieee80211 import OFDM
 FRAME, TX_INFO_FRAME = 2, 3
 RECEIVER, TRANSMITTER, DATA, FLAGS, RX_RATE, SIGNAL, TX_INFO, COOKIE = 1, 2, 3, 4, 5, 6, 7, 8
 ACKNOWLEDGED = 4  # a flag
-FREQUENCY = 5180  # MHz: the timing of emulation/radio/airtime.py is that of 5 GHz
+FREQUENCY = 5180  # MHz: the kernel sees 802.11a, whichever standard the medium times
 RATES = tuple(int(rate) for rate in OFDM)  # bit/s, as indexed
 BSSID = bytes.fromhex("02726f616d63")  # a fixed BSSID lets radios join without scanning
 DATA_FRAME, HEADER_BYTES = 0x08, 24  # first byte of a plain data frame in ad hoc mode; bytes of its header

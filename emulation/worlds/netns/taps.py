@@ -7,7 +7,7 @@ from pathlib import Path
 
 from roamcast.emulation.capture.pcap import Captures
 from roamcast.emulation.linux import port
-from roamcast.emulation.radio.medium import Frame
+from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.fidelity import BROADCASTS_READ, INTERFACE_RECEIVED
 from roamcast.emulation.realtime.plan import CarrierContext

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.radio.medium import Capture, Frame, Medium
+from roamcast.emulation.radio.frame import Frame
+from roamcast.emulation.radio.medium import Capture, Medium
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.mobility import Movement
 from roamcast.node import wire

@@ -17,7 +17,7 @@ from roamcast.analysis.io import warehouse
 from roamcast.analysis.spark.local import Local
 from roamcast.cli.commands import dissect
 from roamcast.emulation.capture import radiotap
-from roamcast.emulation.radio import airtime
+from roamcast.node.schema.ieee80211 import Phy
 from tests.analysis.captures.test_frames import of_hosts, rows
 from tests.analysis.support import captures as made
 from tests.analysis.support.rundirs import Log
@@ -70,7 +70,7 @@ def test_retries_that_a_radio_reports_count_once(spark, tmp_path, sniffed):
     assert [tuple(row.values()) for row in found["rates"]] == [("own", "02:00:00:00:00:01", 6e6, 1, 3, 1)]
     (air,), (channel,) = found["airtime"], found["channels"]
     assert (air["messages"], channel["radio_retries"]) == (4, 3)
-    assert air["airtime"] == pytest.approx(4 * airtime.frame_time(len(frame) + 4, 6e6))
+    assert air["airtime"] == pytest.approx(4 * Phy().frame_time(len(frame) + 4, 6e6))
 
 
 def receding(folder, path_loss) -> runs.Run:

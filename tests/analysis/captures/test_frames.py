@@ -23,8 +23,8 @@ from roamcast.analysis.io import run as runs
 from roamcast.analysis.io import warehouse
 from roamcast.cli.main import main
 from roamcast.emulation import runner
-from roamcast.emulation.radio import airtime
 from roamcast.node import __version__
+from roamcast.node.schema.ieee80211 import Phy
 from tests.analysis.support import captures as made
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
@@ -229,7 +229,7 @@ def test_one_sniffer_tells_who_heard_whom_losses_retransmissions_and_hidden_term
     assert (event["event"], event["transmissions"], event["reached"], event["acknowledged"]) == ("0.1.70007", 2, [1], 1)
     air = {row["type"]: row for row in found["airtime"]}
     assert air["HELLO"]["messages"] == 14 and air["EVENT"]["messages"] == 3
-    hello = airtime.frame_time(24 + 4 + 8 + 20 + 8 + len(made.hello(1, 1, (0, 2))), 6e6)
+    hello = Phy().frame_time(24 + 4 + 8 + 20 + 8 + len(made.hello(1, 1, (0, 2))), 6e6)
     assert air["HELLO"]["airtime"] == pytest.approx(14 * hello, rel=0.05)
     (bad,) = found["malformed"]
     assert (bad["capture"], bad["what"], bad["rows"]) == ("walk", "epoch", 1)

@@ -6,8 +6,7 @@ import random
 
 import pytest
 
-from roamcast.emulation.radio.airtime import frame_time
-from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, SLOT
+from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, SLOT, Phy
 from tests.support.air import Air, line
 from tests.support.contention import in_the_standard, on_the_medium
 
@@ -58,7 +57,7 @@ def slots_waited(seed: int, interrupted: bool) -> float:
     air.at(1.0, 0, None)
     air.at(1.0001, 1, None)
     if interrupted:
-        air.at(1.0 + frame_time(100 + OVERHEAD_BYTES, 6e6) + DIFS + 2 * SLOT, 2, None, b"")
+        air.at(1.0 + Phy().frame_time(100 + OVERHEAD_BYTES, 6e6) + DIFS + 2 * SLOT, 2, None, b"")
     air.run()
     [sent] = [sent for sent in frames if sent.frame.sender == 1]
     busy = sum(other.end - other.start + DIFS for other in frames if other.start < sent.start - NANOSECOND)

@@ -11,10 +11,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast import mobility
-from roamcast.emulation.radio import airtime, keyed_random
+from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.neighborhood import contact_changes
 from roamcast.mobility import random_waypoint
 from roamcast.node.schema import ieee80211
+from roamcast.node.schema.ieee80211 import Phy
 from roamcast.topologies.schema.radio import LINK_EXISTS
 from tests.support.air import Air, line, standing
 from tests.support.examples import examples
@@ -52,7 +53,7 @@ def test_a_sender_waits_until_the_channel_is_idle():
     air.at(1.0, 0, None, b"a" * 1000)
     air.at(1.0005, 1, None, b"b" * 1000)  # in the middle of the other frame
     first, second = (got[0] for got in air.run().got)
-    frame = airtime.frame_time(1000 + ieee80211.OVERHEAD_BYTES, 6e6)
+    frame = Phy().frame_time(1000 + ieee80211.OVERHEAD_BYTES, 6e6)
     wait = second - first - frame
     assert ieee80211.DIFS - 1e-9 <= wait <= ieee80211.DIFS + ieee80211.CW_MIN * ieee80211.SLOT + 1e-9
     assert air.medium.counts["collided"] == 0
@@ -70,14 +71,6 @@ def test_hidden_terminals_collide_at_the_host_between_them():
     air.at(1.0, 0, None, b"a" * 1000)
     air.at(1.0005, 2, None, b"b" * 1000)
     assert air.run().got == [] and air.medium.counts["collided"] == 2
-
-
-@pytest.mark.parametrize(("apart", "arrives"), [(673.0, False), (675.0, True)])
-def test_under_log_distance_frames_collide_as_far_as_check_says(apart, arrives):
-    air = Air(standing((0.0, 0.0), (5.0, 0.0), (5.0 + apart, 0.0)), model="log_distance")
-    air.at(1.0, 2, None, b"a" * 1000)
-    air.at(1.0005, 0, None)
-    assert any(got[1:3] == (1, 0) for got in air.run().got) == arrives
 
 
 def test_a_host_cannot_hear_while_it_sends():
@@ -230,11 +223,10 @@ def test_log_distance_falls_smoothly_with_distance():
     points = [(float(10 * i), 0.0) for i in range(1, 60)]
     air = Air(standing((0.0, 0.0), *points), model="log_distance", shadowing=0.0)
     model = air.medium._propagation
-    chances = [model.probability(0, host, 0.0, True) for host in range(1, 60)]
+    chances = [model.probability(0, host, 0.0) for host in range(1, 60)]
     assert all(near >= far for near, far in itertools.pairwise(chances))
     assert chances[0] > 0.999 and chances[-1] < 0.01
     assert max(near - far for near, far in itertools.pairwise(chances)) < 0.25
-    assert all(model.probability(0, h, 0.0, False) <= model.probability(0, h, 0.0, True) for h in range(1, 60))
 
 
 def test_shadowing_is_log_normal_symmetric_and_drifts():
@@ -249,24 +241,6 @@ def test_shadowing_is_log_normal_symmetric_and_drifts():
     assert 0 < max(map(abs, steps)) < 1.5
 
 
-def test_a_better_data_rate_than_base_rate_reaches_as_far_as_it_does():
-    """-103 dBm at 800 m: too little for base-rate frames, plenty for data-rate ones."""
-    air = Air(
-        line(2, step=800.0),
-        model="log_distance",
-        shadowing=0.0,
-        fading=1.0,
-        sensitivity=-80.0,
-        data_sensitivity=-110.0,
-        retries=0,
-    )
-    for k in range(20):
-        air.at(0.1 * k, 0, 1)
-        air.at(0.1 * k + 0.05, 0, None)
-    arrived = [time for time, *_ in air.run().got]
-    assert len(arrived) == 20 and all(time % 0.1 < 0.05 for time in arrived)
-
-
 def test_log_distance_truth_is_its_reception_probability():
     movement = random_waypoint(15, (600.0, 600.0), (1.0, 5.0), (0.0, 5.0), 30.0, seed=2)
     air = Air(movement, model="log_distance").run(29.6)
@@ -274,8 +248,8 @@ def test_log_distance_truth_is_its_reception_probability():
     model = air.medium._propagation
     for a in range(15):
         for b in range(15):
-            if a != b and abs(model.probability(a, b, 29.6, True) - LINK_EXISTS) > 0.05:
-                assert ((a, b) in told) == (model.probability(a, b, 29.6, True) >= LINK_EXISTS)
+            if a != b and abs(model.probability(a, b, 29.6) - LINK_EXISTS) > 0.05:
+                assert ((a, b) in told) == (model.probability(a, b, 29.6) >= LINK_EXISTS)
     assert len(told) > 10
 
 
@@ -327,3 +301,32 @@ def test_more_power_strengthens_only_the_senders_own_frames():
     air = Air(line(2, 300), model="log_distance", shadowing=0, fading=0, overrides={1: 26})
     assert air.medium.power(1, 0) - air.medium.power(0, 1) == pytest.approx(10)
     assert air.links() == {(1, 0)}
+
+
+@pytest.mark.parametrize(
+    ("standard", "microseconds"),  # DIFS, mean back-off, 1,064 bytes, SIFS, acknowledgement
+    [
+        ("802.11a", 34 + 67.5 + 376 + 16 + 44),
+        ("802.11b", 50 + 310 + 966 + 10 + 304),
+        ("802.11g", 50 + 150 + 382 + 10 + 50),
+        ("802.11p", 58 + 97.5 + 1464 + 32 + 64),
+    ],
+)
+def test_a_saturated_link_has_the_timing_of_its_standard(standard, microseconds):
+    air = Air(line(2), standard=standard, queue=8000)
+    for _ in range(8000):
+        air.at(0, 0, 1, bytes(1000))
+    assert air.run(20).got[-1][0] / 8000 == pytest.approx(microseconds * 1e-6, rel=0.007)
+
+
+@pytest.mark.parametrize("radio", [{}, {"model": "log_distance", "shadowing": 0, "fading": 0}])
+def test_load_and_queueing_are_recorded_per_interval(radio):
+    air = Air(line(4, 120), **radio)
+    for time in [0.5] * 50 + [1.5]:
+        air.at(time, 0, None, bytes(1000))  # 1.444 ms each, and about 0.1 ms between them
+    for time in (1, 2, 3):
+        air.run(time).medium.record_traffic()
+    busy, quiet = (fields for _, kind, fields in air.records if kind == "radio_load")
+    assert (busy["load_max"], busy["load_mean"], busy["queued_max"], busy["congested"]) == (0.0722, 0.0361, 49, [0])
+    assert (busy["wait_max"], busy["wait_mean"]) == pytest.approx((0.0757, 0.0379), rel=0.02)
+    assert (quiet["load_max"], quiet["wait_max"], quiet["queued_max"], quiet["congested"]) == (0.0014, 0, 0, [])

@@ -202,13 +202,13 @@ def test_the_plan_for_ad_hoc_mode():
         "sysctl -w net/ipv4/conf/all/accept_redirects=0",
         "ip link set dev wlan0 up",
         "iw dev wlan0 set power_save off",
-        "iw dev wlan0 ibss join manet 2412 fixed-freq",
+        "iw dev wlan0 ibss join manet 2412 fixed-freq mcast-rate 6",
         "ip address replace 169.254.196.116/16 brd + dev wlan0",
     ]
     fixed = Network("ibss", "manet", 1, ("10.77.0.1/24", "fd77::1/64"), "02:ca:fe:00:00:01", "DE")
     commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, fixed, 2412)]
     assert commands[-3:] == [
-        "iw dev wlan0 ibss join manet 2412 fixed-freq 02:ca:fe:00:00:01",
+        "iw dev wlan0 ibss join manet 2412 fixed-freq 02:ca:fe:00:00:01 mcast-rate 6",
         "ip address replace 10.77.0.1/24 brd + dev wlan0",
         "ip address replace fd77::1/64 dev wlan0",
     ]
@@ -218,7 +218,10 @@ def test_the_plan_for_ad_hoc_mode():
 
 def test_the_plan_for_a_mesh_forwards_nothing_itself():
     commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, Network("mesh", "web", 6), 2437)]
-    assert "iw dev wlan0 set type mp" in commands and "iw dev wlan0 mesh join web freq 2437 mesh_fwding=0" in commands
+    assert (
+        "iw dev wlan0 set type mp" in commands
+        and "iw dev wlan0 mesh join web freq 2437 mcast-rate 6 mesh_fwding=0" in commands
+    )
 
 
 @pytest.mark.parametrize(("type_", "leaves"), [("IBSS", "ibss"), ("mesh point", "mesh"), ("managed", None)])
@@ -300,7 +303,11 @@ esac
 
 def test_a_dry_run_only_prints(radio_command):
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--country", "DE", "--dry-run")
-    assert done.returncode == 0 and "iw reg set DE" in done.stdout and "ibss join manet 2412 fixed-freq" in done.stdout
+    assert (
+        done.returncode == 0
+        and "iw reg set DE" in done.stdout
+        and "ibss join manet 2412 fixed-freq mcast-rate 6" in done.stdout
+    )
     assert not [line for line in done.asked if "set" in line or "join" in line or line.startswith("ip")]
 
 
@@ -309,7 +316,9 @@ def test_joining_times_out(radio_command, tmp_path):
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--wait", "0.5", path=str(tmp_path))
     assert done.returncode == 2 and "wlan0 has not joined manet on channel 1 in 0.5 s" in done.stderr
     assert "iw dev wlan0 set power_save off: not supported (-95); done without" in done.stdout
-    assert [line for line in done.asked if "join" in line] == ["iw dev wlan0 ibss join manet 2412 fixed-freq"]
+    assert [line for line in done.asked if "join" in line] == [
+        "iw dev wlan0 ibss join manet 2412 fixed-freq mcast-rate 6"
+    ]
 
 
 @pytest.mark.extended

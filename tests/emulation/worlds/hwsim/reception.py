@@ -68,7 +68,7 @@ def compare(run: Path) -> Comparison:
                 if receiver != sender and receiver not in collided and not new:
                     distance = locator.distance(sender, receiver, time)
                     chance = (
-                        propagation.probability(sender, receiver, time, True)
+                        propagation.probability(sender, receiver, time)
                         if distance <= propagation.reach[sender]
                         else 0.0
                     )

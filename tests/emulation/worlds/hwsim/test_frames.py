@@ -15,7 +15,8 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap, radiotap
 from roamcast.emulation.capture.pcap import RADIOTAP, Captures
 from roamcast.emulation.linux import genetlink
-from roamcast.emulation.radio.medium import Frame, Medium
+from roamcast.emulation.radio.frame import Frame
+from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.devices import RadioFrame
@@ -187,7 +188,7 @@ class Radios:
 
     def send(self, at: float, sender: int, to: int | None, cookie: int = 1) -> None:
         data = data_frame(sender, to)
-        frame = RadioFrame(sender, to, data, 0, frames.Sent(data, 0, struct.pack("=Q", cookie)))
+        frame = RadioFrame(sender, to, data, frames.Sent(data, 0, struct.pack("=Q", cookie)))
         self.clock.call_at(at, lambda: self.medium.queue(frame) or self.report(frame))
 
     def _deliver(self, receiver: int, frame: RadioFrame) -> None:

@@ -21,11 +21,10 @@ from roamcast import mobility
 from roamcast.emulation import addresses, rundir
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.radio import airtime
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.node import schema, wire
-from roamcast.node.schema.ieee80211 import DIFS, ETHERNET_BYTES, EXTRA_HEADER_BYTES
+from roamcast.node.schema.ieee80211 import DIFS, ETHERNET_BYTES, EXTRA_HEADER_BYTES, Phy
 from roamcast.topologies.schema.radio import UnitDiskRadio
 from tests.support import runs
 from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, TIMEOUT, environment, family, running, supervisor, until
@@ -529,8 +528,8 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     assert runs.manifest(out)["fidelity"]["invalid_because"] == []
     flow = json.loads((out / "flow.json").read_text())
     segment, radio = flow["start"]["tcp_mss_default"], UnitDiskRadio()
-    air = airtime.frame_time(segment + TCP_BYTES + EXTRA_HEADER_BYTES + ETHERNET_BYTES, radio.data_rate)
-    bound = 8 * segment / (DIFS + air + airtime.ack_time(radio.base_rate))
+    air = Phy().frame_time(segment + TCP_BYTES + EXTRA_HEADER_BYTES + ETHERNET_BYTES, radio.data_rate)
+    bound = 8 * segment / (DIFS + air + Phy().ack_time(radio.base_rate))
     assert bound / 50 < flow["end"]["sum_received"]["bits_per_second"] < bound < radio.data_rate
 
 

@@ -1,0 +1,52 @@
+"""Frames, and the attempts to transmit them."""
+
+from __future__ import annotations
+
+
+class Frame:
+    """One datagram on its way through the medium."""
+
+    __slots__ = (
+        "acknowledged",
+        "arrived",
+        "bitrate",
+        "destination",
+        "ethernet",
+        "payload",
+        "queued",
+        "sender",
+        "tries",
+    )
+    defers = False  # whether it backs off even on an idle channel
+
+    def __init__(self, sender: int, destination: int | None, payload: bytes) -> None:
+        self.sender = sender
+        self.destination = destination  # None: broadcast
+        self.payload = payload
+        self.queued = 0.0  # s, when the radio accepted the frame
+        self.bitrate = 0.0  # bit/s of the latest attempt
+        self.tries = 0
+        self.acknowledged = False
+        self.arrived = False  # a retry after a lost acknowledgement is not handed up again
+        self.ethernet: bytes | None = None  # the captured bytes, cached
+
+
+class Transmission:
+    """One attempt to send a frame, from `start` to `end` (s), which includes the wait for an acknowledgement.
+
+    `receivers` are the hosts in range at the start. `collided` has those that lost it to another frame, or is None.
+    """
+
+    __slots__ = ("end", "frame", "receivers", "collided", "start")
+
+    def __init__(self, frame: Frame, start: float, end: float, receivers: tuple[int, ...]) -> None:
+        self.frame = frame
+        self.start = start
+        self.end = end
+        self.receivers = receivers
+        self.collided: set[int] | None = None
+
+    def mark_collision(self, host: int) -> None:
+        if self.collided is None:
+            self.collided = set()
+        self.collided.add(host)

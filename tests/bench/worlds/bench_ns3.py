@@ -1,0 +1,38 @@
+"""Our medium beside ns-3, in small 802.11 experiments.
+
+    python -m tests.bench.worlds.bench_ns3 [--write]
+
+--write puts the table into docs/results/radio.md.
+"""
+
+from __future__ import annotations
+
+import argparse
+
+from tests.bench import measured
+from tests.support.ns3_reference import ROWS, Row
+
+PAGE, COMMAND = measured.ROOT / "docs/results/radio.md", "tests/bench/worlds/bench_ns3.py --write"
+HEAD = "| model | experiment | ns-3 | ours | tolerance | within it |\n|---|---|---|---|---|---|\n"
+
+
+def line(row: Row) -> str:
+    ours = row.measure()
+    return (
+        f"| `{row.model}` | `{row.label}` | {row.ns3:,} {row.unit} | {ours:,.1f} {row.unit} | ± {row.tolerance:.1f} "
+        f"| {'yes' if abs(ours - row.ns3) <= row.tolerance else '**no**'} |\n"
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    args = parser.parse_args()
+    text = f"{measured.stamp(load=False)}\n{HEAD}" + "".join(map(line, ROWS))
+    print(text, end="")
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()

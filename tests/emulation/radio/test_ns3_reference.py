@@ -1,0 +1,18 @@
+"""The medium agrees with ns-3."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.ns3_reference import ROWS, flood, pairs
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        pytest.param(row, id=row.label, marks=() if row.experiment.func in (flood, pairs) else pytest.mark.extended)
+        for row in ROWS
+    ],
+)
+def test_reference_row(row):
+    assert row.measure() == pytest.approx(row.ns3, abs=row.tolerance)
