@@ -1,6 +1,8 @@
-"""Writes a class data sharing archive for a quicker start of Spark: `python -m roamcast.analysis.spark.class_archive FILE`.
+"""Writes a class data sharing archive, with which the embedded Spark starts faster.
 
-The set-up calls this module (cli/bootstrap/java.py). Java ignores an archive that another Java wrote.
+    python -m roamcast.analysis.spark.class_archive [FILE]
+
+The launcher calls this module (cli/bootstrap/java.py). Java ignores an archive that another Java wrote.
 """
 
 from __future__ import annotations
@@ -8,31 +10,25 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from roamcast.analysis.spark import session
+from roamcast.analysis.spark import driver, session
 
-PATIENCE = 300.0  # s for Java to write the file
+EXIT_TIMEOUT = 300.0  # s
 
 
 def write(file: Path) -> None:
-    """Start Spark, have it do jobs like those of an analysis, and end it. Raises AnalysisError when Spark does not
-    start."""
-    session.EMBEDDED_SETTINGS[session.OPTIONS] += f" -XX:ArchiveClassesAtExit={file} -Xlog:disable"
-    context = session.context()
-    shared = context.broadcast(0)
-    for _ in range(2):
-        (
-            context.parallelize([(0, b""), (1, b"")], 2)
-            .partitionBy(2, int)
-            .values()
-            .mapPartitionsWithIndex(lambda part, rows: [(part + shared.value, len(list(rows)))])
-            .collect()
-        )
-    assert context._gateway is not None  # it runs
-    java = context._gateway.proc
-    context.stop()
-    java.stdin.close()  # at which it ends
-    java.wait(PATIENCE)
+    """Run typical jobs in a JVM that archives its classes when it exits. Raises AnalysisError."""
+    spark = driver.start(archive_to=file)
+    with session.running_jobs(spark):
+        rows = spark.range(0, 1, numPartitions=1).mapInArrow(lambda batches: batches, "id long")
+        rows.collect()
+        rows.createTempView("sample")
+        spark.sql("SELECT id, avg(id) FROM sample GROUP BY id").toArrow()
+    assert spark.sparkContext._gateway is not None
+    jvm = spark.sparkContext._gateway.proc
+    spark.stop()
+    jvm.stdin.close()  # makes it exit
+    jvm.wait(EXIT_TIMEOUT)
 
 
 if __name__ == "__main__":
-    write(Path(sys.argv[1]))
+    write(Path(sys.argv[1]) if sys.argv[1:] else driver.CLASS_ARCHIVE)

@@ -10,6 +10,7 @@ import locale
 import logging
 import os
 import re
+import shlex
 import signal
 import sys
 import tempfile
@@ -48,6 +49,8 @@ EMBEDDED = {
     "spark.sql.adaptive.enabled": "false",
     "spark.sql.codegen.wholeStage": "false",
     "spark.shuffle.compress": "false",
+    "spark.sql.artifact.isolation.enabled": "false",  # one class loader and one set of Python workers for all jobs
+    "spark.python.daemon.module": "roamcast.analysis.spark.worker_daemon",
 }
 # In short jobs, the optimizing compiler and parallel garbage collection cost more than they save.
 JVM_OPTIONS = [
@@ -55,12 +58,18 @@ JVM_OPTIONS = [
     "-XX:ReservedCodeCacheSize=240m",  # the default at that level is 48 MB, which queries with many joins fill
     "-XX:+UseSerialGC",
     "-XX:-UsePerfData",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",  # this JVM loads only Spark's own classes
+    "-XX:MetaspaceSize=256m",  # or loading them triggers full collections
     "-Xlog:disable",
 ]
 
 
-def start(master: str | None = None, cores: int | None = None) -> SparkSession:
-    """Start a session on `master`, else on that of `spark-submit`, else embedded on `cores`. Raises AnalysisError."""
+def start(master: str | None = None, cores: int | None = None, archive_to: Path | None = None) -> SparkSession:
+    """Start a session on `master`, else on that of `spark-submit`, else embedded on `cores`.
+
+    With `archive_to`, the JVM writes a class archive at its exit. Raises AnalysisError.
+    """
     logging.getLogger().addFilter(_is_not_interrupt)
     logging.getLogger("py4j").setLevel(logging.CRITICAL)  # it logs the errors that it raises
     os.environ.setdefault("PYSPARK_PYTHON", sys.executable)
@@ -71,7 +80,7 @@ def start(master: str | None = None, cores: int | None = None) -> SparkSession:
                 context = SparkContext(master)
             else:
                 master = master or f"local[{cores or '*'}]"
-                conf = _configure(master)
+                conf = _configure(master, archive_to)
                 context = SparkContext(conf=conf, gateway=SparkContext._gateway or _launch_jvm(conf, stderr))
         except Exception as error:
             reason = _failure_reason(error, stderr)
@@ -95,12 +104,14 @@ def worker_environment() -> dict[str, str]:
     return variables
 
 
-def _configure(master: str) -> SparkConf:
+def _configure(master: str, archive_to: Path | None) -> SparkConf:
     """Return Spark's settings, and set the environment variables that the JVM inherits."""
     settings = dict(DEFAULTS)
     if master.startswith("local"):
         archive = [f"-XX:SharedArchiveFile={CLASS_ARCHIVE}"] if CLASS_ARCHIVE.is_file() else []
-        settings |= EMBEDDED | {"spark.driver.extraJavaOptions": " ".join(JVM_OPTIONS + archive)}
+        if archive_to:
+            archive = [f"-XX:ArchiveClassesAtExit={archive_to}"]
+        settings |= EMBEDDED | {"spark.driver.extraJavaOptions": shlex.join(JVM_OPTIONS + archive)}
     if _SAME_MACHINE.fullmatch(master):
         os.environ.setdefault("SPARK_LOCAL_IP", "127.0.0.1")  # or Spark resolves the host name, which may fail
     for name, value in worker_environment().items():

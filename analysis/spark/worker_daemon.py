@@ -1,0 +1,27 @@
+"""PySpark's worker daemon with a faster start, for the embedded Spark (`spark.python.daemon.module`)."""
+
+import gc
+import importlib
+import sys
+
+PRELOADED = ("pyspark.worker", "pyarrow.parquet", "pandas")
+
+
+def main() -> None:
+    # Spark puts a zipped PySpark first, which has no bytecode, and a jar whose index every task would read again.
+    for archive in [entry for entry in sys.path if entry.endswith(("pyspark.zip", "-src.zip", ".jar"))]:
+        sys.path.remove(archive)
+        sys.path_importer_cache.pop(archive, None)
+    gc.disable()
+    from pyspark import daemon
+
+    if sys.argv[1:] in ([], ["pyspark.worker"]):  # other daemons only plan queries
+        for name in PRELOADED:
+            importlib.import_module(name)  # once, instead of in each forked worker
+    gc.freeze()  # workers collect garbage after every task
+    gc.enable()
+    daemon.manager()
+
+
+if __name__ == "__main__":
+    main()
