@@ -43,7 +43,7 @@ class DefaultRates(NamedTuple):
 
     broadcast: float = 6e6
     unicast: float = 24e6
-    always_ofdm: bool = False  # as in the emulated medium (emulation/radio/airtime.py)
+    always_ofdm: bool = False  # as in the emulated medium
 
 
 @lru_cache(maxsize=4096)

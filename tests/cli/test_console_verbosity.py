@@ -43,11 +43,11 @@ COMMANDS = {
         "Analysing (Spark) ...",
         {"start Spark", "read the records", "judge events, follow the tree", "write the report"},
     ),
-    "ingest": (["ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "ingest kept"}),
+    "ingest": (["ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "captures: stored frames"}),
     "frames": (
         ["frames", "kept/captures/1.pcap"],
         "Reading frames (Spark) ...",
-        {"start Spark", "read and count frames"},
+        {"start Spark", "captures: links"},
     ),
     "sweep": (["sweep", "study.toml"], "2 of 2 runs", {"runs up to 2 seeds", "write the table"}),
     "collect": (

@@ -7,9 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.captures import decode, headers, pcap, signal
-from roamcast.analysis.captures.pcapng import BYTE_ORDER, FILTERED, SECTION
+from roamcast.analysis.captures import headers
+from roamcast.analysis.captures.pcapng import FILTERED, SECTION
 from roamcast.cli.commands import dissect
+from tests.analysis.support.captures import (
+    block,
+    decode_file,
+)
 
 BEACON = b"\x80" + bytes(39)
 
@@ -19,44 +23,39 @@ def _folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def block(kind, body):
-    size = struct.pack("<I", len(body) + 12)
-    return struct.pack("<I", kind) + size + body + size
-
-
 def packet(options=b"", kind=6, first=0):
     return block(kind, struct.pack("<5I", first, 0, 1, 40, 40) + BEACON + options)
 
 
 def pcapng(blocks):
-    head = block(SECTION, struct.pack("<IHHq", BYTE_ORDER, 1, 0, -1))
+    head = block(SECTION, struct.pack("<IHHq", 0x1A2B3C4D, 1, 0, -1))
     Path("x.pcapng").write_bytes(head + block(1, struct.pack("<II", headers.IEEE802_11, 0)) + blocks)
     return Path("x.pcapng")
 
 
 def rows(blocks):
-    return next(decode.batches(pcap.parts(pcapng(blocks))[0], "x")).to_pylist()
+    return decode_file(pcapng(blocks)).to_pylist()
 
 
 @pytest.mark.parametrize(
     "blocks",
     [
         packet(struct.pack("<HHQ", 4, 8, 9)),
-        packet(kind=2, first=9 << 16),
         block(5, struct.pack("<12xHHQ", 5, 8, 9)) + packet(),
     ],
-    ids=["packet", "old packet", "statistics"],
+    ids=["packet", "statistics"],
 )
 def test_packets_that_a_capture_missed_are_listed(blocks):
     missed, kept = rows(blocks)
     assert "missed 9 packets" in missed["malformed"] and kept["malformed"] is None
-    assert signal.heard(0, pcapng(blocks), 0.0)[1] == 1
 
 
 def test_the_flags_of_a_frame_count():
     assert rows(packet(struct.pack("<HHI", 2, 4, 4 << 5)))[0]["air"] == len(BEACON)
     assert "errors" in rows(packet(struct.pack("<HHI", 2, 4, 1 << 24)))[0]["malformed"]
-    assert "PLCP" in headers.read(headers.RADIOTAP, 52, struct.pack("<HHII", 0, 12, 1 << 14, 2) + BEACON).fault
+    assert (
+        "PLCP" in headers.decode_headers(headers.RADIOTAP, 52, struct.pack("<HHII", 0, 12, 1 << 14, 2) + BEACON).error
+    )
 
 
 @pytest.mark.parametrize("rest", [packet(), b""], ids=["middle", "last"])
@@ -68,14 +67,18 @@ def test_dissect_does_not_take_damage_for_the_end(rest):
 
 def test_dissect_adds_the_time_offset_of_each_interface():
     shifted = block(1, struct.pack("<IIHHq", headers.IEEE802_11, 0, 14, 8, 3661))
-    told = dissect.lines(pcapng(shifted + packet(first=1) + packet()))
-    assert [line[:15] for line in told] == ["01:01:01.000001", "00:00:00.000001"]
+    output = dissect.lines(pcapng(shifted + packet(first=1) + packet()))
+    assert [line[:15] for line in output] == ["01:01:01.000001", "00:00:00.000001"]
 
 
-@pytest.mark.parametrize("wanted", [b"ether broadcast", b""])
-def test_a_capture_filter_is_listed(wanted):
-    option = struct.pack("<HHx", 11, 1 + len(wanted)) + wanted + bytes(-(1 + len(wanted)) % 4)
+@pytest.mark.parametrize("expression", [b"ether broadcast", b""])
+def test_a_capture_filter_is_listed(expression):
+    option = struct.pack("<HHx", 11, 1 + len(expression)) + expression + bytes(-(1 + len(expression)) % 4)
     blocks = block(1, struct.pack("<II", headers.IEEE802_11, 0) + option) + packet(first=1)
-    assert [row["malformed"] for row in rows(blocks)] == [*[FILTERED] * bool(wanted), None]
-    assert len(list(dissect.lines(pcapng(blocks)))) == 1 + bool(wanted)
-    assert not signal.heard(0, pcapng(blocks), 0.0).damaged
+    assert [row["malformed"] for row in rows(blocks)] == [*[FILTERED] * bool(expression), None]
+    assert len(list(dissect.lines(pcapng(blocks)))) == 1 + bool(expression)
+
+
+def test_unknown_blocks_are_skipped_and_unknown_interfaces_are_malformed():
+    errors = [row["malformed"] for row in rows(block(0x4242, b"data") + packet() + packet(first=1))]
+    assert errors == [None, "block: invalid interface or packet length"]

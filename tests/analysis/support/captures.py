@@ -1,17 +1,24 @@
-"""Captures for the tests, byte by byte: pcap and pcapng of both byte orders, frames of each link type with a datagram
-inside."""
+"""Build captures byte by byte, and decode them without Spark."""
 
 from __future__ import annotations
 
 import struct
+from pathlib import Path
 
 import cbor2
+import pyarrow as pa
 
+from roamcast.analysis.captures.airtime import DefaultRates
+from roamcast.analysis.captures.decode import SCHEMA, decode_frames
+from roamcast.analysis.captures.pcap import SPLIT_BYTES, read_packets, split_file
+from roamcast.analysis.io import run as runs
+from roamcast.emulation.capture.radiotap import sent_header
 from roamcast.node import schema
+from tests.analysis.support.rundirs import Log
 
 HEADER = schema.header()
 SECOND = 1_700_000_000
-BEACON = {"u8": 1, "u16": 2, "u32": 3, "node": 4, "epoch": 1, "bool": False, "list": [], "optional": None, "f64": 0.5}
+DEFAULTS = {"u8": 1, "u16": 2, "u32": 3, "node": 4, "epoch": 1, "bool": False, "list": [], "optional": None, "f64": 0.5}
 
 
 def message(name: str, **fields: object) -> list:
@@ -19,7 +26,7 @@ def message(name: str, **fields: object) -> list:
     table = schema.messages()[name]
     assert fields.keys() <= {field.name for field in table.fields}
     sent = [field for field in table.fields if field.name in fields or not field.omissible]
-    return [table.code, *(fields.get(field.name, BEACON.get(field.type.kind)) for field in sent)]
+    return [table.code, *(fields.get(field.name, DEFAULTS.get(field.type.kind)) for field in sent)]
 
 
 def datagram(sender: int, counter: int, *messages: list, epoch: int = 1) -> bytes:
@@ -81,11 +88,11 @@ def pcap(
     frames: list[bytes], link: int = 1, order: str = "<", nano: bool = True, start: float = 0.0, step: float = 1.0
 ) -> bytes:
     units = 10**9 if nano else 10**6
-    whole = struct.pack(order + "IHHiIII", 0xA1B23C4D if nano else 0xA1B2C3D4, 2, 4, 0, 0, 65535, link)
+    data = struct.pack(order + "IHHiIII", 0xA1B23C4D if nano else 0xA1B2C3D4, 2, 4, 0, 0, 65535, link)
     for k, frame in enumerate(frames):
         seconds, part = divmod(round((SECOND + start + k * step) * units), units)
-        whole += struct.pack(order + "IIII", seconds, part, len(frame), len(frame)) + frame
-    return whole
+        data += struct.pack(order + "IIII", seconds, part, len(frame), len(frame)) + frame
+    return data
 
 
 def block(kind: int, body: bytes, order: str = "<") -> bytes:
@@ -100,9 +107,9 @@ def pcapng(
     """A section with a second interface that has the frames, and a block of statistics behind them."""
     units = 10**9 if nano else 10**6
     options += struct.pack(order + "HHB3xHH", 9, 1, 9, 0, 0) if nano else b""
-    whole = block(0x0A0D0D0A, struct.pack(order + "IHHq", 0x1A2B3C4D, 1, 0, -1), order)
+    data = block(0x0A0D0D0A, struct.pack(order + "IHHq", 0x1A2B3C4D, 1, 0, -1), order)
     described = block(1, struct.pack(order + "HHI", link, 0, 0) + options, order)
-    whole += described * (1 if kind == 3 else 2)
+    data += described * (1 if kind == 3 else 2)
     for k, frame in enumerate(frames):
         high, low = divmod((SECOND + k) * units, 2**32)
         head = {
@@ -110,5 +117,45 @@ def pcapng(
             2: lambda size: struct.pack(order + "HHIIII", 1, 0, high, low, size, size),
             3: lambda size: struct.pack(order + "I", size),
         }[kind](len(frame))
-        whole += block(kind, head + frame, order)
-    return whole + block(5, struct.pack(order + "III", 0, 0, 0), order)
+        data += block(kind, head + frame, order)
+    return data + block(5, struct.pack(order + "III", 0, 0, 0), order)
+
+
+def with_radiotap(present: int, fields: bytes, frame: bytes = ieee802_11(1, hello(1, 1))) -> bytes:
+    """Return a capture of one 802.11 frame with the given radiotap bitmap and fields."""
+    return pcap([struct.pack("<BBHI", 0, 0, 8 + len(fields), present) + fields + frame], 127)
+
+
+def transmit_report(frame: bytes, retries: int = 0, failed: bool = False) -> bytes:
+    """Return an 802.11 frame as its sender captures it."""
+    return sent_header(6_000_000, 5180, retries, failed) + frame
+
+
+def patched(data: bytes, offset: int, new: bytes) -> bytes:
+    return data[:offset] + new + data[offset + len(new) :]
+
+
+def decode_file(path: Path, split_bytes: int = SPLIT_BYTES, rates: DefaultRates = DefaultRates()) -> pa.Table:
+    """Return the table `frames` of a capture."""
+    splits = split_file(path, path.stat().st_size, split_bytes)
+    return pa.Table.from_batches(
+        [batch for split in splits for batch in decode_frames(read_packets(split), "x", rates)], SCHEMA
+    )
+
+
+def decode_bytes(folder: Path, data: bytes, **options) -> pa.Table:
+    """Save a capture as x.pcap, and return its table `frames`."""
+    (folder / "x.pcap").write_bytes(data)
+    return decode_file(folder / "x.pcap", **options)
+
+
+def field_run(folder: Path, files: dict[str, bytes], **manifest) -> runs.Run:
+    """Write a field run of four hosts that starts at SECOND and lasts 60 s, with these captures."""
+    log = Log(4, 60.0, world="field")
+    log.up(*range(4))
+    log.manifest |= {"epoch": SECOND, "clocks": [{"node": 0, "by": "reference", "wrong": 0.0}], **manifest}
+    path = log.write(folder / "run")
+    (path / "captures").mkdir()
+    for name, data in files.items():
+        (path / "captures" / name).write_bytes(data)
+    return runs.read(path)

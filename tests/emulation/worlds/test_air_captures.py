@@ -14,11 +14,11 @@ import pytest
 import tomli_w
 
 from roamcast import mobility, topologies
-from roamcast.analysis.captures import decode, pcap
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.medium import propagation_of
+from tests.analysis.support.captures import decode_file
 from tests.support import runs
 from tests.support.guest import environment, require_mininet
 from tests.system.test_presence import times
@@ -80,7 +80,7 @@ def run(request):
 
 
 def frames(run: Path, name: str) -> pd.DataFrame:
-    found = pd.concat(batch.to_pandas() for batch in decode.batches(pcap.parts(run / name)[0], name))
+    found = decode_file(run / name).to_pandas()
     assert found["malformed"].isna().all()
     return found.assign(t=found["time"] / 1e9 - runs.manifest(run)["epoch"])
 

@@ -157,7 +157,7 @@ def test_a_run_with_signatures_needs_a_group_key_and_then_repeats_and_replays(tm
 def test_the_readers_of_captures_take_events_with_and_without_a_signature(signature):
     message = wire.Data((), wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p", signature))
     datagram = wire.encode(Peer(1, 1), 1, [message, wire.Reset(9)])
-    event = datagrams.read(datagram).messages[0]
+    event = datagrams.decode_datagram(datagram).messages[0]
     assert event.event == "1.2.3" and json.loads(event.fields).get("signature", "") == signature.hex()
     shown = Roamcast(datagram)
     assert shown.mysummary().endswith("DATA(EVENT), RESET")

@@ -1,4 +1,4 @@
-"""Linux cooked captures (`tcpdump -i any`) and IP fragments, with frames built by scapy."""
+"""Linux cooked captures (`tcpdump -i any`) and IP fragments, with frames built by Scapy."""
 
 from __future__ import annotations
 
@@ -7,15 +7,19 @@ from scapy.layers.inet import ICMP, IP, TCP, UDP, fragment
 from scapy.layers.inet6 import ICMPv6ND_NS, IPv6, IPv6ExtHdrFragment, fragment6
 from scapy.layers.l2 import ARP, CookedLinux, CookedLinuxV2, Dot1Q
 
-from roamcast.analysis.captures import airtime, decode, flat, pcap
 from roamcast.cli.commands import dissect
-from tests.analysis.support import captures
-from tests.analysis.support.captures import HEADER, hello, mac
+from tests.analysis.support import captures as build
+from tests.analysis.support.captures import (
+    HEADER,
+    decode_file,
+    hello,
+    mac,
+)
 
 pytestmark = pytest.mark.parametrize("link", [113, 276])
 
 HOST, BROADCAST, MULTICAST, OTHER_HOST, OUTGOING = range(5)
-RATES = 6e6, 24e6
+
 DATAGRAM = UDP(sport=HEADER.port, dport=HEADER.port) / hello(1, 7, heard=tuple(range(2, 20)))
 
 
@@ -29,16 +33,16 @@ def cooked(link: int, packet, direction: int = HOST, hardware: int = 1) -> bytes
     return bytes(header(pkttype=direction, lladdrtype=hardware, lladdrlen=6, src=mac(1), proto=protocol) / packet)
 
 
-def read(tmp_path, link: int, frames: list[bytes], form=captures.pcap):
+def read(tmp_path, link: int, frames: list[bytes], form=build.pcap):
     """Return the table of frames, after checking that `dissect` finds the same ones malformed."""
     path = tmp_path / "any.pcap"
     path.write_bytes(form(frames, link))
-    [batch] = decode.batches(pcap.parts(path)[0], "any")
+    batch = decode_file(path)
     assert ["malformed" in line for line in dissect.lines(path)] == batch["malformed"].is_valid().to_pylist()
     return batch
 
 
-@pytest.mark.parametrize("form", [captures.pcap, captures.pcapng])
+@pytest.mark.parametrize("form", [build.pcap, build.pcapng])
 @pytest.mark.parametrize("outgoing", [False, True])
 @pytest.mark.parametrize(
     ("destination", "direction"),
@@ -51,7 +55,7 @@ def test_a_cooked_frame_reads_like_its_ethernet_frame(tmp_path, link, form, outg
     actual = read(tmp_path, link, [cooked(link, packet, OUTGOING if outgoing else direction)], form)
     columns = ["station", "source", "destination", "sender", "counter", "messages", "malformed"]
     assert actual.select(columns) == expected.select(columns) and actual["counter"].to_pylist() == [7]
-    assert airtime.airtimes(actual, (1e6, 2e6)) == airtime.airtimes(expected, (1e6, 2e6))
+    assert actual["estimated_airtime"].to_numpy() == expected["estimated_airtime"].to_numpy()
 
 
 def test_unrelated_traffic_is_not_malformed_and_loopback_takes_no_airtime(tmp_path, link):
@@ -62,10 +66,10 @@ def test_unrelated_traffic_is_not_malformed_and_loopback_takes_no_airtime(tmp_pa
         ip("ff02::1") / ICMPv6ND_NS(),
         *fragment(ip() / UDP(sport=9, dport=9) / bytes(2000)),
     ]
-    local = [cooked(link, ip() / TCP(), hardware=772), cooked(link, captures.radiotap(1, hello(1, 1)), hardware=803)]
+    local = [cooked(link, ip() / TCP(), hardware=772), cooked(link, build.radiotap(1, hello(1, 1)), hardware=803)]
     batch = read(tmp_path, link, [*(cooked(link, packet) for packet in packets), *local])
     assert batch["malformed"].null_count == batch["sender"].null_count == 8
-    assert list(airtime.airtimes(batch, RATES) > 0) == [True] * 6 + [False] * 2
+    assert list(batch["estimated_airtime"].to_numpy() > 0) == [True] * 6 + [False] * 2
 
 
 def test_a_vlan_tag_is_skipped(tmp_path, link):
@@ -91,10 +95,3 @@ def test_damage_is_reported(tmp_path, link):
     frame = cooked(link, ip() / DATAGRAM)
     faults = read(tmp_path, link, [frame[:12], frame[:-1] + b"\x55"])["malformed"].to_pylist()
     assert [fault.partition(":")[0] for fault in faults] == ["cooked", "udp"]
-
-
-def test_a_host_receives_only_the_unicasts_addressed_to_it(tmp_path, link):
-    own = cooked(link, IP(captures.udp(0, hello(0, 1))), OUTGOING)
-    batch = read(tmp_path, link, [own, *(cooked(link, ip() / DATAGRAM, to) for to in (HOST, OTHER_HOST))])
-    tables = dict(flat.flat(batch, 0, 0, flat.Asked(("0",), (0,), True, RATES, 0)))
-    assert tables["messages"]["received"].to_pylist() == [False, True, False]

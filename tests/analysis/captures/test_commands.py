@@ -1,0 +1,143 @@
+"""`roamcast frames`, `roamcast ingest` and the SQL views, on simulated runs."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis.captures import commands, store, tables
+from roamcast.analysis.captures.pcap import FILE_HEADER
+from roamcast.analysis.io.warehouse import Warehouse
+from roamcast.emulation import runner
+from tests.analysis.support import captures as build
+from tests.analysis.support.rundirs import Log
+from tests.support.command import here
+
+CHAIN = Path(topologies.__file__).with_name("chain-5.toml")
+RUNS = {
+    "plain": {},
+    "keyed": {"node.secret": "emulated", "radio.base_rate": 5.5e6, "radio.data_rate": 11e6},
+    "limited": {"run.capture_most": 3000},
+    "damaged": {},
+}
+SNIFFED = build.pcap([build.radiotap(1, build.hello(1, 1))], 127)
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("captures")
+    for name, overrides in RUNS.items():
+        runner.run(topologies.load(CHAIN, {"run.duration": 30, "run.window": [5, 15], **overrides}), folder / name)
+    os.truncate(folder / "damaged/captures/4.pcap", FILE_HEADER + 5)
+    (folder / "1.pcap").write_bytes(SNIFFED)
+    return folder
+
+
+@pytest.fixture(scope="module")
+def ingested(spark_session, folder):
+    result = here("ingest", "plain", "damaged", cwd=folder)
+    assert result.returncode == 0, result.stderr
+    return result
+
+
+@pytest.fixture(scope="module")
+def output(ingested, folder):
+    """Run `frames` once on stored frames, captures of runs and a file. Return a reader of its tables."""
+    result = here("frames", *RUNS, "1.pcap", "--out", "out", cwd=folder)
+    assert result.returncode == 0, result.stderr
+    assert result.stdout.endswith("All rows: out\n") and result.stdout.count(" of Roamcast, ") == 5
+    assert result.stdout.count("Frames against records: not compared") == 1  # the run with the size limit
+    return lambda run, table: pd.read_parquet(next(folder.glob(f"out/{run}*/{table}.parquet")))
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("run", ["plain", "keyed"])
+def test_frames_agree_with_the_records_of_a_lossless_chain(folder, output, run):
+    def records(kind):
+        return Warehouse(folder / run / "tables").read(kind).to_pandas()
+
+    assert output(run, "disagreements").empty and output(run, "malformed").empty
+    hearing = output(run, "hearing")
+    assert len(hearing) == 8 and (abs(hearing.receiver.astype(int) - hearing.sender) == 1).all()
+    assert (hearing.beacons_missed == 0).all() and (hearing.beacons > 20).all()
+    assert output(run, "hidden")[["a", "b"]].to_numpy().tolist() == [[0, 2], [1, 3], [2, 4]]
+    sent = pd.DataFrame(list(records("traffic").sent.explode().dropna())).groupby("type")[["messages", "bytes"]].sum()
+    airtime, medium = output(run, "airtime").set_index("type"), records("radio_traffic").sum(numeric_only=True)
+    assert airtime[["messages", "bytes"]].to_dict() == sent.to_dict()
+    attempts = 1 + medium.retries / (medium.broadcasts + medium.unicasts)  # Ethernet captures lack the retries
+    assert 0.999 <= medium.airtime / airtime.airtime.sum() <= attempts + 0.001
+    events = output(run, "events")
+    assert set(events.event) == set(records("delivered").event) and set(map(tuple, events.reached)) == {(1, 2, 3, 4)}
+
+
+@pytest.mark.extended
+def test_missing_frames_are_reported(ingested, output):
+    assert set(output("damaged", "disagreements").node) == {4}
+    for warning in ("datagrams sent (nodes 4)", "events delivered from other hosts (nodes 4)", "frames are malformed"):
+        assert ingested.stderr.count(warning) == 1
+
+
+@pytest.mark.extended
+def test_a_numbered_file_without_its_run_is_a_sniffers(output):
+    assert output("captures", "hearing").receiver.tolist() == ["capture 1"]
+
+
+@pytest.mark.extended
+def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
+    run = shutil.copytree(folder / "damaged", tmp_path / "damaged")
+    status, *warnings = commands.ingest([run], lambda: pytest.fail("needs no Spark"))
+    assert "nothing has changed" in status and warnings and set(warnings) <= set(ingested.stderr.splitlines())
+    (run / "captures/4.pcap").write_bytes(SNIFFED)
+    assert store.read_marker(*commands.find_capture_sets([run])) is None
+
+
+@pytest.mark.extended
+def test_the_airtime_view_equals_the_full_analysis(spark_session, folder, output):
+    ids = {
+        captures.run.path.name: captures.run_id
+        for captures in commands.find_capture_sets([folder / run for run in RUNS])
+    }
+    view = tables.view(spark_session, "airtime", {ids[run]: folder / run for run in RUNS}).toPandas()
+    for run in RUNS:
+        actual = view[view.run_id == ids[run]].drop(columns="run_id").set_index("type")
+        pd.testing.assert_frame_equal(actual, output(run, "airtime").set_index("type"), check_like=True)
+
+
+@pytest.mark.extended
+def test_the_number_of_jobs_does_not_grow_with_the_runs(spark_session, folder):
+    context, jobs = spark_session.sparkContext, []
+    for count in (2, 40):
+        context.setJobGroup(f"airtime of {count}", "")
+        view = tables.view(spark_session, "airtime", {str(index): folder / "limited" for index in range(count)})
+        assert len({row.run_id for row in view.collect()}) == count
+        jobs.append(len(context.statusTracker().getJobIdsForGroup(f"airtime of {count}")))
+    assert jobs[0] == jobs[1] > 0
+
+
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("ingest nothing", "no such folder"),
+        ("ingest run run", "given twice"),
+        ("frames run", "has no captures"),
+        ("frames empty", "not a run directory"),
+        ("frames gone.pcap", "gone.pcap: no such file; give a capture"),
+        ("frames text.pcap", "not a capture"),
+        ("frames walk.pcap walk.cap", "have the same name"),
+        ("frames walk.pcap --out empty", "exists already"),
+        ("frames walk.pcap --out no/folder", "there is no folder"),
+    ],
+)
+def test_bad_arguments_give_one_line_before_any_work(tmp_path, command, error):
+    Log(2, 30.0).write(tmp_path / "run")
+    (tmp_path / "empty").mkdir()
+    for name, content in {"text.pcap": b"not a capture", "walk.pcap": SNIFFED, "walk.cap": SNIFFED}.items():
+        (tmp_path / name).write_bytes(content)
+    result = here(*command.split(), cwd=tmp_path)
+    assert result.returncode == 2 and error in result.stderr and result.stderr.count("\n") == 1
+    assert not (tmp_path / "run" / "tables").exists()

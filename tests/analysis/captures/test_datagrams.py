@@ -1,0 +1,73 @@
+"""The schema-driven datagram decoder, against the node's codec."""
+
+from __future__ import annotations
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from roamcast.analysis.captures import datagrams, headers
+from roamcast.node import schema, wire
+from roamcast.node.link import traffic
+from roamcast.node.types import Peer
+from tests.analysis.support import captures as build
+from tests.node.support.mac import MAC_CONTEXT
+
+BEATS = [build.hello(host, count, heard=(1 - host,)) for count in range(1, 6) for host in (0, 1)]
+
+
+@given(st.binary(max_size=300))
+def test_random_bytes_raise_only_malformed(data):
+    for payload in (data, schema.header().magic + data, BEATS[0][:19] + data):
+        try:
+            datagrams.decode_datagram(payload)
+        except datagrams.Malformed as error:
+            assert ":" in str(error)
+    for link in headers.LINK_NAMES:
+        headers.decode_headers(link, len(data), data)
+
+
+@given(st.data())
+def test_datagrams_are_read_as_the_node_reads_them(data):
+    payload = bytearray(data.draw(st.sampled_from(BEATS)))
+    for _ in range(data.draw(st.integers(0, 3))):
+        payload[data.draw(st.integers(0, len(payload) - 1))] ^= 1 << data.draw(st.integers(0, 7))
+    try:
+        expected = wire.decode(bytes(payload))
+    except wire.Malformed:
+        return
+    actual = datagrams.decode_datagram(bytes(payload))
+    assert actual is not None and (actual.sender, actual.counter) == (expected.sender.node, expected.counter)
+    assert [item.type for item in actual.messages] == [type(item).name for item in expected.messages]
+    assert sum(item.bytes for item in actual.messages) == len(payload)
+
+
+def test_envelopes_addressees_and_events():
+    event = build.message(
+        "EVENT", source=3, epoch=2, sequence=9, published=1.5, hop_count=1, attributes={"a": 1}, payload=b"x"
+    )
+    data = build.message("DATA", recipients=[[4, 77, 5], [6, 78, 8]], message=event)
+    (item,) = datagrams.decode_datagram(build.datagram(3, 1, data)).messages
+    assert (item.type, item.envelope, item.event) == ("EVENT", "DATA", "3.2.9")
+    assert item.to == [(4, 77, 5), (6, 78, 8)]
+    assert '"payload":"78"' in item.fields
+
+
+@pytest.mark.parametrize(
+    "table",
+    [item for item in schema.messages().values() if "message" in (field.name for field in item.fields)],
+    ids=lambda table: table.name,
+)
+def test_frames_and_records_agree_on_what_is_an_envelope(table):
+    outer = build.message(table.name, message=build.message("UNSUB"))
+    [actual] = datagrams.decode_datagram(build.datagram(1, 1, outer)).messages
+    assert actual.type == ("UNSUB" if getattr(wire, table.class_name) in traffic._ENVELOPES else table.name)
+
+
+@pytest.mark.parametrize("to", [None, 5])
+def test_a_keyed_datagram_is_read(to):
+    context = MAC_CONTEXT._replace(destination=to)
+    payload = wire.encode(Peer(17, 3), 12, [wire.Challenge(bytes(8)), wire.Reply(b"n" * 8)], context)
+    actual = datagrams.decode_datagram(payload)
+    assert actual[:4] == (17, 3, 12, True) and [item.type for item in actual.messages] == ["CHALLENGE", "REPLY"]
+    assert sum(item.bytes for item in actual.messages) == len(payload)

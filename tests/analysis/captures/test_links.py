@@ -1,0 +1,53 @@
+"""Counting missed beacons from sequence numbers that wrap."""
+
+from __future__ import annotations
+
+import json
+
+import pyarrow as pa
+import pytest
+
+from roamcast.analysis.captures.links import beacon_gaps
+
+
+def beacon(number: int, *, full=False, **overrides) -> dict:
+    """Return a row for the beacon of second `number`, in a datagram with the same counter."""
+    fields = {"sequence": number, "interval": 1000} if full else {"sequence": number % 16}
+    row = {"receiver": "a", "heard": True, "epoch": 1, "counter": number, "time": number * 10**9}
+    return row | {"beacon": json.dumps(fields)} | overrides
+
+
+def gaps(rows: list[dict]) -> tuple[int, int, int]:
+    [row] = beacon_gaps(pa.Table.from_pylist(rows)).to_pylist()
+    return row["beacons"], row["beacons_missed"], row["ambiguous_gaps"]
+
+
+@pytest.mark.parametrize(("seconds", "missed", "sent"), [(3, 3, 3), (16, 16, 16), (64, 64, 200), (3600, 0, 5)])
+def test_a_long_gap_is_measured_by_time_and_bounded_by_the_counter(seconds, missed, sent):
+    after = [beacon(k + missed, counter=k + sent, time=(k + seconds) * 10**9) for k in range(10, 20)]
+    assert gaps([*map(beacon, range(10)), *after]) == (20, missed, 0)
+
+
+CASES = {
+    "full numbers": ([beacon(k, full=True) for k in (1, 65, 129)], 126),
+    "stated interval": ([beacon(1, full=True), *map(beacon, (20, 45, 63))], 59),
+    "numbers outrank times": ([beacon(1, full=True), beacon(2), beacon(3, full=True, counter=200, time=90 * 10**9)], 0),
+    "short after full": ([beacon(1000, full=True), beacon(1002), beacon(1005, full=True)], 3),
+    "one unambiguous gap": ([beacon(k) for k in (1, 3, 40, 90, 130)], 125),
+    "busy sender": ([beacon(k, counter=40 * k) for k in (1, 2, 3, 40, 90, 130)], 124),
+    "restart": ([beacon(7), beacon(1, epoch=2)], 0),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_missed_beacons(case):
+    rows, missed = CASES[case]
+    assert gaps(rows) == (len(rows), missed, 0)
+
+
+def test_gaps_without_a_known_interval_are_ambiguous():
+    assert gaps([beacon(k) for k in (1, 20, 45)]) == (3, 10, 2)
+
+
+def test_copies_count_once():
+    assert gaps([beacon(1), beacon(1), beacon(2)]) == (2, 0, 0)

@@ -1,0 +1,80 @@
+"""The table `signals` of a run, and its warnings."""
+
+from __future__ import annotations
+
+import struct
+
+import pytest
+
+from roamcast import mobility
+from roamcast.analysis.captures.signal import read_signals
+from tests.analysis.support import captures as build
+from tests.analysis.support.captures import (
+    field_run,
+    hello,
+    patched,
+    with_radiotap,
+)
+
+
+def datagram(node: int, signal: int = -70) -> bytes:
+    return build.radiotap(node, hello(node, 1), signal=signal)
+
+
+def management(node: int) -> bytes:
+    return patched(build.radiotap(node, b""), 15, b"\x80")
+
+
+def own(node: int) -> bytes:
+    return build.transmit_report(build.ieee802_11(node, hello(node, 1)))
+
+
+def capture(*frames: bytes, start: float = 0.0) -> bytes:
+    return build.pcap(list(frames), 127, start=start)
+
+
+LONG = build.radiotap(1, bytes(300))
+BAD_FCS = with_radiotap(2 | 32, b"\x40\xc4")[40:]
+CASES = {  # host 0's capture, the senders of its rows, and its warning
+    "known after a datagram": (capture(management(1), datagram(1), management(1), datagram(2)), [1, 1, 2], ""),
+    "second radio": (capture(own(0), datagram(0, -5), management(0), datagram(1)), [1], ""),
+    "new id": (capture(datagram(1), build.radiotap(1, hello(2, 1)), management(1)), [1, 2, 2], ""),
+    "bad FCS": (capture(datagram(1), BAD_FCS), [1], ""),
+    "snapped": (capture(datagram(1)) + struct.pack("<4I", build.SECOND, 0, 200, len(LONG)) + LONG[:200], [1, 1], ""),
+    "truncated": (capture(datagram(1), datagram(2))[:-5], [1], "damaged, cut"),
+    "renumbered host": (capture(own(3), own(0), datagram(1)), [1], ""),
+    "wrong host": (capture(own(3), datagram(1)), [1], "captured by the radio of node 3"),
+    "outsider": (capture(datagram(7)), [7], "not in this run (7)"),
+    "placeholder": (capture(datagram(1, -128)), [1], "-128 dBm"),
+    "wrong clock": (capture(datagram(1), start=-30), [1], "covers -30 to -30 s"),
+    "ethernet": (build.pcap([build.ethernet(1, hello(1, 1))]), [], "--monitor"),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_senders_and_warnings(tmp_path, case):
+    data, senders, warning = CASES[case]
+    result = read_signals(field_run(tmp_path, {"0.pcap": data}))
+    assert result.table["sender"].to_pylist() == senders
+    assert [warning in str(item) for item in result.warnings] == [True] * bool(warning)
+
+
+def test_the_analysis_reports_the_signals_of_hosts_only(tmp_path, study):
+    data = capture(*(datagram(2, level) for level in (-50, -60, -70, -80, -90)))
+    result = study(field_run(tmp_path, dict.fromkeys(("0.pcap", "1.pcap", "walk.pcap"), data)).path)
+    assert result.tables.read("signals")["receiver"].to_pylist() == [0] * 5 + [1] * 5
+    assert (result.numbers["signal_median"], result.numbers["signal_weak"]) == (-70, -90)
+    assert [item.key for item in result.diagnostics if item.code == "capture-info"] == ["captures/walk.pcap"]
+
+
+@pytest.mark.parametrize("gain", [0, 10])
+def test_a_fade_is_the_signal_minus_the_path_loss_model(tmp_path, gain):
+    files = {"0.air.pcap": capture(datagram(1, gain - 64), datagram(1, gain - 88))}
+    run = field_run(tmp_path, files, path_loss={"signal": -30, "distance": 1, "exponent": 3})
+    run.scenario["radio"]["tx_power"], run.scenario["hosts"]["1"] = 15, {"tx_power": 15 + gain}
+    trajectories = [mobility.Trajectory([0], [[0, 0]]), mobility.Trajectory([0, 2], [[6, 8], [114, 152]])]
+    mobility.write(mobility.Movement(["0", "1"], trajectories, 30), run.path / "trace.movements.gz")
+    result = read_signals(run)
+    table = result.table.to_pydict()
+    assert table["distance"] + table["model"] + table["fade"] == pytest.approx([10, 100, gain - 60, gain - 90, -4, 2])
+    assert result.facts()[1] == pytest.approx((-1, 3))

@@ -1,0 +1,46 @@
+"""The Spark data source `pcap`."""
+
+from __future__ import annotations
+
+import gzip
+import os
+
+import pytest
+from pyspark.sql.datasource import CaseInsensitiveDict
+
+from roamcast.analysis.spark import pcap_source
+from tests.analysis.support import captures as build
+
+
+def reader(**options):
+    source = pcap_source.PcapDataSource(CaseInsensitiveDict({name: str(value) for name, value in options.items()}))
+    return source.reader(source.schema())
+
+
+@pytest.mark.extended
+def test_spark_reads_a_folder(spark_session, tmp_path):
+    (tmp_path / "0.pcap").write_bytes(build.pcap([build.ethernet(1, build.hello(1, 1))]))
+    (tmp_path / "roof.pcapng.gz").write_bytes(gzip.compress(build.pcapng([build.radiotap(2, build.hello(2, 1))], 127)))
+    pcap_source.register(spark_session)
+    frames = spark_session.read.format("pcap").load(tmp_path.as_uri())
+    rows = frames.select("capture", "link", "sender", "messages.type").collect()
+    assert sorted(map(tuple, rows)) == [("0", "ethernet", 1, ["HELLO"]), ("roof", "radiotap", 2, ["HELLO"])]
+
+
+@pytest.mark.parametrize(("size", "partitions"), [(1000, 1), (100_000, 4), (1 << 20, 10)])
+def test_small_files_share_partitions(tmp_path, size, partitions):
+    for host in range(320):
+        (tmp_path / f"{host}.pcap").touch()
+        os.truncate(tmp_path / f"{host}.pcap", size)
+    plan = reader(path=tmp_path, numPartitions=4).partitions()
+    assert [len(partition.value) for partition in plan] == [320 // partitions] * partitions
+
+
+def test_input_is_never_ignored_silently(tmp_path):
+    with pytest.raises(FileNotFoundError, match="no captures"):
+        reader(path=tmp_path)
+    with pytest.raises(ValueError, match="unknown option pathglobfilter"):
+        reader(path=tmp_path, pathGlobFilter="0.pcap")
+    (tmp_path / "walk.pcap1").touch()
+    with pytest.raises(ValueError, match="walk.pcap1"):
+        reader(path=tmp_path)
