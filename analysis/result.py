@@ -43,9 +43,9 @@ class RunResult:
     traffic: dict[str, float]  # overhead.totals
     repairs: pd.DataFrame  # tree.repairs
     seeking_times: np.ndarray  # tree.seeking_times
-    outages: pd.DataFrame  # outages.outages
+    outages: pd.DataFrame  # outages.find_outages
     links: tree.LinkChanges
-    shape: pd.DataFrame  # tree.over_time
+    shape: pd.DataFrame  # tree.sample_shape
     deliveries: dict[str, int]  # in the whole run: remote, local, duplicates
     lives: pd.DataFrame
     contacts: pd.DataFrame
@@ -57,7 +57,7 @@ class RunResult:
     signals: SignalResult
     unrecorded: pd.DataFrame  # unrecorded.unrecorded
     totals: Counter[str]  # sums over all events
-    truncated: pd.DataFrame  # uptime.cut_short
+    truncated: pd.DataFrame  # uptime.truncated_incarnations
     episodes: list[recovery_time.Episode]  # of corruption
     healed: Healing | None
     outsiders: Outsiders

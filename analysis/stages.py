@@ -21,7 +21,7 @@ import pyarrow as pa
 
 from roamcast import mobility
 from roamcast.analysis.captures.signal import read_signals
-from roamcast.analysis.delivery import ordering, safety
+from roamcast.analysis.delivery import ordering
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
@@ -31,7 +31,7 @@ from roamcast.analysis.io.run import Run, with_end
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, overhead, recovery
 from roamcast.analysis.network import outages, roaming, tree, uptime
-from roamcast.analysis.network.intervals import Intervals, intervals
+from roamcast.analysis.network.intervals import Intervals, build_intervals
 from roamcast.analysis.quality import unrecorded
 from roamcast.analysis.quality.checks import check_run
 from roamcast.analysis.quality.outsiders import Outsiders, outsiders
@@ -71,9 +71,9 @@ def build_network(run: Run, ingest: Ingest, tables: RunTables) -> Network:
     records, end = ingest.tables, max(run.ended, ingest.last)
     if run.links_unknown:  # the recorded links failed the world's check
         records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
-    truncated = uptime.cut_short(run, ingest)
-    spans = intervals(records, end, truncated)
-    tables.write("uptime", spans.lives)
+    truncated = uptime.truncated_incarnations(run, ingest)
+    spans = build_intervals(records, end, truncated)
+    tables.write("uptime", spans.uptime)
     tables.write("radio_links", spans.radio_links)
     tables.write("contacts", spans.contacts)
     tables.write("tree_links", spans.tree_links)
@@ -81,11 +81,13 @@ def build_network(run: Run, ingest: Ingest, tables: RunTables) -> Network:
     last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
     host_count = 1 + max([*run.hosts, *ingest.nodes, last_radio])
     devices = {*records["moved_in"]["node"], *records["session_opened"]["device"]}
-    attachments = roaming.attachments(records, spans.lives, end) if run.roaming or devices else None
+    attachments = roaming.attachments(records, spans.uptime, end) if run.roaming or devices else None
     outside = outsiders(run, ingest.nodes, spans.tree_ends["far"].tolist(), devices)
     non_brokers = {*run.roaming, *devices, *outside.bystanders}
-    audit, movement = recovery_time.audit(run, ingest, spans), _read_movement(run)
-    state = build_state(run, ingest, spans, truncated, host_count, attachments, end, outside, audit.gaps, movement)
+    audit, movement = recovery_time.audit_tables(run, ingest, spans), _read_movement(run)
+    state = build_state(
+        run, ingest, spans, truncated, host_count, attachments, end, outside, audit.missing_routes, movement
+    )
     return Network(
         run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state
     )
@@ -118,7 +120,7 @@ def evaluate_bucket(
     """Evaluate a bucket's events from all their records, given with their kinds. Write a file of `outcomes`."""
     results = evaluate_events(network.state, records)
     tables.write("outcomes", results.outcomes, part=bucket)
-    return BucketResult(results.totals, aggregate.count(results.outcomes, network.run.window))
+    return BucketResult(results.totals, aggregate.partial_counts(results.outcomes, network.run.window))
 
 
 def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunTables) -> RunResult:
@@ -126,13 +128,12 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
     run, ingest, spans, records = network.run, network.ingest, network.intervals, network.ingest.tables
     buckets = buckets or [evaluate_bucket(network, 0, [], tables)]
     totals = EventTotals.merge([bucket.totals for bucket in buckets])
-    counts = {way: aggregate.together(way, [bucket.counts[way] for bucket in buckets]) for way in aggregate.WAYS}
-    sums = totals.sums
+    sums = totals.counts
     sent = overhead.by_type(ingest.sums)
     sent["cost"] = overhead.normalized(sent, sums["misrouted"])
-    broker_uptime = spans.lives[~spans.lives["node"].isin(network.non_brokers)]
+    broker_uptime = spans.uptime[~spans.uptime["node"].isin(network.non_brokers)]
     broker_contacts = spans.contacts[~spans.contacts[["i", "j"]].isin(network.non_brokers).any(axis=1)]
-    episodes = recovery_time.episodes(run, records["corrupted"], network.audit, list(totals.spoiled))
+    episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
     order = moves = None
     if run.order is not None:
         history = {kind: tables.read(kind, ordering.FIELDS) for kind in ordering.KINDS}
@@ -146,8 +147,8 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         run=run,
         tables=tables,
         ingest=ingest,
-        parts=aggregate.breakdown(counts, run.window),
-        violations=safety.violations([totals.breaches]),
+        parts=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window),
+        violations=totals.safety.violations(),
         order=order,
         sent=sent,
         misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},
@@ -155,11 +156,11 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         traffic=overhead.totals(ingest.sums),
         repairs=tree.repairs(records),
         seeking_times=tree.seeking_times(records),
-        outages=outages.outages(spans.tree_links, broker_contacts, broker_uptime, network.end),
+        outages=outages.find_outages(spans.tree_links, broker_contacts, broker_uptime, network.end),
         links=tree.link_changes(records),
-        shape=tree.over_time(broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count),
+        shape=tree.sample_shape(broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count),
         deliveries={"remote": sums["remote"], "local": sums["local"], "duplicates": ingest.counts.get("duplicate", 0)},
-        lives=spans.lives,
+        lives=spans.uptime,
         contacts=spans.contacts,
         tree_links=spans.tree_links,
         tree_ends=spans.tree_ends,
@@ -167,11 +168,11 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         moves=moves,
         recoveries=recovery.recoveries(records),
         signals=signals,
-        unrecorded=unrecorded.unrecorded(totals.lives, network.state.ends.numbers),
+        unrecorded=unrecorded.unrecorded(totals.sequences, network.state.publications.last),
         totals=sums,
         truncated=network.truncated,
         episodes=episodes,
-        healed=recovery_time.facts(episodes, network.audit),
+        healed=recovery_time.healing_facts(episodes, network.audit),
         outsiders=network.outsiders,
         capture_diagnostics=signals.warnings,
         diagnostics=[],

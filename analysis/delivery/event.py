@@ -1,14 +1,17 @@
-"""An event, with all that the records of a run tell of it."""
+"""Groups a run's records by the event that they refer to."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import pyarrow as pa
 import pyarrow.compute as pc
 
-# The kinds of records that name an event, and what of each is needed to judge it, in this order.
+from roamcast.analysis.delivery.matching import Attributes
+
+# The record kinds that refer to an event. For speed, a record is a plain tuple of these fields.
 EVENT_FIELDS = {
     "published": ["t", "node", "client", "attributes", "bytes"],
     "forwarded": ["t", "node", "from", "to"],
@@ -23,82 +26,73 @@ EVENT_FIELDS = {
     "limit_reached": ["node"],
     "refused": ["node"],
 }
-SIGNS = ("published", "forwarded", "delivered", "undelivered", "duplicate", "event_dropped")  # that it came to a host
-_REFUSED = r"^event (?P<event>\d+\.\d+\.\d+) "  # in `what` of the `refused` records of older nodes
+REFUSALS = frozenset({"limit_reached", "refused"})  # the publisher's own node did not send the event
+_REFUSED_EVENT = r"^event (?P<event>\d+\.\d+\.\d+) "  # older nodes name the event in the field `what`
+
+Client = tuple[int, str]  # host and name
+Records = dict[str, list[tuple[Any, ...]]]  # by kind
 
 
 class Event:
-    """`name` is "source.epoch.number"."""
+    """An event and all records that refer to it. Its `id` is "source.epoch.sequence"."""
 
-    __slots__ = ("name", "told", "source", "at", "attributes")
+    def __init__(self, id: str, records: Records) -> None:
+        self.id = id
+        self.source, self.epoch, self.sequence = map(int, id.split("."))
+        self.incarnation = id.rpartition(".")[0]  # "source.epoch"
+        self.kinds = records.keys()
+        self._records = records
+        self.deliveries: dict[Client, list[tuple[float, int, bool]]] = {}  # time (s), hops, recovered; earliest first
+        for t, node, client, hops, recovered, _ in sorted(self.records("delivered")):
+            self.deliveries.setdefault((node, client), []).append((t, hops, recovered))
 
-    def __init__(self, name: str, told: dict[str, list[tuple[Any, ...]]]) -> None:
-        self.name = name
-        self.told = told  # kind -> a tuple of what EVENT_FIELDS names, a record
-        first = min(self.of("published"), key=lambda record: record[:3], default=(None, None, None, None))
-        # the first publication on record: s, and the host that it is of; None where there is none
-        self.at: float | None = first[0]
-        self.source: int | None = first[1]
-        self.attributes: list[dict[str, Any]] = first[3] or []
+    def records(self, kind: str) -> Sequence[tuple[Any, ...]]:
+        """Return the records of one kind, as tuples of EVENT_FIELDS."""
+        return self._records.get(kind, ())
 
-    def of(self, kind: str) -> list[tuple[Any, ...]]:
-        return self.told.get(kind, [])
 
-    @property
-    def payload(self) -> int:
-        """Its length in bytes; 0 if the publication is not on record."""
-        return max((record[4] for record in self.of("published")), default=0)
+class PublishedEvent(Event):
+    """An event whose publication was recorded. If it was recorded twice, the first counts."""
 
-    @property
-    def namesake(self) -> int:
-        """The host that published it, by its name."""
-        return int(self.name.partition(".")[0])
+    published: float  # s
+    attributes: Attributes
+    payload: int  # bytes
 
-    @property
-    def life(self) -> str:
-        """ "source.epoch": the life that published it, by its name."""
-        return self.name.rpartition(".")[0]
-
-    @property
-    def number(self) -> int:
-        return int(self.name.rpartition(".")[2])
+    def __init__(self, id: str, records: Records) -> None:
+        super().__init__(id, records)
+        self.published, self.source, _, self.attributes, self.payload = min(
+            records["published"], key=lambda record: record[:3]
+        )
 
     @property
     def kind(self) -> str | None:
-        """Its attribute `kind` as text, where it has one, for the tables by kind."""
-        value: dict[str, Any] = next((one["value"] for one in self.attributes if one["name"] == "kind"), {})
-        found = next((value[name] for name in "snbx" if value.get(name) is not None), None)
-        if isinstance(found, float):  # all numbers are stored as such
-            return str(found).removesuffix(".0")
-        return str(found).lower() if isinstance(found, bool) else None if found is None else str(found)
-
-
-class Published(Event):
-    """An event whose publication is on record."""
-
-    __slots__ = ()
-    at: float
-    source: int
+        """The attribute `kind` as text, or None."""
+        fields: dict[str, Any] = next((item["value"] for item in self.attributes if item["name"] == "kind"), {})
+        value = next((value for value in fields.values() if value is not None), None)
+        if value is None or isinstance(value, str):
+            return value
+        return str(value).lower().removesuffix(".0")  # tables store all numbers as floats
 
 
 def event_columns(table: pa.Table, kind: str) -> pa.Table:
-    """The columns of a kind's table that are needed, `event` first; without rows that name no event."""
+    """Select `event` and the EVENT_FIELDS from a kind's records, and drop the rows that refer to no event."""
     if kind == "refused":
-        found = pc.struct_field(pc.extract_regex(table["what"], _REFUSED), "event")
-        table = table.append_column("event", found).filter(pc.is_valid(found))
-    elif kind == "limit_reached":
+        table = table.append_column("event", pc.struct_field(pc.extract_regex(table["what"], _REFUSED_EVENT), "event"))
+    if kind in REFUSALS:
         table = table.filter(pc.is_valid(table["event"]))
     return table.select(["event", *EVENT_FIELDS[kind]])
 
 
-def events(tables: Iterable[tuple[str, pa.Table]]) -> Iterator[Event]:
-    """The events of some tables of `named`, each with the kind of its records, in the order of publication."""
-    told: dict[str, dict[str, list[tuple[Any, ...]]]] = {}
+def group_records(tables: Iterable[tuple[str, pa.Table]]) -> Mapping[str, Records]:
+    """Return the records by event id. `tables` holds pairs of a kind and a result of `event_columns`."""
+    groups: defaultdict[str, Records] = defaultdict(dict)
     for kind, table in tables:
-        columns = [table[name].to_pylist() for name in table.column_names]
-        for name, record in zip(columns[0], zip(*columns[1:], strict=True), strict=True):
-            told.setdefault(name, {}).setdefault(kind, []).append(record)
-    found = [
-        Published(name, records) if "published" in records else Event(name, records) for name, records in told.items()
-    ]
-    return iter(sorted(found, key=lambda event: (event.at or 0.0, event.name)))
+        ids, *fields = (column.to_pylist() for column in table.columns)
+        for event_id, record in zip(ids, zip(*fields, strict=True), strict=True):
+            groups[event_id].setdefault(kind, []).append(record)
+    return groups
+
+
+def publication_time(records: Records) -> float:
+    """Return when an event was first published (s), or 0 if that was not recorded."""
+    return float(min((record[0] for record in records.get("published", ())), default=0.0))

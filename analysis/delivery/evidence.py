@@ -1,63 +1,135 @@
-"""What losses.py goes by beside the records that name events: put together once for a run, for every task that
-judges."""
+"""The evidence from which loss causes are inferred: the trace of one event, and facts about the whole run."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
 
-from roamcast.analysis.delivery.loss_causes import Evidence, Passed, Rejections, Span
-from roamcast.analysis.io.ingest import Ingest
-from roamcast.analysis.io.run import Run
-from roamcast.analysis.network import uptime
-from roamcast.analysis.network.intervals import Intervals
+from roamcast.analysis.delivery.event import REFUSALS, Event
+from roamcast.analysis.network import roaming, uptime
+from roamcast.analysis.network.forest import Forest, Hop, TreeStates
+from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
 from roamcast.topologies.validation.stabilization import floods
 
+if TYPE_CHECKING:
+    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.run import Run
 
-def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Evidence:
-    """`run` has its end; `cut`: lives.cut_short."""
-    tables = found.tables
-    ended = (
-        {} if run.treeless else dict.fromkeys(run.silent, -math.inf) | uptime.broken_off(run, found, spans.lives, cut)
-    )
-    overflows = found.sums["radio_overflow"]
-    full: dict[int, list[float]] = {} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict()
+LinkEnd = tuple[int, str]  # host and link
+
+
+class EventTrace:
+    """How far one event travelled. Times are in s. Where records repeat, the earliest counts."""
+
+    def __init__(self, event: Event) -> None:
+        # A recovered event goes only to local clients, so its delivery does not show progress through the tree.
+        recovered = {host for (host,) in event.records("event_recovered")}
+        sightings = [
+            record[:2]
+            for kind in ("published", "forwarded", "duplicate", "event_dropped", "delivered", "undelivered")
+            for record in event.records(kind)
+            if record[1] not in recovered or kind not in ("delivered", "undelivered")
+        ]
+        forwarded = sorted(event.records("forwarded"), key=lambda record: -record[0])
+        dropped = sorted(event.records("event_dropped"), reverse=True)
+        evicted = sorted(event.records("buffer_dropped"), reverse=True)
+
+        self.seen: dict[int, float] = {host: t for t, host in sorted(sightings, reverse=True)}
+        self.queued: dict[LinkEnd, float] = {(host, link): t for t, host, _, links in forwarded for link in links}
+        self.dropped: dict[LinkEnd, tuple[float, str]] = {(host, link): (t, why) for t, host, link, why in dropped}
+        self.evicted: dict[int, str] = {device: why for _, _, device, why in evicted}  # from a broker's buffer
+        self.slow_clients = {(host, name) for _, host, name in event.records("undelivered")}
+        self.refused = not REFUSALS.isdisjoint(event.kinds)
+        self.unsent = "publication_dropped" in event.kinds  # by a roaming publisher
+
+    def remaining(self, path: list[Hop]) -> list[Hop]:
+        """Return the path from the first hop whose far host has no record of the event."""
+        return next((path[index:] for index, hop in enumerate(path) if hop.far not in self.seen), [])
+
+
+class Rejections(NamedTuple):
+    """One host's records of events with invalid signatures from one neighbor."""
+
+    events: frozenset[str]
+    times: list[float]  # s, ascending
+
+
+class LinkProgress(NamedTuple):
+    """The events that a host forwarded after receiving them over one link, whose channel keeps their order."""
+
+    last_forwarded: float = -math.inf  # s
+    newest_publication: float = -math.inf  # s
+
+    def arrived(self, queued: float) -> bool:
+        """Return whether an event that was queued at that time (s) must have arrived, because a later one did."""
+        return self.newest_publication > queued
+
+    def backlogged(self, queued: float) -> bool:
+        """Return whether that event waited behind older ones, and no later one arrived."""
+        return self.newest_publication <= queued < self.last_forwarded
+
+
+class Evidence(NamedTuple):
+    """Facts about a run's links and hosts. Times are in s."""
+
+    forest: Forest  # includes the attachments of roaming clients
+    tree_states: TreeStates
+    opened: Mapping[str, float]  # by link: when both ends had opened it
+    closed: Mapping[LinkEnd, float]
+    withheld: Mapping[LinkEnd, tuple[float, float]]  # when a reconciler withheld subscriptions from the new link
+    log_ends: Mapping[int, float]  # by host that outlived its records; -inf if it has none
+    radio_overflows: Mapping[int, list[float]]  # by host: when the world reported a full transmit queue
+    uses_tables: bool  # whether events follow routing tables, and are not flooded
+    rejections: Mapping[tuple[int, int], Rejections]  # by (receiver, sender)
+    progress: Mapping[LinkEnd, LinkProgress]  # by incoming link
+    onward_progress: Mapping[tuple[int, str, str], LinkProgress]  # by (host, incoming link, outgoing link)
+
+
+def collect_evidence(
+    run: Run, records: Ingest, intervals: Intervals, truncated: pd.DataFrame, attachments: pd.DataFrame | None
+) -> Evidence:
+    """Index the evidence of a run. The arguments are those of `state.build_state`."""
+    tables, overflows, links = records.tables, records.sums["radio_overflow"], intervals.tree_links
+    if attachments is not None:
+        links = pd.concat([links, roaming.as_links(attachments)], ignore_index=True)
+    log_ends = dict.fromkeys(run.silent, -math.inf) | uptime.truncated_logs(run, records, intervals.uptime, truncated)
     return Evidence(
-        tables["link_lost"].groupby(["node", "link"])["t"].min().to_dict(),
-        spans.tree_links.groupby("link")["up"].min().to_dict(),
-        _held_back(tables),
-        ended,
-        full,
-        not floods(run.scenario.get("node", {})),
-        {
-            way: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
-            for way, rows in tables["event_rejected"].groupby(["node", "giver"])
+        forest=Forest(links, intervals.tree_ends),
+        tree_states=TreeStates(tables["tree_state"]),
+        opened=dict(sorted(iter_rows(intervals.tree_links, "link", "up"), reverse=True)),
+        closed=_first_times(tables["link_lost"]),
+        withheld=_withheld(tables),
+        log_ends={} if run.treeless else log_ends,  # without beacons, a host may have nothing to record
+        radio_overflows={} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict(),
+        uses_tables=not floods(run.scenario.get("node", {})),
+        rejections={
+            hosts: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
+            for hosts, rows in tables["event_rejected"].groupby(["node", "giver"])
         },
-        _passed(found.sums["passed"], ["node", "from"]),
-        _passed(found.sums["passed"], ["node", "from", "to"]),
+        progress=_progress(records.sums["passed"], ["node", "from"]),
+        onward_progress=_progress(records.sums["passed"], ["node", "from", "to"]),
     )
 
 
-def _passed(parts: pd.DataFrame, by: list[str]) -> dict[Any, Passed]:
-    if parts.empty:
+def _first_times(records: pd.DataFrame) -> dict[LinkEnd, float]:
+    return {(host, link): t for t, host, link in sorted(iter_rows(records, "t", "node", "link"), reverse=True)}
+
+
+def _progress(forwarded: pd.DataFrame, by: list[str]) -> dict[Any, LinkProgress]:
+    if forwarded.empty:
         return {}
-    latest = parts.groupby(by)[["t", "published"]].max()
-    return {end: Passed(t, published) for end, t, published in latest.itertuples()}
+    latest = forwarded.groupby(by)[["t", "published"]].max()
+    return {key: LinkProgress(t, published) for key, t, published in latest.itertuples()}
 
 
-def _held_back(tables: Mapping[str, pd.DataFrame]) -> dict[tuple[int, str], Span]:
-    """(host, link) -> since the host opened the link, until it had told it all that was wanted."""
-
-    def first(kind: str) -> dict[tuple[int, str], float]:
-        found: dict[tuple[int, str], float] = tables[kind].groupby(["node", "link"])["t"].min().to_dict()
-        return found
-
-    gained, lost, released = first("link_gained"), first("link_lost"), first("subscriptions_released")
-    found = {}
-    for t, node, link, held in tables["link_activated"][["t", "node", "link", "held"]].itertuples(index=False):
-        end = released.get((node, link), lost.get((node, link), math.inf)) if held else t
-        found[node, link] = gained.get((node, link), t), end
-    return found
+def _withheld(tables: Tables) -> dict[LinkEnd, tuple[float, float]]:
+    """Return the interval from the opening of each activated link until its host had sent all subscriptions."""
+    opened = _first_times(tables["link_gained"])
+    released = _first_times(tables["link_lost"]) | _first_times(tables["subscriptions_released"])
+    return {
+        (host, link): (opened.get((host, link), t), released.get((host, link), math.inf) if held else t)
+        for t, host, link, held in iter_rows(tables["link_activated"], "t", "node", "link", "held")
+    }

@@ -1,107 +1,141 @@
-"""What should have been delivered: every event against every client that should have had it.
+"""Decides which clients should have received an event.
 
-Liveness of a correct publish/subscribe system (jaeger-self-managing-thesis, definition 5) asks for
-delivery to whoever is subscribed; in a finite run that becomes: an event published at p in the
-measurement window is expected at a client that was subscribed to any matching filter throughout
-[p - grace, p + deadline], while its host was up throughout.
+Liveness (jaeger-self-managing-thesis, definition 5) requires delivery to every subscriber. In a finite run, an event
+published at p is expected at each client that had some matching subscription throughout [p - grace, p + deadline],
+and whose host was up throughout that time.
 """
 
 from __future__ import annotations
 
 import math
 from bisect import bisect_right
+from collections import defaultdict
 from collections.abc import Iterable
 from itertools import accumulate
-from typing import TYPE_CHECKING, NamedTuple
+from typing import Any
 
-if TYPE_CHECKING:
-    import pandas as pd
+import pandas as pd
 
-Span = tuple[float, float]
-Client = tuple[int, str]  # the subscriber: host and name
+from roamcast.analysis.delivery.event import Client
+from roamcast.analysis.network.intervals import iter_rows
 
-
-class Pair(NamedTuple):
-    """An event's client that should have had it."""
-
-    node: int
-    client: str
-    node_down: bool  # its host was not up throughout: a pair that is shown but does not count
+MAX_CACHED_FILTER_SETS = 1024
 
 
-class Wishes:
-    """What clients mean to get, what their nodes knew of it, and when hosts were up."""
+class _IntervalSet:
+    """Closed intervals, which may overlap."""
 
-    def __init__(self, wants: pd.DataFrame, held: pd.DataFrame, lives: pd.DataFrame) -> None:
-        """The frames of intervals.Intervals."""
-        self._wants, self._held = _by_hash(wants), _by_hash(held)
-        self._lives = {node: _Reach(zip(own["up"], own["down"], strict=True)) for node, own in lives.groupby("node")}
-
-    def lived(self, node: int, start: float, end: float) -> bool:
-        """Whether the host was up throughout, which is to say in one life."""
-        return node in self._lives and self._lives[node].after(start) >= end
-
-    def restarted(self, node: int, start: float, end: float) -> bool:
-        """Whether the host was up at both times (s), but in different lives."""
-        return self.lived(node, start, start) and self.lived(node, end, end) and not self.lived(node, start, end)
-
-    def expected(self, filters: Iterable[str], start: float, end: float) -> list[Pair]:
-        """Clients that asked for one of the filters from `start` to `end` (s) without a gap."""
-        told = _covering(self._held, filters, start, end)
-        pairs = []
-        for node, client in sorted(_covering(self._wants, filters, start, end) | told):
-            up = self.lived(node, start, end)
-            if not up or (node, client) in told:
-                pairs.append(Pair(node, client, not up))
-        return pairs
-
-    def leaving(self, filters: Iterable[str], at: float, end: float) -> set[Client]:
-        """Clients that held one of the filters `at` that moment, but not until `end` (s), although their host lived."""
-        gone = _covering(self._held, filters, at, at) - _covering(self._held, filters, at, end)
-        return {(node, client) for node, client in gone if self.lived(node, at, end)}
-
-    def wanting(self, filters: Iterable[str], at: float) -> set[int]:
-        """Hosts, up or down, with a client that asked for one of the filters at that moment (s)."""
-        return {node for node, _ in _covering(self._wants, filters, at, at)}
-
-    def held(self, node: int, client: str, filters: Iterable[str], at: float) -> bool:
-        """Whether the node knew at that moment that the client wants what one of the filters matches."""
-        found = (self._held.get(hash_, {}).get((node, client)) for hash_ in filters)
-        return any(own is not None and own.after(at) >= at for own in found)
-
-
-class _Reach:
-    """Intervals, which may overlap, sorted for bisection."""
-
-    def __init__(self, spans: Iterable[Span]) -> None:
-        self._ups, downs = zip(*sorted(spans), strict=True)
+    def __init__(self, intervals: Iterable[tuple[float, float]]) -> None:
+        self._ups, downs = zip(*sorted(intervals), strict=True)
         self._downs: list[float] = list(accumulate(downs, max, initial=-math.inf))
 
-    def after(self, at: float) -> float:
-        """The latest end (s) of those that have begun by `at`; -inf if none has."""
+    def latest_end(self, at: float) -> float:
+        """Return the latest end of the intervals that have begun by `at`, or -inf."""
         return self._downs[bisect_right(self._ups, at)]
 
 
-def _by_hash(spans: pd.DataFrame) -> dict[str, dict[Client, _Reach]]:
-    found: dict[str, dict[Client, list[Span]]] = {}
-    for node, client, hash_, up, down in spans[["node", "client", "hash", "up", "down"]].itertuples(index=False):
-        found.setdefault(hash_, {}).setdefault((node, client), []).append((up, down))
-    return {hash_: {client: _Reach(own) for client, own in clients.items()} for hash_, clients in found.items()}
+def _interval_sets(frame: pd.DataFrame, *key: str) -> dict[tuple[Any, ...], _IntervalSet]:
+    groups = defaultdict(list)
+    for row in iter_rows(frame, "up", "down", *key):
+        groups[row[2:]].append((row[0], row[1]))
+    return {values: _IntervalSet(intervals) for values, intervals in groups.items()}
 
 
-def _covering(spans: dict[str, dict[Client, _Reach]], filters: Iterable[str], start: float, end: float) -> set[Client]:
-    """Clients some of whose intervals follow on one another from `start` to `end`."""
-    asked: dict[Client, list[_Reach]] = {}
-    for hash_ in filters:
-        for client, own in spans.get(hash_, {}).items():
-            asked.setdefault(client, []).append(own)
-    return {client for client, own in asked.items() if _covers(own, start, end)}
-
-
-def _covers(spans: list[_Reach], start: float, end: float) -> bool:
-    """Whether the intervals together leave no gap in [start, end]."""
-    while (reached := max([own.after(start) for own in spans])) < end:
-        if reached <= start:
+def _covers(sets: list[_IntervalSet], start: float, end: float) -> bool:
+    """Return whether the intervals together leave no gap in [start, end]."""
+    while True:
+        reached = start
+        for intervals in sets:
+            if (latest := intervals.latest_end(start)) >= end:
+                return True
+            reached = max(reached, latest)
+        if reached == start:
             return False
         start = reached
-    return True
+
+
+class UptimeIndex:
+    """Looks up `Intervals.uptime` by host and time (s)."""
+
+    def __init__(self, uptime: pd.DataFrame) -> None:
+        self._by_host = {host: intervals for (host,), intervals in _interval_sets(uptime, "node").items()}
+
+    def was_up(self, host: int, start: float, end: float) -> bool:
+        """Return whether one incarnation of the host ran throughout [start, end]."""
+        return host in self._by_host and self._by_host[host].latest_end(start) >= end
+
+    def restarted(self, host: int, start: float, end: float) -> bool:
+        """Return whether the host was up at both times, but in different incarnations."""
+        return self.was_up(host, start, start) and self.was_up(host, end, end) and not self.was_up(host, start, end)
+
+
+class Subscribers:
+    """The clients that ever subscribed to a filter that one event matches. Times are in s."""
+
+    def __init__(
+        self,
+        requested: dict[Client, list[_IntervalSet]],
+        registered: dict[Client, list[_IntervalSet]],
+        uptime: UptimeIndex,
+    ) -> None:
+        self._requested, self._registered, self._uptime = requested, registered, uptime
+        self._clients = sorted(requested.keys() | registered.keys())
+
+    def expected(self, start: float, end: float) -> list[tuple[Client, bool]]:
+        """Return the clients that were subscribed throughout, each with whether its host was down at some time."""
+        expected = []
+        for client in self._clients:
+            down = not self._uptime.was_up(client[0], start, end)
+            if self.is_subscribed(client, start, end) or down and _covers(self._requested.get(client, []), start, end):
+                expected.append((client, down))
+        return expected
+
+    def leaving(self, at: float, end: float) -> list[Client]:
+        """Return the clients that were subscribed at `at`, but withdrew before `end` while their host stayed up."""
+        return [
+            client
+            for client, sets in self._registered.items()
+            if not _covers(sets, at, end) and _covers(sets, at, at) and self._uptime.was_up(client[0], at, end)
+        ]
+
+    def hosts(self, at: float) -> set[int]:
+        """Return the hosts, up or down, with a client that wanted the event at `at`."""
+        return {host for (host, _), sets in self._requested.items() if _covers(sets, at, at)}
+
+    def is_subscribed(self, client: Client, start: float, end: float) -> bool:
+        """Return whether the client's node knew of a matching subscription throughout [start, end]."""
+        return client in self._registered and _covers(self._registered[client], start, end)
+
+
+class SubscriptionIndex:
+    """Looks up `Intervals.requested` and `Intervals.registered` by filter."""
+
+    def __init__(self, requested: pd.DataFrame, registered: pd.DataFrame, uptime: UptimeIndex) -> None:
+        self._requested, self._registered, self._uptime = _by_filter(requested), _by_filter(registered), uptime
+        self._cache: dict[frozenset[str], Subscribers] = {}
+
+    def subscribers(self, filters: frozenset[str]) -> Subscribers:
+        """Return the subscribers of an event that matches the filters with these hashes."""
+        if filters not in self._cache:
+            if len(self._cache) >= MAX_CACHED_FILTER_SETS:
+                self._cache.clear()
+            requested, registered = _by_client(self._requested, filters), _by_client(self._registered, filters)
+            self._cache[filters] = Subscribers(requested, registered, self._uptime)
+        return self._cache[filters]
+
+
+def _by_filter(subscriptions: pd.DataFrame) -> dict[str, dict[Client, _IntervalSet]]:
+    index: dict[str, dict[Client, _IntervalSet]] = {}
+    for (hash_, host, name), intervals in _interval_sets(subscriptions, "hash", "node", "client").items():
+        index.setdefault(hash_, {})[host, name] = intervals
+    return index
+
+
+def _by_client(
+    index: dict[str, dict[Client, _IntervalSet]], filters: Iterable[str]
+) -> dict[Client, list[_IntervalSet]]:
+    clients: dict[Client, list[_IntervalSet]] = {}
+    for hash_ in filters:
+        for client, intervals in index.get(hash_, {}).items():
+            clients.setdefault(client, []).append(intervals)
+    return clients

@@ -1,393 +1,312 @@
-"""Why an event did not come: the way it should have taken through the tree, and where it ended.
+"""Infers why an expected delivery did not happen in time. docs/concepts/delivery.md explains the rules.
 
-The rules are in docs/concepts/delivery.md. What the radio ruled out comes first. Then the way decides: the path between
-publisher and subscriber over the tree links that their near ends held when the event was published. The first host on
-it that shows no sign of the event tells the cause. Without a tree there is no such path: what the radio could have
-brought and did not, the radio lost. What no record tells is `unknown`.
+Causes that no protocol could avoid come first. Otherwise the event is followed along its path in the tree at the time
+of publication, up to the first host that has no record of it. Without a tree, the radio lost whatever it could have
+carried. If the records do not decide, the cause is `unknown`.
 """
 
 from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Callable, Mapping
-from typing import NamedTuple
+from functools import cached_property
+from typing import TYPE_CHECKING
 
-from roamcast.analysis.delivery.event import EVENT_FIELDS, SIGNS, Event, Published
-from roamcast.analysis.delivery.expected import Pair
-from roamcast.analysis.delivery.pairs import Outcome
-from roamcast.analysis.io.run import Rules
-from roamcast.analysis.network.attachments import Attached
-from roamcast.analysis.network.fragments import Hop, Pieces
-from roamcast.analysis.network.reachability import ContactGraph
-from roamcast.analysis.stabilization.routing import Place
-from roamcast.analysis.stabilization.table_audit import Gaps
+from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
+from roamcast.analysis.delivery.reasons import REASONS
+from roamcast.analysis.stabilization.routing import TableHop
 from roamcast.node.schema import messages
 
-REASONS = {  # what each says; docs/concepts/delivery.md has the rules
-    "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
-    "apart": "no radio path that the protocol can use connected the two at publication; delivery needed a host "
-    "carrying the event, or a one-way link",
-    "link_broke": "the tree looked intact, but a link on the route broke before or while the event crossed it",
-    "seeking": "the tree was split, and a fragment was looking for a new parent",
-    "unmerged": "a radio path connected the two, but their trees had not merged",
-    "stale_route": "a node on the way did not know where to send the event",
-    "corrupted": "an injected fault had removed its route from a table on the way",
-    "overflow": "a queue on the way was full, or the client read too slowly",
-    "radio": "sent over a link and not received",
-    "node_down": "the host holding the event went down, or the next host on its route was down",
-    "late": "delivered after the deadline",
-    "handoff": "a roaming client had no broker, or moved too soon",
-    "rejected": "a host on the way found no valid signature, and dropped it",
-    "unknown": "the records do not show the cause",
-}
-# What these say instead where no record tells which radio links existed. Each may only mean "out of range".
-WITHOUT_RADIO = {
-    "seeking": "the tree was split, and a fragment was looking for a new parent, perhaps with none in range",
-    "unmerged": "the two were in different trees, perhaps out of range of each other",
-    "radio": "sent and not received, perhaps with no host in range",
-}
-# The node's word when it gives an event up on its way over a link, in `event_dropped`.
+if TYPE_CHECKING:
+    from roamcast.analysis.delivery.event import Client, PublishedEvent
+    from roamcast.analysis.delivery.state import NetworkState
+    from roamcast.analysis.network.forest import Hop
+
+Cause = tuple[str, str]  # the columns `reason` and `detail` of the outcomes
+
+# Causes by the reason in `event_dropped`.
 DROPS = {
     "overflow": ("overflow", "a queue on the way was full"),
     "link_lost": ("link_broke", "a link broke while it carried the event"),
     "hops": ("stale_route", "it reached the limit of hops"),
 }
-# Why a broker gave up what it held for a device, in `buffer_dropped`; any other reason ended the device's session.
-GIVEN_UP = {
+# Details by the reason in `buffer_dropped`. Any other reason ended the session.
+EVICTIONS = {
     "bytes": "a broker's buffer for the client was full",
     "age": "it waited longer for the client than client_age",
     "expired": "the client was away for longer than client_age",
 }
-SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
-RETRIED = 1.0  # s by which retransmissions may delay an event before its channel gives up
-REPORT = 1.0  # s between two reports of a world on its radio
-AIRTIME = 1e-6  # s that a frame takes at least, and that records can tell
-REJECTING = 1.0  # s between two `event_rejected` of a host that drops more events than it may record
-# bytes; a longer payload travels in fragments, which are retransmitted even where events are sent once
-PIECE = next(field.type.bound for field in messages()["FRAGMENT"].fields if field.name == "data")
-LOOSE = ("stale_route", "radio", "unknown")  # what a fault, or a client that left its broker, explains better
-MOVED = "handoff", "the client moved before the deadline"
-WITHHELD = "handoff", "its broker did not deliver it"
-Why = tuple[str, str]  # the reason, and in words
-Span = tuple[float, float]  # s
+WEAK_REASONS = ("stale_route", "radio", "unknown")  # a fault or a client's move explains these better
 
-NEXT_DOWN = "node_down", "the next host on its way was down"
-WENT_DOWN = "node_down", "a host went down with it"
-CLOSED = "link_broke", "a link broke before the event reached it"
-NO_RADIO = "link_broke", "sent over a link whose radio was gone"
-MISSING = "unknown", "records of a host on its way are missing"
+CLIENT_MOVED = "handoff", "the client moved before the deadline"
+BROKER_KEPT = "handoff", "its broker did not deliver it"
+NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
+HOLDER_DOWN = "node_down", "a host went down with it"
+LINK_CLOSED = "link_broke", "a link broke before the event reached it"
+NO_CONTACT = "link_broke", "sent over a link whose radio was gone"
+
+PROPAGATION_TIME = 2.0  # s within which a new link carries its subscriptions, or is closed
+MAX_RETRY_TIME = 1.0  # s by which retransmissions can delay an event before its channel gives up
+RADIO_REPORT_INTERVAL = 1.0  # s between the world's records about its radio
+REJECTION_INTERVAL = 1.0  # s between `event_rejected` records while their rate is limited
+MIN_AIRTIME = 1e-6  # s; the resolution of records
+# A longer payload (bytes) travels in fragments, which are retransmitted even if events are not.
+FRAGMENT_SIZE = next(field.type.bound for field in messages()["FRAGMENT"].fields if field.name == "data")
 
 
-class Loss(NamedTuple):
-    """Why a pair was lost, and the hop where, if there is one."""
+class LossClassifier:
+    """Classifies the losses of one event.
 
-    reason: str
-    detail: str
-    near: int | None
-    far: int | None
-
-
-class Rejections(NamedTuple):
-    """What one host recorded of the events that it dropped for their signatures, from one giver."""
-
-    events: frozenset[str]
-    times: list[float]  # s, ascending
-
-
-class Passed(NamedTuple):
-    """The events that a host passed on from one link. A channel keeps their order."""
-
-    last: float = -math.inf  # s: when it last did
-    newest: float = -math.inf  # s: the latest publication among them
-
-    def proves(self, sent: float) -> bool:
-        """Whether an event that was queued for the link at `sent` (s) had arrived: a later one did."""
-        return self.newest > sent
-
-    def behind(self, sent: float) -> bool:
-        """Whether that event waited behind older ones, and no later one arrived."""
-        return self.newest <= sent < self.last
-
-
-class Evidence(NamedTuple):
-    """What the records of a run tell beside those that name events. Times in s."""
-
-    closed: Mapping[tuple[int, str], float]  # (host, link) -> when that end closed it
-    opened: Mapping[str, float]  # link -> when both ends held it
-    held_back: Mapping[tuple[int, str], Span]  # (host, link) -> from when to when it did not tell the new link all
-    ended: Mapping[int, float]  # host that lived on -> when its records end; -inf for one without records
-    overflowed: Mapping[int, list[float]]  # host -> reports that its radio's queue had been full
-    tables: bool  # whether events go only where tables say so
-    rejected: Mapping[tuple[int, int], Rejections]  # by (host, giver)
-    passed: Mapping[tuple[int, str], Passed]  # (host, link) -> the events from that link that it passed on
-    onward: Mapping[tuple[int, str, str], Passed]  # the same by (host, link, the link that it passed them to)
-
-
-class Signs:
-    """What records tell of the way of one event."""
-
-    def __init__(self, event: Event) -> None:
-        self.seen: dict[int, float] = {}  # hosts it came to, and when
-        # a recovered event goes to the host's own clients and no further, so it is no sign of its way through the tree
-        recovered = {(node, kind) for (node,) in event.of("event_recovered") for kind in ("delivered", "undelivered")}
-        for kind in SIGNS:
-            t, node = EVENT_FIELDS[kind].index("t"), EVENT_FIELDS[kind].index("node")
-            for record in (one for one in event.of(kind) if (one[node], kind) not in recovered):
-                self.seen[record[node]] = min(record[t], self.seen.get(record[node], math.inf))
-        self.queued: dict[tuple[int, str], float] = {}  # (near, link) -> when first
-        for at, near, _, to in sorted(event.of("forwarded"), key=lambda record: -record[0]):
-            self.queued |= {(near, link): at for link in to}
-        dropped = sorted(event.of("event_dropped"), reverse=True)
-        self.dropped = {(near, link): (at, reason) for at, near, link, reason in dropped}
-        self.unread = {(node, client) for _, node, client in event.of("undelivered")}
-        self.refused = bool(event.of("limit_reached") or event.of("refused"))  # by the publisher's own node
-        self.given_up = {device: reason for _, _, device, reason in sorted(event.of("buffer_dropped"), reverse=True)}
-        self.unsent = bool(event.of("publication_dropped"))
-
-    def broken(self, path: list[Hop] | None) -> int | None:
-        """The place on the path of the first hop whose far host shows no sign of the event: where it ended."""
-        return next((at for at, hop in enumerate(path or ()) if hop.far not in self.seen), None)
-
-
-def blamed(loss: Loss, gaps: Gaps, filters: list[str], signs: Signs, pair: Pair, path: list[Hop]) -> Loss:
-    """The loss, with the reason `corrupted` if a fault explains why the event found no route.
-
-    `filters`: those that the event matches. A host that receives an event and has no route records nothing, so the
-    whole rest of the path is searched.
+    Each rule returns a cause, or None if it does not apply. `host` is the subscriber's host, and `remaining` is the
+    path to it from the hop at which the event was last seen.
     """
-    if loss.reason not in LOOSE and (loss.reason, loss.detail) not in (MOVED, WITHHELD):
-        return loss
-    rest = path[place:] if (place := signs.broken(path)) is not None else []
-    way = [
-        Place(hop.near, client=f"@{hop.far}") if hop.link.startswith("@") else Place(hop.near, hop.link) for hop in rest
-    ]
-    way.append(Place(pair.node, client=pair.client))
-    at = signs.seen.get(way[0].node, min(signs.seen.values()))
-    return loss._replace(reason="corrupted", detail=REASONS["corrupted"]) if gaps.stopped(filters, way, at) else loss
 
+    def __init__(self, state: NetworkState, evidence: Evidence, event: PublishedEvent, filters: frozenset[str]) -> None:
+        """`filters` holds the hashes of the filters that the event matches."""
+        self._state, self._config, self._evidence = state, state.config, evidence
+        self._event, self._filters, self._trace = event, filters, EventTrace(event)
+        self._deadline = event.published + state.config.deadline
+        self._was_up = state.uptime.was_up
 
-class Losses:
-    """Tells why pairs were lost."""
+    def classify(
+        self, client: Client, bound: float | None, source_down: bool
+    ) -> tuple[str, str, int | None, int | None]:
+        """Return the columns `reason`, `detail`, `near` and `far` of a lost pair, given two of its other columns."""
+        event, host = self._event, client[0]
+        path = self._evidence.forest.path(event.source, host, event.published)
+        remaining = self._trace.remaining(path) if path and not self._config.treeless else []
+        cause = (
+            self._at_endpoints(client, bound, source_down)
+            or self._rejected(host, remaining)
+            or self._detached(host)
+            or self._disconnected(host, bound, path)
+        )
+        if cause is None and self._config.treeless:
+            cause = self._in_flood()
+        elif cause is None:
+            cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
+            cause = self._moved(host, remaining, cause) or cause
+        reason, detail = self._corrupted(client, remaining, cause) or cause
+        return (reason, detail, remaining[0].near, remaining[0].far) if remaining else (reason, detail, None, None)
 
-    def __init__(
-        self,
-        run: Rules,
-        evidence: Evidence,
-        lived: Callable[[int, float, float], bool],
-        graph: ContactGraph,
-        pieces: Pieces,
-        attached: Attached | None,
-    ) -> None:
-        """lived: whether a host was up from one time to another; graph: the radio links.
-        attached: of the clients that roam, if any do."""
-        self._run, self._evidence, self._attached = run, evidence, attached
-        self._lived, self._graph, self._pieces = lived, graph, pieces
+    # Rules for all protocols
 
-    def why(self, event: Published, signs: Signs, pair: Pair, outcome: Outcome, path: list[Hop] | None) -> Loss:
-        """Of a pair that was not delivered in time, though its host was up. `path`: through the tree, None if there is
-        none."""
-        place = None if self._run.treeless else signs.broken(path)
-        way = [] if place is None or path is None else path[place:]
-        why = self._anywhere(event, signs, pair, outcome)
-        if why is None:
-            why = self._rejected(event, signs, pair, way)
-        if why is None and self._attached is not None:
-            why = self._handoff(event, signs, pair, self._attached)
-        if why is None and self._run.radio_known and not outcome.connected:
-            why = "apart", "hosts not connected when it was published; only carrying would have helped"
-        if why is None and self._run.treeless:
-            why = self._without_tree(event, signs)
-        if why is None and path is None and self._graph.needs_one_way_link(event.source, pair.node, event.at):
-            why = "apart", "hosts connected only over a one-way link, which a tree cannot use"
-        if why is None:
-            why = (
-                self._pieces.why(event.source, pair.node, event.at)
-                if path is None
-                else self._in_tree(event, signs, pair, way)
-            )
-            if self._attached is not None:
-                why = self._moved(event, signs, pair, way, self._attached, why)
-        return Loss(*why, *(way[0][:2] if way else (None, None)))
-
-    def _anywhere(self, event: Published, signs: Signs, pair: Pair, outcome: Outcome) -> Why | None:
-        """The rules that come first, with a tree or without."""
-        if self._run.radio_known and outcome.bound is None:
+    def _at_endpoints(self, client: Client, bound: float | None, source_down: bool) -> Cause | None:
+        if self._config.radio_known and bound is None:
             return "partitioned", "no path before the deadline"
-        if outcome.delivered is not None:
-            return "late", (
-                "delivered after the deadline, by a replay, a recovery or a handoff"
-                if outcome.recovered
-                else "delivered after the deadline, in its publisher's order"
-            )
-        if (pair.node, pair.client) in signs.unread:
+        if deliveries := self._event.deliveries.get(client):
+            _, _, recovered = deliveries[0]
+            how = "by a replay, a recovery or a handoff" if recovered else "in its publisher's order"
+            return "late", f"delivered after the deadline, {how}"
+        if client in self._trace.slow_clients:
             return "overflow", "the client read too slowly, and its node had no room for the event"
-        if outcome.source_down and not signs.queued and signs.seen.keys() == {event.source} and not self._run.treeless:
+        if source_down and self._only_at_source and not self._trace.queued and not self._config.treeless:
             return "node_down", "the publisher's host went down before anything took the event over"
         return None
 
-    def _rejected(self, event: Published, signs: Signs, pair: Pair, way: list[Hop]) -> Why | None:
-        """Whether the host that should have taken the event next dropped it. Its giver must have had the real one:
-        anybody can forge an event of the same name."""
-        rejected = self._evidence.rejected
-        if not self._run.treeless:
-            hops = [(hop.far, hop.near) for hop in way[:1]]
-        elif signs.seen.keys() <= {event.source}:  # all of the publisher's neighbors stopped it
-            hops = [hop for hop in rejected if hop[1] == event.source]
+    def _rejected(self, host: int, remaining: list[Hop]) -> Cause | None:
+        """The sender must have had the real event, since anybody can forge one with the same id."""
+        trace, rejections = self._trace, self._evidence.rejections
+        if not self._config.treeless:
+            hops = [(hop.far, hop.near) for hop in remaining[:1] if (hop.far, hop.near) in rejections]
+        elif self._only_at_source:
+            hops = [(receiver, sender) for receiver, sender in rejections if sender == self._event.source]
         else:
-            hops = [hop for hop in rejected if hop[0] == pair.node]
-        found = [(rejected[hop], signs.seen[hop[1]]) for hop in hops if hop in rejected and hop[1] in signs.seen]
-        if any(event.name in one.events for one, _ in found):
+            hops = [(receiver, sender) for receiver, sender in rejections if receiver == host]
+        candidates = [(rejections[hop], trace.seen[hop[1]]) for hop in hops if hop[1] in trace.seen]
+        if any(self._event.id in rejected.events for rejected, _ in candidates):
             return "rejected", REASONS["rejected"]
-        passed = not way or (way[0].near, way[0].link) in signs.queued.keys() - signs.dropped.keys()
-        for one, at in found:
-            nearest = bisect_left(one.times, at - REJECTING)
-            if len(one.times) > nearest and one.times[nearest] <= at + REJECTING and passed:
+        if remaining and ((end := (remaining[0].near, remaining[0].link)) not in trace.queued or end in trace.dropped):
+            return None
+        for rejected, seen in candidates:
+            index = bisect_left(rejected.times, seen - REJECTION_INTERVAL)
+            if index < len(rejected.times) and rejected.times[index] <= seen + REJECTION_INTERVAL:
                 return "rejected", "the next host was dropping events from the same neighbor for their signatures"
         return None
 
-    # ---- without a tree -----------------------------------------------------------------------------
-    def _without_tree(self, event: Published, signs: Signs) -> Why:
-        if signs.refused:
+    def _disconnected(self, host: int, bound: float | None, path: list[Hop] | None) -> Cause | None:
+        source, published = self._event.source, self._event.published
+        if self._config.radio_known and bound != published:
+            return "apart", "hosts not connected when it was published; only carrying would have helped"
+        if path is None and not self._config.treeless and self._state.radio.needs_one_way_link(source, host, published):
+            return "apart", "hosts connected only over a one-way link, which a tree cannot use"
+        return None
+
+    def _corrupted(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
+        """A host without a route records nothing, so the tables of the whole remaining path are searched."""
+        missing, seen = self._state.missing_routes, self._trace.seen
+        if missing is None or cause[0] not in WEAK_REASONS and cause not in (CLIENT_MOVED, BROKER_KEPT):
+            return None
+        hops = [
+            TableHop(hop.near, client=f"@{hop.far}") if hop.link.startswith("@") else TableHop(hop.near, hop.link)
+            for hop in remaining
+        ]
+        hops.append(TableHop(client[0], client=client[1]))
+        at = seen.get(hops[0].node, min(seen.values()))
+        return ("corrupted", REASONS["corrupted"]) if missing.blocks(self._filters, hops, at) else None
+
+    # Flooding
+
+    def _in_flood(self) -> Cause:
+        source, published = self._event.source, self._event.published
+        if self._trace.refused:
             return "overflow", "the event is too large for a broadcast"
-        if signs.seen.keys() <= {event.source}:
-            if self._radio_was_full(event.source, event.at):
-                return "overflow", "the publisher's radio had a full queue"
-            if not self._lived(event.source, event.at, event.at + REPORT):
-                return WENT_DOWN
+        if self._only_at_source and self._radio_overflowed(source, published):
+            return "overflow", "the publisher's radio had a full queue"
+        if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
+            return HOLDER_DOWN
         return "radio", "no broadcast came through"
 
-    def _radio_was_full(self, host: int, at: float) -> bool:
-        return any(told - REPORT <= at <= told for told in self._evidence.overflowed.get(host, ()))
+    # Roaming clients
 
-    # ---- clients that roam ----------------------------------------------------------------------------
-    def _handoff(self, event: Published, signs: Signs, pair: Pair, devices: Attached) -> Why | None:
-        """What the moves of clients explain, before the radio and the tree are asked."""
-        given_up = signs.given_up.get(pair.node)
-        if given_up is not None:
-            return "handoff", GIVEN_UP.get(given_up, "a broker ended the client's session")
-        if signs.unsent:
+    def _detached(self, host: int) -> Cause | None:
+        attachments, event = self._state.attachments, self._event
+        if attachments is None:
+            return None
+        if host in self._trace.evicted:
+            return "handoff", EVICTIONS.get(self._trace.evicted[host], "a broker ended the client's session")
+        if self._trace.unsent:
             return "handoff", "the publisher gave it up before a broker had it"
-        if event.source in devices.ids and devices.until(event.source, event.at) is None:
+        if event.source in attachments.devices and attachments.until(event.source, event.published) is None:
             return "handoff", "the publisher was attached to no broker"
-        if pair.node in devices.ids and devices.until(pair.node, event.at) is None:
+        if host in attachments.devices and attachments.until(host, event.published) is None:
             return "handoff", "the client was attached to no broker when it was published"
         return None
 
-    def _moved(self, event: Published, signs: Signs, pair: Pair, way: list[Hop], devices: Attached, why: Why) -> Why:
-        """What the tree tells, unless a client had left its broker, or the subscriber's broker had the event."""
-        first_hop = bool(way) and way[0].near in devices.ids  # the publisher's broker shows no sign of the event
-        if first_hop and signs.seen.keys() - {event.source} and why[0] in LOOSE:
-            return "handoff", "the publisher had to hand it to another broker"
-        for host in (pair.node, event.source) if first_hop else (pair.node,):
-            until = devices.until(host, event.at)
-            if until is not None and until < event.at + self._run.deadline and why[0] in LOOSE:
-                return MOVED
-        if way and way[0].link.startswith("@") and way[0].far == pair.node:
-            return WITHHELD
-        return why
+    def _moved(self, host: int, remaining: list[Hop], cause: Cause) -> Cause | None:
+        """Override the tree's `cause` if a client left its broker, or the event reached the subscriber's broker."""
+        attachments = self._state.attachments
+        if attachments is None:
+            return None
+        if cause[0] in WEAK_REASONS:
+            on_uplink = bool(remaining) and remaining[0].near in attachments.devices
+            if on_uplink and not self._only_at_source:
+                return "handoff", "the publisher had to hand it to another broker"
+            for device in (host, self._event.source) if on_uplink else (host,):
+                until = attachments.until(device, self._event.published)
+                if until is not None and until < self._deadline:
+                    return CLIENT_MOVED
+        if remaining and remaining[0].link.startswith("@") and remaining[0].far == host:
+            return BROKER_KEPT
+        return None
 
-    # ---- with a tree ------------------------------------------------------------------------------------
-    def _missing(self, host: int, until: float) -> bool:
-        """Whether records of the host are missing that it would have made by then (s)."""
-        return self._evidence.ended.get(host, math.inf) <= until
+    # Trees
 
-    def _in_tree(self, event: Published, signs: Signs, pair: Pair, way: list[Hop]) -> Why:
-        """`way`: the path from the hop on where the event ended; empty if it came to the subscriber's host."""
-        if not way:
+    def _tree_split(self, host: int) -> Cause:
+        forest, at = self._evidence.forest, self._event.published
+        members = forest.fragments(self._event.source, host, at)
+        if self._records_missing(members | forest.neighbors(members, at), at):
+            return "unknown", "records of a host beside the tree that it met are missing"
+        if any(self._evidence.tree_states.seeking(member, at) for member in members):
+            return "seeking", "a fragment of the tree was looking for a new parent"
+        if forest.has_half_open_link(members, at):
+            return "seeking", "one end of a link had closed it, and the other did not know yet"
+        return "unmerged", "publisher and subscriber in two trees, neither of them looking for a parent"
+
+    def _on_path(self, host: int, remaining: list[Hop]) -> Cause:
+        if not remaining:
             return "unknown", "it reached the subscriber's host, and no record says why it was not delivered"
-        near, far, link = way[0]
-        dropped = signs.dropped.get((near, link))
-        if dropped is not None and dropped[1] in DROPS:
-            at = signs.queued.get((near, link), dropped[0])
-            return (
-                NEXT_DOWN if dropped[1] == "link_lost" and not self._lived(far, at, dropped[0]) else DROPS[dropped[1]]
-            )
-        if self._missing(near, event.at + self._run.deadline) or self._missing(far, event.at + self._run.deadline):
-            return MISSING
-        sent = signs.queued.get((near, link))
-        if sent is None:
-            return self._not_sent(way, signs.seen[near])
-        reliable = self._run.retransmits or event.payload > PIECE
-        return (self._sent if reliable else self._sent_once)(event, pair, way, sent)
+        near, far, link = remaining[0]
+        queued = self._trace.queued.get((near, link))
+        dropped, reason = self._trace.dropped.get((near, link), (math.nan, ""))
+        if reason == "link_lost" and not self._was_up(far, dropped if queued is None else queued, dropped):
+            return NEXT_HOST_DOWN
+        if reason in DROPS:
+            return DROPS[reason]
+        if self._records_missing({near, far}, self._deadline):
+            return "unknown", "records of a host on its way are missing"
+        if queued is None:
+            unaware = "stale_route", "a host on the way did not know that it was wanted"
+            return self._unusable_link(remaining, self._trace.seen[near]) or unaware
+        if self._config.retransmits or self._event.payload > FRAGMENT_SIZE:
+            return self._sent_reliably(host, remaining, queued)
+        return self._sent_once(host, remaining, queued)
 
-    def _not_sent(self, way: list[Hop], at: float) -> Why:
-        """`at`: when the event was at the near host (s)."""
-        near, far, link = way[0]
-        if self._evidence.closed.get((near, link), math.inf) <= at:
-            return CLOSED
-        return self._unheard(way, at) or ("stale_route", "a host on the way did not know that it was wanted")
-
-    def _unheard(self, way: list[Hop], at: float) -> Why | None:
-        """Whether on this way a new link's far end did not tell all that is wanted beyond it."""
-        held = (self._evidence.held_back.get((hop.far, hop.link), (0.0, -1.0)) for hop in way)
-        if any(up <= at <= down for up, down in held):
+    def _unusable_link(self, remaining: list[Hop], at: float) -> Cause | None:
+        if self._closed(remaining[0].near, remaining[0].link) <= at:
+            return LINK_CLOSED
+        if self._subscriptions_withheld(remaining, at):
             return "stale_route", "a host on the way had not heard that it was wanted: a reconciler held that back"
         return None
 
-    def _sent(self, event: Published, pair: Pair, way: list[Hop], sent: float) -> Why:
-        """Over a channel, which names all events that it drops: so it came, or was on its way still."""
-        near, far, link = way[0]
-        until = event.at + self._run.deadline
-        passed = self._evidence.passed.get((far, link), Passed())
-        if far != pair.node and passed.proves(sent):
-            return self._no_further(way, sent, until)
-        if not self._lived(near, sent, until):
-            return WENT_DOWN
-        if (near, link) not in self._evidence.closed:  # its life or the run ended before the channel could give up
-            if not self._lived(far, sent, sent + AIRTIME):
-                return NEXT_DOWN
-            if self._run.radio_known and not any(self._graph.joined(near, far, at) for at in (sent + AIRTIME, until)):
-                return NO_RADIO
-        if far != pair.node:
-            if passed.behind(sent) and passed.last > until:
+    def _sent_reliably(self, host: int, remaining: list[Hop], queued: float) -> Cause:
+        """A channel records every event that it drops, so this one arrived or was still in transit."""
+        near, far, link = remaining[0]
+        progress = self._evidence.progress.get((far, link), LinkProgress())
+        if far != host and progress.arrived(queued):
+            return self._not_forwarded(remaining, queued)
+        if not self._was_up(near, queued, self._deadline):
+            return HOLDER_DOWN
+        if self._closed(near, link) == math.inf:  # the host or the run stopped before the channel could give up
+            if not self._was_up(far, queued, queued + MIN_AIRTIME):
+                return NEXT_HOST_DOWN
+            if self._out_of_range(near, far, queued + MIN_AIRTIME) and self._out_of_range(near, far, self._deadline):
+                return NO_CONTACT
+        if far != host:
+            if not progress.backlogged(queued):
+                return self._not_forwarded(remaining, queued)
+            if progress.last_forwarded > self._deadline:
                 return "radio", "it waited for a link that still carried older events after the deadline"
-            if passed.behind(sent):
-                return "unknown", "it waited behind older events, and no record shows whether it crossed the link"
-            return self._no_further(way, sent, until)
-        if self._evidence.closed.get((near, link), math.inf) <= until:
+            return "unknown", "it waited behind older events, and no record shows whether it crossed the link"
+        if self._closed(near, link) <= self._deadline:
             return (
                 "unknown",
                 "it was sent over the last link and not dropped, and the subscriber's host says nothing of it",
             )
         return "radio", "sent over the last link, but did not arrive in time"
 
-    def _no_further(self, way: list[Hop], sent: float, until: float) -> Why:
-        """It crossed a link that was not the last, at an unknown time after `sent`. `until`: its deadline (s)."""
-        (_, host, came), (_, _, link) = way[:2]
-        closed = self._evidence.closed.get((host, link), math.inf)
-        if closed <= sent:
-            return CLOSED
-        if held := self._unheard(way[1:], sent):
-            return held
-        passed = self._evidence.onward.get((host, came, link), Passed())
-        if not passed.proves(sent) and closed <= min(max(sent, passed.last) + RETRIED, until):
+    def _not_forwarded(self, remaining: list[Hop], queued: float) -> Cause:
+        """The event crossed the first of several remaining hops, at an unknown time after `queued`."""
+        if cause := self._unusable_link(remaining[1:], queued):
+            return cause
+        (_, relay, incoming), (_, _, outgoing) = remaining[:2]
+        progress = self._evidence.onward_progress.get((relay, incoming, outgoing), LinkProgress())
+        latest_arrival = min(max(queued, progress.last_forwarded) + MAX_RETRY_TIME, self._deadline)
+        if not progress.arrived(queued) and self._closed(relay, outgoing) <= latest_arrival:
             return "unknown", "the next link closed about when it arrived: the host lacked either the link or the route"
         return "stale_route", "a host on the way had no route onward"
 
-    def _sent_once(self, event: Published, pair: Pair, way: list[Hop], sent: float) -> Why:
-        near, far, link = way[0]
-        heard = sent + AIRTIME  # a fault in the very instant of sending hits the frame
-        if not self._lived(far, sent, heard):
-            return NEXT_DOWN
-        if self._run.radio_known and not self._graph.joined(near, far, heard):
-            return NO_RADIO
-        if (
-            not self._run.radio_known
-            and min(self._evidence.closed.get((end, link), math.inf) for end in (near, far))
-            <= event.at + self._run.deadline
-        ):
-            return "link_broke", "a link broke while it carried the event"
-        if self._radio_was_full(near, sent):
+    def _sent_once(self, host: int, remaining: list[Hop], sent: float) -> Cause:
+        near, far, link = remaining[0]
+        received = sent + MIN_AIRTIME  # a fault in the instant of sending still hits the frame
+        if not self._was_up(far, sent, received):
+            return NEXT_HOST_DOWN
+        if self._out_of_range(near, far, received):
+            return NO_CONTACT
+        if not self._config.radio_known and min(self._closed(near, link), self._closed(far, link)) <= self._deadline:
+            return DROPS["link_lost"]
+        if self._radio_overflowed(near, sent):
             return "overflow", "sent once, and the radio's queue was full at that time"
-        if not self._lived(near, sent, sent + REPORT):
-            return WENT_DOWN
-        known = all(
-            self._evidence.opened.get(hop.link, math.inf) <= sent - SPREAD for hop in way
-        ) and not self._unheard(way, sent)
-        if far == pair.node or known or not self._evidence.tables:
+        if not self._was_up(near, sent, sent + RADIO_REPORT_INTERVAL):
+            return HOLDER_DOWN
+        newest_link = max(self._evidence.opened.get(hop.link, math.inf) for hop in remaining)
+        converged = newest_link <= sent - PROPAGATION_TIME and not self._subscriptions_withheld(remaining, sent)
+        if far == host or converged or not self._evidence.uses_tables:
             return "radio", "sent once over a link, and not seen beyond it"
         return (
             "unknown",
             "sent once over a link: lost in the air, or the host there had not heard yet where it was wanted",
         )
+
+    # Queries
+
+    @cached_property
+    def _only_at_source(self) -> bool:
+        return self._trace.seen.keys() == {self._event.source}
+
+    def _closed(self, host: int, link: str) -> float:
+        return self._evidence.closed.get((host, link), math.inf)
+
+    def _out_of_range(self, sender: int, receiver: int, at: float) -> bool:
+        return self._config.radio_known and not self._state.radio.has_link(sender, receiver, at)
+
+    def _radio_overflowed(self, host: int, at: float) -> bool:
+        reports = self._evidence.radio_overflows.get(host, ())
+        return any(reported - RADIO_REPORT_INTERVAL <= at <= reported for reported in reports)
+
+    def _records_missing(self, hosts: set[int], at: float) -> bool:
+        return any(host in hosts and end <= at for host, end in self._evidence.log_ends.items())
+
+    def _subscriptions_withheld(self, hops: list[Hop], at: float) -> bool:
+        intervals = (self._evidence.withheld.get((hop.far, hop.link)) for hop in hops)
+        return any(start <= at <= end for start, end in filter(None, intervals))

@@ -1,4 +1,4 @@
-"""Did every client get its events in the order that the scenario asks for?
+"""Checks that every client received its events in the order that the scenario requires.
 
 jaeger-self-managing-thesis, section 4.3.3. With `fifo`, a client gets each publisher's events in the order of their
 publication. With `causal`, an event also comes after everything that its publisher had published or received before,
@@ -16,7 +16,7 @@ import numpy as np
 import pandas as pd
 import pyarrow as pa
 
-from roamcast.analysis.delivery.safety import EXAMPLES
+from roamcast.analysis.delivery.safety import MAX_EXAMPLES, describe_delivery
 from roamcast.analysis.metrics.facts import Ordered
 
 KINDS = ("node_started", "published", "delivered")
@@ -31,7 +31,7 @@ COLUMNS = {
     "order": "string",
     "recovered": "bool",
 }
-Client = tuple[int, int, str]  # node, how often it had started, name: a restart makes new clients
+Client = tuple[int, int, str]  # host, incarnation, name: a restart creates new clients
 
 
 class Step(NamedTuple):
@@ -45,17 +45,17 @@ class Step(NamedTuple):
 
 
 class Order(NamedTuple):
-    """What the check found."""
+    """The result of the check."""
 
-    asked: str  # a key of NAMES
+    required: str  # a key of NAMES
     checked: int  # first deliveries
     unchecked: int  # first deliveries whose publication is not on record, or follows its own delivery
-    violations: pd.DataFrame  # COLUMNS, in the order of time
+    violations: pd.DataFrame  # COLUMNS, in chronological order
     trivial: bool = False  # FIFO order was asked for, but no client has published twice
 
     @property
     def name(self) -> str:
-        return NAMES[self.asked]
+        return NAMES[self.required]
 
     @property
     def facts(self) -> Ordered:
@@ -64,8 +64,8 @@ class Order(NamedTuple):
     @property
     def examples(self) -> list[str]:
         return [
-            f"event {one.event} at client {one.client} of host {one.node}, t = {one.t:.3f} s, came after {one.after}"
-            for one in self.violations.head(EXAMPLES).itertuples()
+            f"{describe_delivery(row.t, (row.node, row.client), row.event)}, came after {row.after}"
+            for row in self.violations.head(MAX_EXAMPLES).itertuples()
         ]
 
 
@@ -93,87 +93,88 @@ def steps(tables: Mapping[str, pa.Table]) -> Iterator[Step]:
                 yield Step(row["t"], client, row["event"], kind == "published", bool(row.get("recovered")))
 
 
-def check(asked: str, history: Iterable[Step]) -> Order:
-    """Judge all deliveries by the order `asked`. Each client's steps must come in the order in which it took them."""
-    todo: dict[Client, deque[Step]] = defaultdict(deque)
+def check(required: str, history: Iterable[Step]) -> Order:
+    """Check all deliveries against the `required` order, a key of NAMES. Each client's steps must be in order."""
+    queues: dict[Client, deque[Step]] = defaultdict(deque)
     seen: set[tuple[Client | None, str]] = set()
     for step in history:
         key = (None if step.publishes else step.client, step.event)
         if key not in seen:
             seen.add(key)
-            todo[step.client].append(step)
-    publishers = [client for client, own in todo.items() if any(step.publishes for step in own)]
-    clocks = _Clocks(publishers, causal=asked == "causal")
-    for step in _in_causal_order(todo, {event for client, event in seen if client is None}):
-        clocks.take(step)
+            queues[step.client].append(step)
+    publishers = [client for client, queue in queues.items() if any(step.publishes for step in queue)]
+    clocks = _VectorClocks(publishers, causal=required == "causal")
+    for step in _in_causal_order(queues, {event for client, event in seen if client is None}):
+        clocks.apply(step)
     rows = pd.DataFrame(sorted(clocks.violations), columns=list(COLUMNS)).astype(COLUMNS)
     events = sum(client is None for client, _ in seen)
-    trivial = asked == "fifo" and 1 < events == len(publishers)
-    return Order(asked, clocks.checked, len(seen) - events - clocks.checked, rows, trivial)
+    trivial = required == "fifo" and 1 < events == len(publishers)
+    return Order(required, clocks.checked, len(seen) - events - clocks.checked, rows, trivial)
 
 
-def _in_causal_order(todo: dict[Client, deque[Step]], unpublished: set[str]) -> Iterator[Step]:
-    """The steps, each delivery after its publication, if that is among `unpublished`. Empties both arguments."""
-    ready = list(todo)
+def _in_causal_order(queues: dict[Client, deque[Step]], unpublished: set[str]) -> Iterator[Step]:
+    """Yield the steps, each delivery after its publication if that is in `unpublished`. Empties both arguments."""
+    ready = list(queues)
     waiting: dict[str, list[Client]] = {}
     while ready or waiting:
         if not ready:  # only damaged records make clients wait for each other
             ready = waiting.pop(next(iter(waiting)))
-            yield from [todo[client].popleft() for client in ready]
+            yield from [queues[client].popleft() for client in ready]
         client = ready.pop()
-        own = todo[client]
-        while own and (own[0].publishes or own[0].event not in unpublished):
-            step = own.popleft()
+        queue = queues[client]
+        while queue and (queue[0].publishes or queue[0].event not in unpublished):
+            step = queue.popleft()
             yield step
             if step.publishes:
                 unpublished.remove(step.event)
                 ready += waiting.pop(step.event, ())
-        if own:
-            waiting.setdefault(own[0].event, []).append(client)
+        if queue:
+            waiting.setdefault(queue[0].event, []).append(client)
 
 
-class _Stamp(NamedTuple):
+class _Timestamp(NamedTuple):
     publisher: int  # position in the vectors
     number: int  # among all events, from 1; it grows with each publication of a client
     past: np.ndarray | None  # what the publisher had received; shared between events, and never changed
 
 
-class _Clocks:
-    """Vector clocks. For each client and publisher: the latest event that the client knows of, and which delivery
-    told it."""
+class _VectorClocks:
+    """For each client and publisher: the latest event that the client knows of, and the delivery that revealed it."""
 
     def __init__(self, publishers: list[Client], causal: bool) -> None:
-        self._place = {client: at for at, client in enumerate(publishers)}
+        self._positions = {client: index for index, client in enumerate(publishers)}
         self._causal = causal
-        self._stamps: dict[str, _Stamp] = {}
-        self._names = [""]  # of events, by number
-        self._known: dict[Client, np.ndarray] = defaultdict(lambda: np.zeros((2, len(publishers)), dtype=np.int32))
+        self._stamps: dict[str, _Timestamp] = {}
+        self._event_ids = [""]  # of events, by number
+        self._vectors: dict[Client, np.ndarray] = defaultdict(lambda: np.zeros((2, len(publishers)), dtype=np.int32))
         self._past: dict[Client, np.ndarray] = {}  # a copy of the first row, until the next delivery
         self.checked = 0
         self.violations: list[tuple[float, int, str, str, str, str, bool]] = []
 
-    def take(self, step: Step) -> None:
+    def apply(self, step: Step) -> None:
         if step.publishes:
             self._publish(step)
         elif step.event in self._stamps:
             self._deliver(step, self._stamps[step.event])
 
     def _publish(self, step: Step) -> None:
-        if self._causal and step.client in self._known and step.client not in self._past:
-            self._past[step.client] = self._known[step.client][0].copy()
-        self._stamps[step.event] = _Stamp(self._place[step.client], len(self._names), self._past.get(step.client))
-        self._names.append(step.event)
+        if self._causal and step.client in self._vectors and step.client not in self._past:
+            self._past[step.client] = self._vectors[step.client][0].copy()
+        self._stamps[step.event] = _Timestamp(
+            self._positions[step.client], len(self._event_ids), self._past.get(step.client)
+        )
+        self._event_ids.append(step.event)
 
-    def _deliver(self, step: Step, stamp: _Stamp) -> None:
+    def _deliver(self, step: Step, stamp: _Timestamp) -> None:
         self.checked += 1
         self._past.pop(step.client, None)
-        latest, told_by = self._known[step.client]
+        latest, learned_from = self._vectors[step.client]
         if latest[stamp.publisher] >= stamp.number:
-            after = self._names[told_by[stamp.publisher]]
+            after = self._event_ids[learned_from[stamp.publisher]]
             order = "fifo" if self._stamps[after].publisher == stamp.publisher else "causal"
             self.violations.append((step.t, step.client[0], step.client[2], step.event, after, order, step.recovered))
-            return  # the event that overtook it has told the client all that it would
-        latest[stamp.publisher] = told_by[stamp.publisher] = stamp.number
+            return  # the event that overtook it already carried its causal past
+        latest[stamp.publisher] = learned_from[stamp.publisher] = stamp.number
         if stamp.past is not None:
-            told_by[stamp.past > latest] = stamp.number
+            learned_from[stamp.past > latest] = stamp.number
             np.maximum(latest, stamp.past, out=latest)

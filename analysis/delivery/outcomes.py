@@ -1,220 +1,217 @@
-"""A task's events judged whole: what was expected of each and what became of it, safety, misrouted messages.
+"""The delivery kernel: evaluates events, and returns one outcome per pair of an event and an expected client.
 
-Runs where the tasks run, and so imports no more than it needs; every task has a copy of what is NetworkState.
+Events are independent of each other, so a run's events may be split among tasks in any way.
 """
 
 from __future__ import annotations
 
+import math
 from collections import Counter
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
-from roamcast.analysis.delivery.event import Event, Published, events
-from roamcast.analysis.delivery.expected import Pair
-from roamcast.analysis.delivery.loss_causes import Loss, Losses, Signs, blamed
-from roamcast.analysis.delivery.pairs import Outcome, deliveries, outcome
-from roamcast.analysis.delivery.safety import SAYS, Breach, Safety, _together
+from roamcast.analysis.delivery.event import REFUSALS, Event, PublishedEvent, Records, group_records, publication_time
+from roamcast.analysis.delivery.expected import Subscribers
+from roamcast.analysis.delivery.loss_causes import LossClassifier
+from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
+from roamcast.analysis.delivery.safety import SafetyLog
 from roamcast.analysis.delivery.state import NetworkState
-from roamcast.analysis.metrics import misrouted
-from roamcast.analysis.network.attachments import Attached
-from roamcast.analysis.network.fragments import Hop, Pieces
-from roamcast.analysis.network.routes import Routes
-from roamcast.analysis.network.timeline import moment
+from roamcast.analysis.io.schema import arrow_schema
+from roamcast.analysis.network.roaming import AssociationIndex
+from roamcast.analysis.network.timeline import round_time
 from roamcast.analysis.quality.unrecorded import Numbered
 
-_TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
-OUTCOMES = pa.schema(
-    [  # docs/concepts/delivery.md has what they mean
-        ("event", _TEXT),
-        ("node", _WHOLE),
-        ("client", _TEXT),
-        ("source", _WHOLE),
-        ("published", _REAL),
-        ("kind", _TEXT),
-        ("local", _FLAG),
-        ("node_down", _FLAG),
-        ("source_down", _FLAG),
-        ("delivered", _REAL),
-        ("hops", _WHOLE),
-        ("recovered", _FLAG),
-        ("times", _WHOLE),
-        ("bound", _REAL),
-        ("connected", _FLAG),
-        ("in_time", _FLAG),
-        ("latency", _REAL),
-        ("clocks_apart", _REAL),
-        ("reason", _TEXT),
-        ("detail", _TEXT),
-        ("near", _WHOLE),
-        ("far", _WHOLE),
-    ]
-)
+if TYPE_CHECKING:
+    from roamcast.mobility import Trajectory
 
-NO_LOSS = (None, None, None, None)  # in the place of a Loss
+OUTCOMES = arrow_schema("outcomes")
+BATCH_ROWS = 20_000  # outcomes that are held as Python objects
+_ROW_FIELDS = [column for column in OUTCOMES if column.name not in ("speed", "since_change")]
 
 
-class EventResults(NamedTuple):
-    """Some events judged."""
+@dataclass
+class EventTotals:
+    """Totals over a set of events, inside and outside the measurement window. The keys of `counts` are:
 
-    outcomes: pa.Table  # the table of that name
-    totals: EventTotals
+    sent, misrouted         event messages over tree links
+    local, remote           clients that received an event, on the publisher's host and elsewhere
+    published_twice         events with several publication records
+    repeats_after_restart   deliveries that an earlier incarnation of the host had already made
+    left, left_served       remote subscribers that withdrew before the deadline, and those of them served in time
+    """
 
-
-class EventTotals(NamedTuple):
-    """What is told of some events beside their outcomes; it adds up."""
-
-    breaches: dict[str, tuple[int, list[Breach]]]  # Safety.found
-    # `sent`, `misrouted` messages; `remote`, `local` deliveries; events published `twice`, `foreign`, `doubled`;
-    # Safety.across_lives; remote pairs whose client `left` before the deadline, and those `left_served` by then
-    sums: Counter[str]
-    lives: dict[tuple[int, int], Numbered]  # by source and epoch
-    # row of the attachments -> first event (s, inf for none) and duplicates meanwhile
-    attachments: dict[int, tuple[float, int]]
-    spoiled: set[float]  # s: when events were published that corruption lost, or reached the wrong client
+    counts: Counter[str] = field(default_factory=Counter)
+    safety: SafetyLog = field(default_factory=SafetyLog)
+    sequences: dict[tuple[int, int], Numbered] = field(default_factory=dict)  # by source and epoch
+    # By row of `roaming.attachments`: the first delivery (s, or inf) and the number of duplicates.
+    attachments: dict[int, tuple[float, int]] = field(default_factory=dict)
+    error_times: set[float] = field(default_factory=set)  # s: unwanted deliveries, and publications lost to corruption
 
     @classmethod
     def merge(cls, parts: Iterable[EventTotals]) -> EventTotals:
         """Return the totals of several disjoint sets of events."""
-        total = cls({rule: (0, []) for rule in SAYS}, Counter(), {}, {}, set())
+        total = cls()
         for part in parts:
-            total.sums.update(part.sums)
-            total.spoiled.update(part.spoiled)
-            for rule in SAYS:
-                total.breaches[rule] = _together(total.breaches[rule], part.breaches[rule])
-            for life, numbered in part.lives.items():
-                total.lives[life] = total.lives.get(life, Numbered()).plus(numbered)
-            for row, (first, again) in part.attachments.items():
-                before = total.attachments.get(row, (np.inf, 0))
-                total.attachments[row] = (min(before[0], first), before[1] + again)
+            total.counts.update(part.counts)
+            total.safety.update(part.safety)
+            total.error_times.update(part.error_times)
+            for incarnation, sequence in part.sequences.items():
+                total.add_sequence(incarnation, sequence)
+            for row, (first, duplicates) in part.attachments.items():
+                total.add_arrivals(row, first, duplicates)
         return total
+
+    def add_sequence(self, incarnation: tuple[int, int], sequence: Numbered) -> None:
+        previous = self.sequences.get(incarnation)
+        self.sequences[incarnation] = sequence if previous is None else previous.plus(sequence)
+
+    def add_arrivals(self, row: int, first: float = math.inf, duplicates: int = 0) -> None:
+        previous_first, previous_duplicates = self.attachments.get(row, (math.inf, 0))
+        self.attachments[row] = min(previous_first, first), previous_duplicates + duplicates
+
+
+class EventResults(NamedTuple):
+    """The results for a set of events."""
+
+    outcomes: pa.Table  # OUTCOMES, in the order of publication
+    totals: EventTotals
 
 
 def evaluate_events(state: NetworkState, tables: Iterable[tuple[str, pa.Table]]) -> EventResults:
-    """Evaluate the events whose records are in `tables`, given as (kind, result of `event_columns`)."""
-    return Judge(state).judge(events(tables))
+    """Evaluate the events in `tables`, which must hold all their records as (kind, result of `event_columns`)."""
+    return evaluate_grouped(state, group_records(tables))
 
 
-class Judge:
-    """Judges events, given in the order of publication."""
+def evaluate_grouped(state: NetworkState, events: Mapping[str, Records]) -> EventResults:
+    """Evaluate events whose records are already grouped by event id."""
+    totals, batches = EventTotals(), []
+    rows: list[tuple[object, ...]] = []
+    start, end = state.config.window
+    for event_id, records in sorted(events.items(), key=lambda item: (publication_time(item[1]), item[0])):
+        if "published" not in records:
+            _count(state, Event(event_id, records), None, totals)
+            continue
+        event = PublishedEvent(event_id, records)
+        filters = state.filters.matching(event.attributes)
+        subscribers = state.subscriptions.subscribers(filters)
+        _count(state, event, subscribers, totals)
+        if start <= event.published <= end:
+            _count_leavers(state, event, subscribers, totals)
+            rows += _outcomes(state, event, filters, subscribers, totals)
+        if len(rows) >= BATCH_ROWS:
+            batches.append(_to_table(state, rows))
+            rows = []
+    return EventResults(pa.concat_tables([*batches, _to_table(state, rows)]), totals)
 
-    def __init__(self, known: NetworkState) -> None:
-        self._known = known
-        self._routes = Routes(known.graph, known.forest, known.rules.deadline)
-        pieces = Pieces(known.forest, known.standings, known.evidence.ended)
-        self._losses = Losses(known.rules, known.evidence, known.wishes.lived, known.graph, pieces, known.attached)
-        self._safety = Safety(known.wishes, known.ends)
-        self._spoiled: set[float] = set()
-        self._rows: list[tuple[object, ...]] = []
-        self._sums: Counter[str] = Counter()
-        self._lives: dict[tuple[int, int], Numbered] = {}
-        self._came: dict[int, tuple[float, int]] = {}
 
-    def judge(self, events: Iterable[Event]) -> EventResults:
-        known = self._known
-        for event in events:
-            filters = known.filters.matching(event.attributes) if event.at is not None else []
-            self._spoiled.update(self._safety.check(event, filters))
-            if isinstance(event, Published) and known.rules.window[0] <= event.at <= known.rules.window[1]:
-                self._expect(event, filters)
-            self._count(event, filters)
-            if known.attached is not None:
-                self._stays(event, known.attached)
-        columns = zip(*self._rows, strict=True) if self._rows else [()] * len(OUTCOMES)
-        outcomes = pa.table(
-            [pa.array(column, field.type) for column, field in zip(columns, OUTCOMES, strict=True)], schema=OUTCOMES
+def _outcomes(
+    state: NetworkState, event: PublishedEvent, filters: frozenset[str], subscribers: Subscribers, totals: EventTotals
+) -> Iterator[tuple[object, ...]]:
+    """Yield the _ROW_FIELDS for each client at which the event is expected."""
+    config, source, published = state.config, event.source, event.published
+    deadline = round_time(published + config.deadline)
+    expected = subscribers.expected(round_time(published - config.grace), deadline)
+    if not expected:
+        return
+    kind, source_down = event.kind, not state.uptime.was_up(source, published, deadline)
+    arrivals = state.radio.earliest_arrivals(source, published, deadline)
+    classifier = None  # built at the first loss
+    for client, node_down in expected:
+        host, name = client
+        earliest = arrivals.time.item(host)
+        bound, connected = earliest if earliest < math.inf else None, earliest == published
+        deliveries = event.deliveries.get(client, ())
+        delivered, hops, recovered = deliveries[0] if deliveries else (None, None, None)
+        clock_error = config.apart(source, host)
+        in_time, latency = False, None
+        loss: tuple[object, ...] = (None, None, None, None)
+        if delivered is not None and delivered <= deadline:
+            in_time = True
+            if clock_error is None or clock_error <= delivered - published:
+                latency = delivered - published
+        elif not node_down and state.evidence is not None:
+            classifier = classifier or LossClassifier(state, state.evidence, event, filters)
+            loss = classifier.classify(client, bound, source_down)
+            if loss[0] == "corrupted":
+                totals.error_times.add(published)
+        yield (
+            event.id, host, name, source, published, kind, host == source, node_down, source_down,
+            delivered, hops, recovered, len(deliveries), bound, connected, in_time, latency, clock_error,
+            *loss, arrivals.hops.item(host) if connected else None,
+        )  # fmt: skip
+
+
+def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
+    """Convert rows to OUTCOMES, adding the columns that are computed for all rows at once."""
+    if not rows:
+        return OUTCOMES.empty_table()
+    columns = {
+        column.name: pa.array(values, column.type)
+        for column, values in zip(_ROW_FIELDS, zip(*rows, strict=True), strict=True)
+    }
+    hosts, published = columns["node"].to_numpy(), columns["published"].to_numpy()
+    last_change = np.append(np.nan, state.tree_changes)[state.tree_changes.searchsorted(published, "right")]
+    columns["since_change"] = pa.array((published - last_change).round(9), from_pandas=True)  # NaN becomes null
+    columns["speed"] = pa.array(_speeds(state.trajectories, hosts, published), from_pandas=True)
+    return pa.table(columns, schema=OUTCOMES)
+
+
+def _speeds(trajectories: Sequence[Trajectory], hosts: np.ndarray, times: np.ndarray) -> np.ndarray:
+    """Return the speed (m/s) of each host at its time, or NaN. Each leg of a trajectory is evaluated once."""
+    speeds = np.full(len(hosts), np.nan)
+    for host in np.unique(hosts[hosts < len(trajectories)]).tolist():
+        trajectory, rows = trajectories[host], np.flatnonzero(hosts == host)
+        legs = np.union1d(trajectory.times, trajectory.presence).searchsorted(times[rows], "right")
+        _, first, inverse = np.unique(legs, return_index=True, return_inverse=True)
+        speeds[rows] = np.array([trajectory.speed(t) for t in times[rows[first]]])[inverse]
+    return speeds
+
+
+def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, totals: EventTotals) -> None:
+    """Add an event to `totals`. Its `subscribers` are unknown if its publication was not recorded."""
+    counts, publications = totals.counts, len(event.records("published"))
+    counts["repeats_after_restart"] += totals.safety.check_repeats(event, state.uptime)
+    totals.safety.check_publication(event, state.publications)
+    if subscribers is not None:
+        totals.error_times.update(totals.safety.check_subscriptions(event, subscribers))
+
+    if "forwarded" in event.kinds:
+        sent, misrouted = count_messages(event, interested_brokers(state, event, subscribers))
+        counts["sent"] += sent
+        counts["misrouted"] += misrouted
+    local = [host for host, _ in event.deliveries].count(event.source)
+    counts["local"] += local
+    counts["remote"] += len(event.deliveries) - local
+    counts["published_twice"] += publications > 1
+
+    if not REFUSALS.issuperset(event.kinds):
+        beyond = event.sequence > state.publications.last.get(event.incarnation, 0)
+        sequence = Numbered(
+            event.sequence, min(publications, 1), int(bool(event.deliveries) and not publications), int(beyond)
         )
-        self._sums["across_lives"] = self._safety.across_lives
-        return EventResults(
-            outcomes, EventTotals(self._safety.found, self._sums, self._lives, self._came, self._spoiled)
-        )
+        totals.add_sequence((event.source, event.epoch), sequence)
+    if state.attachments is not None:
+        _count_arrivals(state.attachments, event, totals)
 
-    def _expect(self, event: Published, filters: list[str]) -> None:
-        """The rows of an event in the window."""
-        rules, wishes = self._known.rules, self._known.wishes
-        start, end = moment(event.at - rules.grace), moment(event.at + rules.deadline)
-        pairs = wishes.expected(filters, start, end)
-        source_down, got, kind = not wishes.lived(event.source, event.at, end), deliveries(event), event.kind
-        for client in wishes.leaving(filters, event.at, end):
-            if client[0] != event.source:
-                self._sums.update(left=1, left_served=int(any(t <= end for t, _, _ in got.get(client, ()))))
-        remote = any(pair.node != event.source for pair in pairs)
-        arrivals = self._routes.arrivals(event.source, event.at) if remote else np.zeros(0)
-        ways: tuple[dict[int, list[Hop]], Signs] | None = None  # looked for when a pair was lost
-        for pair in pairs:
-            local = pair.node == event.source
-            arrival = event.at if local else arrivals[pair.node]
-            became = outcome(rules, event, pair, got.get((pair.node, pair.client), []), arrival, source_down)
-            loss: tuple[object, ...] = NO_LOSS
-            if not became.in_time and not pair.node_down:
-                if ways is None:
-                    ways = self._routes.paths(event.source, event.at), Signs(event)
-                paths, signs = ways
-                loss = self._why(event, filters, signs, pair, became, paths.get(pair.node))
-            self._rows.append(
-                (
-                    event.name,
-                    pair.node,
-                    pair.client,
-                    event.source,
-                    event.at,
-                    kind,
-                    local,
-                    pair.node_down,
-                    source_down,
-                    became.delivered,
-                    became.hops,
-                    became.recovered,
-                    became.times,
-                    became.bound,
-                    became.connected,
-                    became.in_time,
-                    became.latency,
-                    became.clocks_apart,
-                    *loss,
-                )
-            )
 
-    def _why(
-        self, event: Published, filters: list[str], signs: Signs, pair: Pair, became: Outcome, path: list[Hop] | None
-    ) -> Loss:
-        loss = self._losses.why(event, signs, pair, became, path)
-        if self._known.gaps is not None:
-            loss = blamed(loss, self._known.gaps, filters, signs, pair, path or [])
-        if loss.reason == "corrupted":
-            self._spoiled.add(event.at)
-        return loss
+def _count_arrivals(attachments: AssociationIndex, event: Event, totals: EventTotals) -> None:
+    """Attribute deliveries and duplicates to attachments. A device gets its own events without a broker."""
+    for kind in ("delivered", "duplicate"):
+        for t, host, *_ in event.records(kind):
+            for attachment in attachments.during(host, t, t) if host != event.source else ():
+                if kind == "delivered":
+                    totals.add_arrivals(attachment.row, first=t)
+                else:
+                    totals.add_arrivals(attachment.row, duplicates=1)
 
-    def _count(self, event: Event, filters: list[str]) -> None:
-        source, made, came = event.namesake, event.of("published"), event.of("delivered")
-        known = self._known
-        wanting = () if known.sessions is None or event.at is None else known.wishes.wanting(filters, event.at)
-        sent, wasted = misrouted.messages(event, known.attached, known.sessions, wanting, known.unseen)
-        clients = {(node, client) for _, node, client, *_ in came}
-        local = sum(node == source for node, _ in clients)
-        self._sums.update(
-            sent=sent,
-            misrouted=wasted,
-            local=local,
-            remote=len(clients) - local,
-            twice=len(made) > 1,
-            foreign=any(node != source for _, node, *_ in made),
-            doubled=len({one["name"] for one in event.attributes}) < len(event.attributes),
-        )
-        if event.told.keys() - {"limit_reached", "refused"}:
-            life = (source, int(event.life.partition(".")[2]))
-            beyond = event.number > self._known.ends.numbers.get(event.life, 0)
-            one = Numbered(event.number, bool(made), bool(came) and not made, beyond)
-            self._lives[life] = self._lives.get(life, Numbered()).plus(one)
 
-    def _stays(self, event: Event, attached: Attached) -> None:
-        """What came to clients that roam, by their attachments."""
-        for kind in ("delivered", "duplicate"):
-            for t, node, *_ in event.of(kind):
-                # its own events come to it at once, with or without a broker
-                for stay in attached.of(node) if node != event.namesake else ():
-                    if stay.up <= t <= stay.down:
-                        first, again = self._came.get(stay.row, (np.inf, 0))
-                        self._came[stay.row] = (min(first, t), again) if kind == "delivered" else (first, again + 1)
+def _count_leavers(state: NetworkState, event: PublishedEvent, subscribers: Subscribers, totals: EventTotals) -> None:
+    deadline = round_time(event.published + state.config.deadline)
+    for client in subscribers.leaving(event.published, deadline):
+        if client[0] != event.source:
+            totals.counts["left"] += 1
+            totals.counts["left_served"] += any(t <= deadline for t, _, _ in event.deliveries.get(client, ()))

@@ -1,106 +1,108 @@
-"""Is what was delivered right? The safety properties of a correct publish/subscribe system.
+"""Checks the safety properties of a publish/subscribe system, for every delivery of the run.
 
-jaeger-self-managing-thesis, definition 5: a client gets a notification at most once (a), only what
-was published before (b), only what it is subscribed for (c). Checked on every delivery of the run,
-not only on those that count.
+jaeger-self-managing-thesis, definition 5: a client receives a notification (a) at most once, (b) only after its
+publication, and (c) only while it has a matching subscription.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
 from itertools import pairwise
 from typing import NamedTuple
 
-from roamcast.analysis.delivery.event import Event
-from roamcast.analysis.delivery.expected import Wishes
-from roamcast.analysis.delivery.pairs import deliveries
+from roamcast.analysis.delivery.event import Client, Event, PublishedEvent
+from roamcast.analysis.delivery.expected import Subscribers, UptimeIndex
 
-EXAMPLES = 5
-Breach = tuple[float, int, str, str]  # a delivery that breaks a rule: t (s), node, client, event
-
-
-class Violation(NamedTuple):
-    """One of the three properties: how many deliveries break it, and some of them."""
-
-    name: str
-    says: str
-    deliveries: int
-    examples: list[str]
-
-
-SAYS = {
+MAX_EXAMPLES = 5
+PROPERTIES = {
     "twice": "nothing is delivered to a client twice",
     "unpublished": "nothing is delivered that was not published before",
     "unsubscribed": "nothing is delivered to a client that is not subscribed to it",
 }
+_Example = tuple[float, Client, str]  # time (s), client, event id
 
 
-class Ends(NamedTuple):
-    """What records may lack of the ends of a life, as a power cut or a limit on the disk leaves them."""
+class Violation(NamedTuple):
+    """One of PROPERTIES, with the number of deliveries that violate it and the earliest examples."""
 
-    hosts: Collection[int] | None  # of whose records the last may be lost; None for all
-    ended: Collection[str]  # lives that have their end on record, "source.epoch"
-    numbers: dict[str, int]  # life -> the highest number that a publication on record has
-    firsts: dict[str, int]  # and the lowest
+    name: str
+    description: str
+    deliveries: int
+    examples: list[str]
 
-    def cut_off(self, event: Event) -> bool:
-        """Whether it comes before its life's first publication on record, or after the last if the life has no end on
-        record: the numbers of a life grow by one from 1, so these are the records that it lost."""
-        if event.at is not None or not (self.hosts is None or event.namesake in self.hosts):
+
+class RecordedPublications(NamedTuple):
+    """The publications on record, by incarnation ("source.epoch"). The default means that no record was lost."""
+
+    lossy_hosts: Collection[int] | None = ()  # hosts that may have lost records; None for all
+    stopped: Collection[str] = ()  # incarnations with a stop record
+    first: Mapping[str, int] = {}  # the lowest sequence number
+    last: Mapping[str, int] = {}  # the highest sequence number
+
+    def may_lack(self, event: Event) -> bool:
+        """Return whether the publication's record may be lost: early ones to a disk limit, late ones to a power cut."""
+        if self.lossy_hosts is not None and event.source not in self.lossy_hosts:
             return False
-        early = 0 < event.number < self.firsts.get(event.life, 0)
-        return early or event.life not in self.ended and event.number > self.numbers.get(event.life, 0)
+        if 0 < event.sequence < self.first.get(event.incarnation, 0):
+            return True
+        return event.incarnation not in self.stopped and event.sequence > self.last.get(event.incarnation, 0)
 
 
-class Safety:
-    """Goes through the events and counts the deliveries that break a rule; keeps the first of them."""
+class SafetyLog:
+    """Checks events, and accumulates their violations."""
 
-    def __init__(self, wishes: Wishes, ends: Ends) -> None:
-        self._wishes, self._ends = wishes, ends
-        self.found: dict[str, tuple[int, list[Breach]]] = {rule: (0, []) for rule in SAYS}
-        self.across_lives = 0  # of the deliveries that came twice, those that only an earlier life of the host had
+    def __init__(self) -> None:
+        self.counts: Counter[str] = Counter()  # violating deliveries, by property
+        self._examples: dict[str, list[_Example]] = {name: [] for name in PROPERTIES}
 
-    def check(self, event: Event, filters: Collection[str]) -> list[float]:
-        """filters: hashes of those that the event matches. Returns when (s) it reached clients that did not want it."""
+    def check_repeats(self, event: Event, uptime: UptimeIndex) -> int:
+        """Check (a). Return the number of repeats that followed a restart of the subscriber's host."""
+        after_restart = 0
+        for client, deliveries in event.deliveries.items():
+            if len(deliveries) > 1:
+                times = [t for t, _, _ in deliveries]
+                self._add("twice", [(times[-1], client, event.id)], len(times) - 1)
+                after_restart += sum(uptime.restarted(client[0], *pair) for pair in pairwise(times))
+        return after_restart
+
+    def check_publication(self, event: Event, recorded: RecordedPublications) -> None:
+        """Check (b)."""
+        deliveries = event.records("delivered")
+        if isinstance(event, PublishedEvent):
+            deliveries = [record for record in deliveries if record[0] < event.published]
+        elif recorded.may_lack(event):
+            deliveries = []
+        for t, host, name, *_ in (*deliveries, *event.records("falsely_delivered")):
+            self._add("unpublished", [(t, (host, name), event.id)])
+
+    def check_subscriptions(self, event: Event, subscribers: Subscribers) -> list[float]:
+        """Check (c). Return the times (s) of the unwanted deliveries."""
         unwanted = []
-        cut_off = self._ends.cut_off(event)
-        for (node, client), got in deliveries(event).items():
-            times = [t for t, _, _ in got]
-            if len(times) > 1:
-                self._add("twice", [(max(times), node, client, event.name)], len(times) - 1)
-                self.across_lives += sum(self._wishes.restarted(node, *two) for two in pairwise(sorted(times)))
-            for t in times:
-                if not cut_off and (event.at is None or event.at > t):
-                    self._add("unpublished", [(t, node, client, event.name)])
-                if event.at is not None and not self._wishes.held(node, client, filters, t):
-                    self._add("unsubscribed", [(t, node, client, event.name)])
+        for client, deliveries in event.deliveries.items():
+            for t, _, _ in deliveries:
+                if not subscribers.is_subscribed(client, t, t):
+                    self._add("unsubscribed", [(t, client, event.id)])
                     unwanted.append(t)
-        for t, node, client in event.of("falsely_delivered"):
-            self._add("unpublished", [(t, node, client, event.name)])
         return unwanted
 
-    def _add(self, rule: str, breaches: list[Breach], count: int = 1) -> None:
-        self.found[rule] = _together(self.found[rule], (count, breaches))
+    def update(self, other: SafetyLog) -> None:
+        """Add the violations of other events."""
+        for name, count in other.counts.items():
+            self._add(name, other._examples[name], count)
+
+    def violations(self) -> list[Violation]:
+        """Return the result for each of PROPERTIES, including those that hold."""
+        return [
+            Violation(name, description, self.counts[name], [describe_delivery(*row) for row in self._examples[name]])
+            for name, description in PROPERTIES.items()
+        ]
+
+    def _add(self, name: str, examples: Iterable[_Example], count: int = 1) -> None:
+        self.counts[name] += count
+        self._examples[name] = sorted({*self._examples[name], *examples})[:MAX_EXAMPLES]
 
 
-def _together(one: tuple[int, list[Breach]], other: tuple[int, list[Breach]]) -> tuple[int, list[Breach]]:
-    return one[0] + other[0], sorted({*one[1], *other[1]})[:EXAMPLES]
-
-
-def violations(found: Iterable[dict[str, tuple[int, list[Breach]]]]) -> list[Violation]:
-    """The three safety properties, in the order of the definition, from what each Safety has found."""
-    whole: dict[str, tuple[int, list[Breach]]] = {rule: (0, []) for rule in SAYS}
-    for part in found:
-        whole = {rule: _together(whole[rule], part[rule]) for rule in SAYS}
-    return [
-        Violation(
-            rule,
-            says,
-            whole[rule][0],
-            [
-                f"event {event} at client {client} of host {node}, t = {t:.3f} s"
-                for t, node, client, event in whole[rule][1]
-            ],
-        )
-        for rule, says in SAYS.items()
-    ]
+def describe_delivery(t: float, client: Client, event_id: str) -> str:
+    """Return a phrase that identifies a delivery at `t` (s)."""
+    return f"event {event_id} at client {client[1]} of host {client[0]}, t = {t:.3f} s"

@@ -1,87 +1,103 @@
-"""The state of the network against which events are evaluated."""
+"""The network state against which events are evaluated. It is built once per run, and every task gets a copy."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import NamedTuple
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
+import numpy as np
 import pandas as pd
 
-from roamcast import mobility
-from roamcast.analysis.delivery import evidence
-from roamcast.analysis.delivery.constraints import Filters
-from roamcast.analysis.delivery.expected import Wishes
-from roamcast.analysis.delivery.loss_causes import Evidence
-from roamcast.analysis.delivery.safety import Ends
-from roamcast.analysis.io.ingest import Ingest
-from roamcast.analysis.io.run import Rules, Run
-from roamcast.analysis.network import intervals, roaming
-from roamcast.analysis.network.attachments import Attached
-from roamcast.analysis.network.fragments import Forest, Standings
+from roamcast.analysis.delivery.evidence import Evidence, collect_evidence
+from roamcast.analysis.delivery.expected import SubscriptionIndex, UptimeIndex
+from roamcast.analysis.delivery.matching import FilterIndex
+from roamcast.analysis.delivery.safety import RecordedPublications
+from roamcast.analysis.network import roaming
+from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
 from roamcast.analysis.network.reachability import ContactGraph
-from roamcast.analysis.quality.outsiders import Outsiders
-from roamcast.analysis.stabilization.table_audit import Gaps
+from roamcast.analysis.network.roaming import AssociationIndex
+from roamcast.analysis.network.uptime import records_complete
+
+if TYPE_CHECKING:
+    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.run import Rules, Run
+    from roamcast.analysis.quality.outsiders import Outsiders
+    from roamcast.analysis.stabilization.table_audit import MissingRoutes
+    from roamcast.mobility import Movement, Trajectory
 
 
-class NetworkState(NamedTuple):
-    """What is known of the run when its events are judged."""
+@dataclass(frozen=True)
+class NetworkState:
+    """Indexes over one run's intervals."""
 
-    rules: Rules
-    wishes: Wishes
-    filters: Filters
-    graph: ContactGraph  # what the radio connected
-    forest: Forest  # tree links, and attachments of clients that roam
-    standings: Standings
-    evidence: Evidence
-    ends: Ends
-    attached: Attached | None  # to brokers, where clients roam
-    sessions: Attached | None  # with brokers
-    gaps: Gaps | None = None  # where tables were corrupted
-    unseen: frozenset[int] = frozenset()  # nodes without records
+    config: Rules
+    uptime: UptimeIndex
+    filters: FilterIndex
+    subscriptions: SubscriptionIndex
+    radio: ContactGraph
+    tree_changes: np.ndarray  # s, ascending: when tree links closed
+    attachments: AssociationIndex | None = None  # None unless clients roam
+    sessions: AssociationIndex | None = None  # likewise
+    evidence: Evidence | None = None  # None skips the loss causes
+    missing_routes: MissingRoutes | None = None  # None unless tables were corrupted
+    publications: RecordedPublications = RecordedPublications()
+    unrecorded_nodes: frozenset[int] = frozenset()
+    trajectories: Sequence[Trajectory] = ()  # by host; empty if positions are unknown
+
+    @classmethod
+    def from_intervals(cls, config: Rules, tables: Tables, intervals: Intervals, hosts: int) -> NetworkState:
+        """Return the minimal state, which suffices for delivery, the bound and safety. Host ids are below `hosts`."""
+        uptime = UptimeIndex(intervals.uptime)
+        return cls(
+            config=config,
+            uptime=uptime,
+            filters=FilterIndex(dict(iter_rows(tables["subscribed"].drop_duplicates("hash"), "hash", "constraints"))),
+            subscriptions=SubscriptionIndex(intervals.requested, intervals.registered, uptime),
+            radio=ContactGraph.from_intervals(intervals.radio_links, intervals.uptime, hosts),
+            tree_changes=np.sort(intervals.tree_links["down"].to_numpy(float)),
+        )
+
+    def with_roaming(self, attachments: pd.DataFrame, sessions: pd.DataFrame, devices: Sequence[int]) -> NetworkState:
+        """Return a copy with the results of `roaming.attachments` and `roaming.sessions`."""
+        return replace(self, attachments=AssociationIndex(attachments, devices), sessions=AssociationIndex(sessions))
 
 
 def build_state(
     run: Run,
-    found: Ingest,
-    spans: intervals.Intervals,
-    cut: pd.DataFrame,
+    records: Ingest,
+    intervals: Intervals,
+    truncated: pd.DataFrame,
     hosts: int,
-    attached: pd.DataFrame | None,
+    attachments: pd.DataFrame | None,
     end: float,
-    outside: Outsiders,
-    gaps: Gaps | None,
-    movement: mobility.Movement | None,
+    outsiders: Outsiders,
+    missing_routes: MissingRoutes | None,
+    movement: Movement | None,
 ) -> NetworkState:
-    """What every task that judges events has a copy of."""
-    tables, links = found.tables, spans.tree_links
-    sessions = None if attached is None else roaming.sessions(tables, spans.lives, end)
-    if attached is not None:  # an event's way begins or ends with one
-        links = pd.concat([links, roaming.as_links(attached)], ignore_index=True)
-    filters = tables["subscribed"].drop_duplicates("hash")
-    stopped = tables["node_stopped"]
-    numbers = found.sums["numbers"]
-    ends = Ends(
-        _lossy(run),
-        {f"{node}.{epoch}" for node, epoch in zip(stopped["node"], stopped["epoch"], strict=True)},
-        {} if numbers.empty else numbers.groupby("life")["number"].max().to_dict(),
-        {} if numbers.empty else numbers.groupby("life")["first"].min().to_dict(),
-    )
-    return NetworkState(
-        run.rules,
-        Wishes(spans.wants, spans.held, spans.lives),
-        Filters(dict(zip(filters["hash"], filters["constraints"], strict=True))),
-        ContactGraph.of(outside.without_bystanders(spans.radio_links), spans.lives, hosts),
-        Forest(links, spans.tree_ends),
-        Standings(tables["tree_state"].sort_values(["node", "t", "line"])),
-        evidence.evidence(run, found, spans, cut),
-        ends,
-        None if attached is None else Attached(attached, run.roaming),
-        None if sessions is None else Attached(sessions),
-        gaps=gaps,
-        unseen=outside.brokers | outside.devices,
+    """Return the full state of a recorded run whose intervals end at `end` (s). Host ids are below `hosts`.
+
+    `truncated` is from `uptime.truncated_incarnations`, and `attachments` from `roaming.attachments` if clients roam.
+    """
+    intervals = intervals._replace(radio_links=outsiders.without_bystanders(intervals.radio_links))
+    state = NetworkState.from_intervals(run.rules, records.tables, intervals, hosts)
+    if attachments is not None:
+        state = state.with_roaming(attachments, roaming.sessions(records.tables, intervals.uptime, end), run.roaming)
+    return replace(
+        state,
+        evidence=collect_evidence(run, records, intervals, truncated, attachments),
+        missing_routes=missing_routes,
+        publications=_recorded_publications(run, records),
+        unrecorded_nodes=outsiders.brokers | outsiders.devices,
+        trajectories=() if movement is None or run.contacts_only else movement.trajectories,
     )
 
 
-def _lossy(run: Run) -> Collection[int] | None:
-    """Hosts of whose records the last may be lost; None for all."""
-    return run.silent if run.in_order and run.world != "field" else None
+def _recorded_publications(run: Run, records: Ingest) -> RecordedPublications:
+    sequences = records.sums["numbers"]
+    return RecordedPublications(
+        lossy_hosts=run.silent if records_complete(run) else None,
+        stopped={f"{node}.{epoch}" for node, epoch in iter_rows(records.tables["node_stopped"], "node", "epoch")},
+        first={} if sequences.empty else sequences.groupby("life")["first"].min().to_dict(),
+        last={} if sequences.empty else sequences.groupby("life")["number"].max().to_dict(),
+    )

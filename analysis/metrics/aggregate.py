@@ -1,142 +1,171 @@
-"""The delivery outcomes counted in every way the report shows: by each task for its events, then put together."""
+"""Groups the outcomes of a run by class, time, loss cause, event kind, host and hop count.
+
+Each task calls `partial_counts` on its outcomes, and `merge_counts` combines the results.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple
+import math
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.metrics.facts import AllPairs, Delivered, percentiles
+
 if TYPE_CHECKING:
     import pandas as pd
 
-PERCENTS = np.arange(101)
-RECORDED = 2e-6  # s that two times in records may be off each other
-WAYS = {
-    "whole": [],
-    "bin": ["bin"],
-    "reason": ["reason", "detail"],
-    "kind": ["kind"],
-    "node": ["node"],
-    "source": ["source"],
+TIME_TOLERANCE = 2e-6  # s; the rounding error between two recorded times
+MAX_BINS = 75
+_BIN_WIDTHS = (0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 86400)  # s
+_GROUP_KEYS = {  # by field of Breakdown
+    "classes": ["class"],
+    "bins": ["bin"],
+    "reasons": ["reason", "detail"],
+    "kinds": ["kind"],
+    "nodes": ["node"],
+    "sources": ["source"],
     "hops": ["hops"],
 }
-_SPREAD = ("whole", "kind", "node", "source")  # those of which latencies are told
-_SUMS = ["delivered", "repeats", "impossible", "early", "withheld", "recovered", "hops_sum"]
+_WITH_LATENCY = ("classes", "kinds", "nodes", "sources")
+_SUMS = ["expected", "reachable", "delivered", "repeats", "impossible", "early", "withheld", "recovered", "hops_sum"]
 
 
 class Breakdown(NamedTuple):
-    """Frames with `expected`, `delivered` (in time), `reachable` (by the bound), `impossible` (delivered before
-    the bound, or without one), `early` (before the publication by more than the
-    clocks may differ), `withheld` (in time, and the clocks may differ by more than the delay, so that there is no
-    latency), `recovered` and `repeats`; those of classes, kinds, nodes and sources also with `percentiles`, the
-    latency's percentiles 0, 1, .. 100 in s (None where nothing was delivered). Only pairs whose hosts were up
-    throughout and whose client is not at the publisher's own node, except `classes`."""
+    """Counts of pairs. All frames but `classes` cover only the class "counted". Their columns are:
 
-    classes: pd.DataFrame  # by `class`: counted, local, node_down, local_down; also `hops_sum`
-    bins: pd.DataFrame  # by `bin`, start of the bin in s
-    reasons: pd.DataFrame  # lost pairs by `reason`, `detail`
-    kinds: pd.DataFrame  # by `kind`
-    nodes: pd.DataFrame  # by subscriber's `node`
-    sources: pd.DataFrame  # by publisher's `source`
+    expected      all pairs of the group
+    reachable     within the physical bound
+    repeats       deliveries after the first
+    delivered     in time; the remaining columns cover only these pairs
+    impossible    delivered before the bound, or without one
+    early         delivered before the publication, by more than the clock error
+    withheld      without a latency, because the clock error exceeds it
+    recovered     by replay, recovery or handoff
+    hops_sum      tree links crossed
+    percentiles   latency percentiles 0 to 100 (s), or None; only in classes, kinds, nodes and sources
+    """
+
+    classes: pd.DataFrame  # by `class`: counted, local, node_down or local_down
+    bins: pd.DataFrame  # by `bin`, the start (s) of the publication's time bin
+    reasons: pd.DataFrame  # lost pairs by `reason` and `detail`
+    kinds: pd.DataFrame  # by the event's `kind`
+    nodes: pd.DataFrame  # by the subscriber's `node`
+    sources: pd.DataFrame  # by the publisher's host, `source`
     hops: pd.DataFrame  # delivered pairs by `hops`
     bin_width: float  # s
 
 
-def count(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table]:
-    """Some rows of the table `outcomes`, counted in all ways at once: way -> its sums."""
-    number = pa.int64()
-    at, in_time, bound = outcomes["published"], outcomes["in_time"], outcomes["bound"]
-    beyond = pc.or_kleene(pc.is_null(bound), pc.less(outcomes["delivered"], pc.subtract(bound, RECORDED)))
-    hops = pc.if_else(in_time, outcomes["hops"], pa.scalar(None, number))
-    pairs = pa.table(
-        {
-            "class": pc.if_else(
-                outcomes["node_down"],
-                pc.if_else(outcomes["local"], "local_down", "node_down"),
-                pc.if_else(outcomes["local"], "local", "counted"),
-            ),
-            "bin": _bins(at.to_numpy(), window),
-            **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source")},
-            "hops": hops,
-            "delivered": in_time.cast(number),
-            "reachable": bound,
-            "latency": outcomes["latency"],
-            "repeats": pc.max_element_wise(pc.subtract(outcomes["times"], 1), 0),
-            "impossible": pc.and_(in_time, pc.fill_null(beyond, False)).cast(number),
-            "early": pc.and_(
-                in_time,
-                pc.fill_null(
-                    pc.less(
-                        pc.add(outcomes["delivered"], pc.fill_null(outcomes["clocks_apart"], 0.0)),
-                        pc.subtract(at, RECORDED),
-                    ),
-                    False,
-                ),
-            ).cast(number),
-            "withheld": pc.and_(in_time, pc.is_null(outcomes["latency"])).cast(number),
-            "recovered": pc.and_(in_time, pc.fill_null(outcomes["recovered"], False)).cast(number),
-            "hops_sum": hops,
-        }
-    )
-    found = {}
-    for way, by in WAYS.items():
-        keys = ["class", *by]
-        rows = pairs if way == "whole" else pairs.filter(pc.equal(pairs["class"], "counted"))
-        spread = [("latency", "list")] if way in _SPREAD else []
-        found[way] = (
-            rows.group_by(keys)
-            .aggregate([([], "count_all"), ("reachable", "count"), *((name, "sum") for name in _SUMS), *spread])
-            .rename_columns([*keys, "expected", "reachable", *_SUMS, *(["latency"] if spread else [])])
-        )
-    return found
+def partial_counts(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table]:
+    """Group some outcomes in all ways. The result keeps every latency, so that percentiles are exact."""
+    pairs = _indicators(outcomes, window)
+    counted = pairs.filter(pc.equal(pairs["class"], "counted"))
+    return {name: _group(name, pairs if name == "classes" else counted) for name in _GROUP_KEYS}
 
 
-def _bins(at: np.ndarray, window: tuple[float, float]) -> np.ndarray:
-    """The start (s) of each time's bin. The window's end belongs to the last. Rounded as by timeline.moment."""
-    width = bin_width(window)
-    last = max(np.ceil(round((window[1] - window[0]) / width, 9)) - 1, 0)
-    starts: np.ndarray = window[0] + width * np.minimum(np.floor(np.round((at - window[0]) / width, 9)), last)
-    return starts.round(9)
+def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, float]) -> Breakdown:
+    """Combine one or more results of `partial_counts`. `window` is the measurement window (s)."""
+    frames = {name: _merge(name, [part[name] for part in parts]) for name in _GROUP_KEYS}
+    for name in ("reasons", "hops"):
+        frames[name] = frames[name].dropna(subset=_GROUP_KEYS[name])
+    return Breakdown(**frames, bin_width=bin_width(window))
 
 
-def breakdown(whole: dict[str, pd.DataFrame], window: tuple[float, float]) -> Breakdown:
-    """whole: way -> the result of `together`."""
-    return Breakdown(
-        whole["whole"],
-        whole["bin"],
-        whole["reason"][whole["reason"]["reason"].notna()],
-        whole["kind"],
-        whole["node"],
-        whole["source"],
-        whole["hops"][whole["hops"]["hops"].notna()],
-        bin_width(window),
+def by_class(outcomes: pa.Table, window: tuple[float, float]) -> pd.DataFrame:
+    """Return only `Breakdown.classes`."""
+    return _merge("classes", [_group("classes", _indicators(outcomes, window))])
+
+
+def class_totals(classes: pd.DataFrame, name: str) -> dict[str, Any]:
+    """Return a row of `Breakdown.classes`, with zeros if the class is empty."""
+    empty: dict[str, Any] = dict.fromkeys(_SUMS, 0) | {"percentiles": None}
+    return next((row for row in classes.to_dict("records") if row["class"] == name), empty)
+
+
+def delivery_facts(row: Mapping[str, Any], radio_known: bool) -> Delivered:
+    """Convert a row of a Breakdown frame that has percentiles."""
+    return Delivered(
+        expected=int(row["expected"]),
+        delivered=int(row["delivered"]),
+        reachable=row["reachable"] if radio_known else math.nan,
+        beyond=int(row["impossible"]) if radio_known else 0,
+        latency=row["percentiles"],
+        hops=row["hops_sum"],
+        recovered=int(row["recovered"]),
+        withheld=int(row["withheld"]),
     )
 
 
-def together(way: str, parts: Sequence[pa.Table]) -> pd.DataFrame:
-    """Add up one way's counts of all parts of the outcomes, and reduce their latencies to percentiles."""
-    table, keys = pa.concat_tables(parts), ["class", *WAYS[way]]
-    counts = table.select([name for name in table.column_names if name != "latency"]).to_pandas()
-    rows = counts.groupby(keys, dropna=False)
-    found = rows.sum(min_count=1).reset_index()
-    if way in _SPREAD:
-        taken = [latency.values.drop_null().to_numpy() for latency in table["latency"]]
-        found["percentiles"] = [_percentiles([taken[row] for row in group.index]) for _, group in rows]
-    return found if way == "whole" else found.drop(columns="hops_sum")
-
-
-def _percentiles(latencies: list[np.ndarray]) -> np.ndarray | None:
-    values = np.concatenate(latencies)
-    return np.percentile(values, PERCENTS) if len(values) else None
+def all_pairs(classes: pd.DataFrame) -> AllPairs:
+    """Count the remote pairs in `Breakdown.classes`, whether or not the subscriber's host stayed up."""
+    remote = classes[classes["class"].isin(["counted", "node_down"])]
+    return AllPairs(int(remote["expected"].sum()), int(remote["delivered"].sum()))
 
 
 def bin_width(window: tuple[float, float]) -> float:
-    """A round number of s that cuts the window into 30 to 75 bins."""
-    span = max(window[1] - window[0], 0.0)
-    for width in (0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 86400):
-        if span / width <= 75:
-            return float(width)
-    return span / 60
+    """Return a round width (s) that divides the window into at most MAX_BINS bins."""
+    length = window[1] - window[0]
+    return float(next((width for width in _BIN_WIDTHS if length / width <= MAX_BINS), length / 60))
+
+
+def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
+    """Return the group keys, the latency and the summands of each pair."""
+
+    def values(name: str, default: object = None) -> np.ndarray:
+        return np.asarray(outcomes[name] if default is None else outcomes[name].fill_null(default))
+
+    published, delivered, bound = values("published"), values("delivered"), values("bound", math.inf)
+    in_time, hops = values("in_time"), values("hops", 0)
+    summands = {
+        "expected": np.ones_like(in_time),
+        "reachable": bound < math.inf,
+        "delivered": in_time,
+        "repeats": np.maximum(values("times") - 1, 0),
+        "impossible": in_time & (delivered < bound - TIME_TOLERANCE),
+        "early": in_time & (delivered + values("clocks_apart", 0.0) < published - TIME_TOLERANCE),
+        "withheld": in_time & np.isnan(values("latency")),
+        "recovered": in_time & values("recovered", False),
+        "hops_sum": in_time * hops,
+    }
+    classes = pa.array(["counted", "local", "node_down", "local_down"])
+    return pa.table(
+        {
+            "class": classes.take(values("local") + 2 * values("node_down")),
+            "bin": _bin_starts(published, window),
+            "hops": pa.array(hops, mask=~in_time),
+            **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source", "latency")},
+            **{name: column.astype(np.int32) for name, column in summands.items()},
+        }
+    )
+
+
+def _bin_starts(times: np.ndarray, window: tuple[float, float]) -> np.ndarray:
+    """The window's end belongs to the last bin. The rounding is that of `timeline.round_time`."""
+    width = bin_width(window)
+    last = max(np.ceil(round((window[1] - window[0]) / width, 9)) - 1, 0)
+    starts: np.ndarray = window[0] + width * np.minimum(np.floor(np.round((times - window[0]) / width, 9)), last)
+    return starts.round(9)
+
+
+def _group(name: str, pairs: pa.Table) -> pa.Table:
+    keys, functions = _GROUP_KEYS[name], dict.fromkeys(_SUMS, "sum")
+    if name in _WITH_LATENCY:
+        functions["latency"] = "list"
+    return (
+        pairs.group_by(keys, use_threads=False).aggregate(list(functions.items())).rename_columns([*keys, *functions])
+    )
+
+
+def _merge(name: str, parts: Sequence[pa.Table]) -> pd.DataFrame:
+    table, keys = pa.concat_tables(parts), _GROUP_KEYS[name]
+    groups = table.select([*keys, *_SUMS]).to_pandas().groupby(keys, dropna=False)
+    merged = groups.sum().reset_index()
+    if name in _WITH_LATENCY:
+        latencies: list[list[np.ndarray]] = [[] for _ in range(len(merged))]
+        for group, latency in zip(groups.ngroup(), table["latency"], strict=True):
+            latencies[group].append(latency.values.drop_null().to_numpy())
+        merged["percentiles"] = [percentiles(np.concatenate(arrays)) for arrays in latencies]
+    return merged

@@ -1,138 +1,95 @@
-"""Collects the facts of an analysed run."""
+"""Collects the facts of an analysed run, and computes all its metrics."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
-import pandas as pd
-
-from roamcast.analysis.metrics import overhead, recovery, registry
-from roamcast.analysis.metrics.aggregate import Breakdown
-from roamcast.analysis.metrics.facts import (
-    AllPairs,
-    Beside,
-    Breaches,
-    Cost,
-    Delivered,
-    Exchanges,
-    Fades,
-    Healing,
-    Lost,
-    Ordered,
-    Recovery,
-    Repairs,
-    Roaming,
-    Sent,
-    Shape,
-    Signals,
-    Tree,
-    Waits,
-)
-from roamcast.analysis.network import outages, roaming, tree
-from roamcast.analysis.network.churn import measure_churn
+from roamcast.analysis.metrics import aggregate, facts, overhead, recovery, registry
+from roamcast.analysis.network import outages, roaming, tree, uptime
 
 if TYPE_CHECKING:
+    import pandas as pd
+
     from roamcast.analysis.result import RunResult
-# kinds of facts that a run may lack; their metrics are nan then
-MAY_LACK = (Exchanges, Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
 
 
 def run_metrics(result: RunResult) -> dict[str, float]:
-    return registry.numbers(*_facts(result), unknown=MAY_LACK)
+    """Return every metric by key. It is NaN if it is undefined, or if the run has no data for it."""
+    groups = (*_delivery(result), *_overhead(result), *_network(result), *_optional(result))
+    return dict.fromkeys(registry.BY_KEY, math.nan) | registry.numbers(*groups)
 
 
-def class_totals(parts: Breakdown, name: str) -> dict[str, Any]:
-    rows = parts.classes[parts.classes["class"] == name]
-    empty: dict[str, Any] = {
-        "expected": 0,
-        "delivered": 0,
-        "reachable": 0,
-        "repeats": 0,
-        "impossible": 0,
-        "recovered": 0,
-        "early": 0,
-        "withheld": 0,
-        "hops_sum": math.nan,
-        "percentiles": None,
-    }
-    return rows.iloc[0].to_dict() if len(rows) else empty
-
-
-def _host_seconds(whole: RunResult) -> float:
-    """The uptime of the hosts that left records. Without a start record, a host's traffic is spread over the run."""
-    recorded = whole.lives[~whole.lives["node"].isin(whole.run.silent)]
-    unknown = set(whole.ingest.nodes) - set(recorded["node"])
-    return overhead.uptime(recorded, 0.0, whole.run.ended) + len(unknown) * whole.run.ended
-
-
-def _facts(whole: RunResult) -> list[object]:
-    """The groups that metrics are computed from; what this run cannot give is left out."""
-    run, known, counted = whole.run, whole.run.radio_known, class_totals(whole.parts, "counted")
-    local, reasons = class_totals(whole.parts, "local"), whole.parts.reasons.groupby("reason")["expected"].sum()
-    told = whole.ingest.counts.get("traffic", 0) > 0
-    messages, octets = (int(whole.sent[column].sum()) if told else math.nan for column in ("messages", "bytes"))
-    down, hosts = class_totals(whole.parts, "node_down"), len({*run.hosts, *whole.lives["node"]})
-    groups: list[object] = [
-        delivered(counted, known),
-        AllPairs(int(counted["expected"] + down["expected"]), int(counted["delivered"] + down["delivered"])),
-        measure_churn(whole.lives, whole.contacts if known else None, hosts, run.rules.window),
-        Beside(
-            int(local["expected"]),
-            int(local["delivered"]),
-            int(down["expected"] + class_totals(whole.parts, "local_down")["expected"]),
-            int(whole.unrecorded["missing"].sum()),
-        ),
-        Lost({str(reason): int(pairs) for reason, pairs in reasons.items()}),
-        Breaches(**{violation.name: violation.deliveries for violation in whole.violations}),
-        Sent(whole.deliveries["remote"], messages, octets, _host_seconds(whole)),
-        Cost(
-            overhead.cost(whole.sent, run.treeless),
-            whole.links.broken,
-            whole.misrouted["sent"],
-            whole.misrouted["misrouted"],
-            math.nan if run.treeless else whole.deliveries["duplicates"],
-            whole.traffic["airtime"],
-            run.ended,
-        ),
-        whole.order.facts if whole.order else None,
-        tree.exchanges(
-            whole.ingest.sums["exchange_ended"], whole.ingest.counts.get("exchange_started", 0), run.exchanges
-        ),
-        whole.healed,
-        overhead.protocol_facts(whole.ingest.counts, whole.sent),
-        *whole.signals.facts(),
-        roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
-        recovery.facts(whole.recoveries, whole.sent),
-    ]
-    if not run.treeless and run.scenario.get("node", {}).get("tree") != "colored":  # which records no repairs
-        groups += [
-            Repairs(_ended(whole.repairs, "repair")),
-            Tree(_ended(whole.repairs, "merge"), whole.links.elections, whole.links.gained, whole.seeking_times),
-        ]
-    if not run.treeless and known and not whole.outsiders.brokers:
-        groups += [
-            outages.waits(whole.outages),
-            Shape(whole.shape["radio_pairs"].to_numpy(), whole.shape["tree_pairs"].to_numpy()),
-        ]
-    return [group for group in groups if group is not None]
-
-
-def delivered(counts: Mapping[str, Any], radio_known: bool) -> Delivered:
-    """From a row of one of the frames of Breakdown."""
-    return Delivered(
-        int(counts["expected"]),
-        int(counts["delivered"]),
-        counts["reachable"] if radio_known else math.nan,
-        int(counts["impossible"]) if radio_known else 0,
-        counts["percentiles"],
-        counts.get("hops_sum", math.nan),
-        int(counts.get("recovered", 0)),
-        int(counts.get("withheld", 0)),
+def _delivery(result: RunResult) -> Iterator[object]:
+    classes = result.parts.classes
+    counted, local, down, local_down = (
+        aggregate.class_totals(classes, name) for name in ("counted", "local", "node_down", "local_down")
     )
+    yield aggregate.delivery_facts(counted, result.run.radio_known)
+    yield aggregate.all_pairs(classes)
+    yield facts.Excluded(
+        local_expected=local["expected"],
+        local_delivered=local["delivered"],
+        node_down=down["expected"] + local_down["expected"],
+        unrecorded=int(result.unrecorded["missing"].sum()),
+    )
+    yield facts.Lost(result.parts.reasons.groupby("reason")["expected"].sum().to_dict())
+    yield facts.Safety(**{violation.name: violation.deliveries for violation in result.violations})
 
 
-def _ended(repairs: pd.DataFrame, cause: str) -> int:
-    """How many by joining."""
-    return int(repairs[(repairs["cause"] == cause) & (repairs["outcome"] == "joined")]["count"].sum())
+def _overhead(result: RunResult) -> Iterator[object]:
+    run, sent, host_seconds = result.run, result.sent, _host_seconds(result)
+
+    def total(rows: pd.DataFrame) -> facts.Sent:
+        recorded = result.ingest.counts.get("traffic")
+        messages, size = (int(rows[column].sum()) if recorded else math.nan for column in ("messages", "bytes"))
+        return facts.Sent(result.deliveries["remote"], messages, size, host_seconds)
+
+    yield total(sent)
+    yield facts.Families({family: total(sent[sent["family"] == family]) for family in registry.FAMILIES})
+    yield facts.Cost(
+        normalized=overhead.cost(sent, run.treeless),
+        lost_links=result.links.broken,
+        event_messages=result.misrouted["sent"],
+        misrouted=result.misrouted["misrouted"],
+        duplicates=math.nan if run.treeless else result.deliveries["duplicates"],
+        airtime=result.traffic["airtime"],
+        seconds=run.ended,
+    )
+    yield overhead.protocol_facts(result.ingest.counts, sent)
+
+
+def _host_seconds(result: RunResult) -> float:
+    """Return the uptime of the hosts with records. A host without a start record counts for the whole run."""
+    recorded = result.lives[~result.lives["node"].isin(result.run.silent)]
+    never_started = set(result.ingest.nodes) - set(recorded["node"])
+    return uptime.total_uptime(recorded, 0.0, result.run.ended) + len(never_started) * result.run.ended
+
+
+def _network(result: RunResult) -> Iterator[object]:
+    run = result.run
+    hosts = len({*run.hosts, *result.lives["node"]})
+    yield uptime.measure_churn(result.lives, result.contacts if run.radio_known else None, hosts, run.window)
+    if run.treeless:
+        return
+    if run.scenario.get("node", {}).get("tree") != "colored":  # which records no repairs
+        yield facts.Repairs(tree.count_joins(result.repairs, "repair"))
+        merges = tree.count_joins(result.repairs, "merge")
+        yield facts.Tree(merges, result.links.elections, result.links.gained, result.seeking_times)
+    if run.radio_known and not result.outsiders.brokers:
+        yield outages.outage_facts(result.outages)
+        yield facts.Shape(result.shape["radio_pairs"].to_numpy(), result.shape["tree_pairs"].to_numpy())
+
+
+def _optional(result: RunResult) -> Iterator[object]:
+    """Yield the facts of optional features, or None for those that the run does not use."""
+    counts = result.ingest.counts
+    yield result.order.facts if result.order else None
+    yield result.healed
+    yield tree.exchange_facts(
+        result.ingest.sums["exchange_ended"], counts.get("exchange_started", 0), result.run.exchanges
+    )
+    yield roaming.roaming_facts(result.moves, result.sent, counts)
+    yield recovery.recovery_facts(result.recoveries, result.sent)
+    yield from result.signals.facts()

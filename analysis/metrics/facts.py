@@ -1,7 +1,6 @@
-"""The facts counted for a run, in the groups that metrics.py uses.
+"""Groups of facts about a run, from which registry.py computes the metrics.
 
-The analysis produces them, and so does tally.py without Spark. A group is absent if the run has no data for it (no
-roaming clients, no recorded radio links).
+A group is absent if the run has no data for it, for example without roaming clients or recorded radio links.
 """
 
 from __future__ import annotations
@@ -10,8 +9,9 @@ import math
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
+import numpy as np
+
 if TYPE_CHECKING:
-    import numpy as np
     import pandas as pd
 
 
@@ -20,15 +20,15 @@ class Delivered(NamedTuple):
 
     expected: int
     delivered: int  # in time
-    reachable: float  # that the radio allowed by the deadline; nan where the radio is not known
-    beyond: int  # delivered in time though the radio on record did not allow it, or only later
+    reachable: float  # within the physical bound; nan if radio links were not recorded
+    beyond: int  # delivered in time, but before the bound or without one
     latency: np.ndarray | None  # percentiles 0, 1, .. 100 of those in time, s; None if there are none
-    hops: float  # of those in time, added up
+    hops: float  # of those in time, summed
     recovered: int  # of those in time, that recovery or replay delivered
     withheld: int = 0  # of those in time, whose clocks may differ by more than the delay: not in `latency`
 
 
-class Beside(NamedTuple):
+class Excluded(NamedTuple):
     """Pairs and publications that do not count as expected."""
 
     local_expected: int  # pairs at the publisher's own host
@@ -54,11 +54,13 @@ class Churn(NamedTuple):
 
 
 class Lost(NamedTuple):
-    reasons: Mapping[str, int]  # losses.REASONS -> pairs; a reason without a loss may be missing
+    """Expected pairs that were not delivered in time."""
+
+    reasons: Mapping[str, int]  # pairs by key of REASONS; zeros may be missing
 
 
-class Breaches(NamedTuple):
-    """Deliveries that break a safety property (correctness.py)."""
+class Safety(NamedTuple):
+    """Deliveries that violate a safety property (delivery/safety.py)."""
 
     twice: int
     unpublished: int
@@ -66,7 +68,7 @@ class Breaches(NamedTuple):
 
 
 class Ordered(NamedTuple):
-    """Deliveries judged by the order that the scenario asks for (order.py)."""
+    """Deliveries that were checked against node.order (delivery/ordering.py)."""
 
     checked: int
     misordered: int
@@ -79,23 +81,25 @@ class Exchanges(NamedTuple):
     done: int
     refused: int  # before anything had changed
     fell_back: int
-    seconds: float  # of those that were done, added together
+    seconds: float  # of those that were done, summed
     queued: int  # events that waited at any broker
-    queued_seconds: float  # their waits, added together
+    queued_seconds: float  # their waits, summed
     unfinished: int  # begun, and without an outcome on record
 
 
 class Sent(NamedTuple):
     """The traffic that nodes sent, of all types or of one; nan if it was not recorded."""
 
-    deliveries: float  # at other hosts than the publisher's, of the whole run
+    deliveries: float  # to hosts other than the publisher's, in the whole run
     messages: float
     bytes: float
-    host_seconds: float = math.nan  # how long the hosts that left records were up, added together
+    host_seconds: float = math.nan  # how long the hosts that left records were up, summed
 
 
 class Families(NamedTuple):
-    sent: Mapping[str, Sent]  # by family of messages
+    """Traffic by message family."""
+
+    sent: Mapping[str, Sent]
 
 
 class Cost(NamedTuple):
@@ -106,11 +110,13 @@ class Cost(NamedTuple):
     event_messages: int  # over tree links
     misrouted: int  # of these
     duplicates: float  # nan for a flood, whose nodes do not record them
-    airtime: float  # s; nan where no medium tells
+    airtime: float  # s; nan on real radios
     seconds: float  # over which all this was counted
 
 
 class Signals(NamedTuple):
+    """Received signal strengths."""
+
     levels: np.ndarray  # dBm, one for each frame received; not empty
 
 
@@ -126,18 +132,18 @@ class Roaming(NamedTuple):
 
     attachments: pd.DataFrame  # roaming.moves; not empty
     control: int  # messages of all brokers and devices
-    dropped: int  # events that buffers gave up
+    dropped: int  # events that buffers dropped
 
     @property
     def moves(self) -> pd.DataFrame:
-        """The attachments that were not the first of their client, nor to the same broker."""
+        """The attachments that changed a client's broker."""
         return self.attachments[self.attachments["moved"]]
 
 
 class Recovery(NamedTuple):
     """Facts about recovered events."""
 
-    found: pd.DataFrame  # recovery.recoveries
+    events: pd.DataFrame  # recovery.recoveries
     spent: int  # bytes of gossip, requests, answers and counters
     bytes: int  # of all messages
 
@@ -148,7 +154,7 @@ class Healing(NamedTuple):
     healed: int
     late: int
     never: int
-    unjudged: int
+    inconclusive: int
     tables: float
     deliveries: float
     bound: float  # nan if the strategy has none
@@ -164,27 +170,33 @@ class Protocol(NamedTuple):
 
 
 class Repairs(NamedTuple):
+    """Repairs of lost tree links."""
+
     joined: int  # repairs that ended by joining
 
 
 class Tree(NamedTuple):
+    """Other changes of the tree."""
+
     merges: int
     elections: int
     gained: int  # links
     seeking: np.ndarray  # percentiles 0, 1, .. 100 of the seconds until joined; empty if there are none
 
 
-class Waits(NamedTuple):
-    """Outages whose ends were still connected by radio. Times are in seconds, or nan if there were no outages; `median`
-    and `p95` are also nan if too many waits were cut short."""
+class Outages(NamedTuple):
+    """Outages whose ends still had a radio path (network/outages.py).
+
+    Times are in s, or NaN without outages. `median` and `p95` are also NaN if too many outages were censored.
+    """
 
     counted: int
     median: float
     p95: float
-    worst: float  # the longest seen, cut short or not
-    prompt: float  # share over within outages.PROMPT
+    worst: float  # the longest seen, censored or not
+    prompt: float  # share that ended within outages.PROMPT
     noticed: float  # median from the loss until the first end closed its link
-    cut_short: int  # of `counted`, those that did not end in one tree
+    censored: int  # of `counted`, those that did not end in one tree
     apart: int  # not in `counted`: the ends were not connected by radio either
     returned: int  # not in `counted`: the radio came back before anyone closed the link
 
@@ -196,11 +208,16 @@ class Shape(NamedTuple):
     tree_pairs: np.ndarray  # and in one tree
 
 
-def share(part: float, whole: float) -> float:
-    """part / whole, nan when there is no whole."""
-    return part / whole if whole else math.nan
+def share(part: float, total: float) -> float:
+    """Return part / total, or NaN if the total is 0."""
+    return part / total if total else math.nan
 
 
-def percentile(of: np.ndarray | None, place: int) -> float:
-    """One of percentiles 0, 1, .. 100; nan where there are none."""
-    return math.nan if of is None or not len(of) else float(of[place])
+def percentiles(samples: np.ndarray) -> np.ndarray | None:
+    """Return the percentiles 0, 1, ..., 100, or None without samples."""
+    return np.percentile(samples, np.arange(101)) if len(samples) else None
+
+
+def percentile(values: np.ndarray | None, percent: int) -> float:
+    """Return one entry of `percentiles`, or NaN if there are none."""
+    return math.nan if values is None or not len(values) else float(values[percent])

@@ -1,7 +1,4 @@
-"""Lost events that came back: how many, from whom, after how many gossip rounds, how late, and what it cost.
-
-costa-epidemic-reliability. A node records `event_recovered` when an answer brings an event that it had asked for.
-"""
+"""Statistics of the events that epidemic recovery retrieved (costa-epidemic-reliability)."""
 
 from __future__ import annotations
 
@@ -10,34 +7,25 @@ from typing import Any
 import pandas as pd
 
 from roamcast.analysis.metrics.facts import Recovery
-
-FAMILY = "recovery"  # of gossip, requests, answers and counters (node/schema/messages.toml); tags count to the events
-
-
-def recoveries(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
-    """`node`, `source`, `giver`, `rounds`, `seconds` (since the loss was noticed) of each, in the order of time."""
-    found = tables["event_recovered"][["t", "node", "event", "giver", "rounds", "seconds"]].copy()
-    found["source"] = found["event"].str.split(".").str[0].astype("int64")
-    return found.sort_values(["t", "node", "event"], ignore_index=True)
+from roamcast.analysis.network.intervals import Tables
 
 
-def facts(found: pd.DataFrame, sent: pd.DataFrame) -> Recovery | None:
-    """None for a run without recovery. `sent`: overhead.by_type."""
-    spent = int(sent.loc[sent["family"] == FAMILY, "bytes"].sum())
-    return Recovery(found, spent, int(sent["bytes"].sum())) if len(found) or spent else None
+def recoveries(tables: Tables) -> pd.DataFrame:
+    """Return the `event_recovered` records in chronological order, with each event's `source`."""
+    records = tables["event_recovered"][["t", "node", "event", "giver", "rounds", "seconds"]]
+    sources = records["event"].str.split(".").str[0].astype("int64")
+    return records.assign(source=sources).sort_values(["t", "node", "event"], ignore_index=True)
 
 
-def by_giver(found: pd.DataFrame) -> list[dict[str, Any]]:
-    """Who gave events back, who gave most first: `giver`, `events`, `takers`, `rounds` (mean), `seconds` (median)."""
-    rows = (
-        found.groupby("giver")
-        .agg(
-            events=("source", "size"),
-            takers=("node", "nunique"),
-            rounds=("rounds", "mean"),
-            seconds=("seconds", "median"),
-        )
-        .reset_index()
+def recovery_facts(recoveries: pd.DataFrame, sent: pd.DataFrame) -> Recovery | None:
+    """Return None for a run without recovery. `sent` is from `overhead.by_type`."""
+    spent = int(sent.loc[sent["family"] == "recovery", "bytes"].sum())
+    return Recovery(recoveries, spent, int(sent["bytes"].sum())) if len(recoveries) or spent else None
+
+
+def by_giver(recoveries: pd.DataFrame) -> list[dict[str, Any]]:
+    """Return `giver`, `events`, `takers`, mean `rounds` and median `seconds` per answering host, busiest first."""
+    groups = recoveries.groupby("giver", as_index=False).agg(
+        events=("source", "size"), takers=("node", "nunique"), rounds=("rounds", "mean"), seconds=("seconds", "median")
     )
-    rows = rows.sort_values(["events", "giver"], ascending=[False, True])
-    return [{**row, "giver": int(row["giver"])} for row in rows.to_dict("records")]
+    return list(groups.sort_values(["events", "giver"], ascending=[False, True]).to_dict("records"))

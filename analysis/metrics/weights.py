@@ -1,20 +1,30 @@
-"""What a message counts in the papers' normalized cost: table II of cugola-frey-murphy-picco-dynamic-topology.
+"""Message weights for the normalized cost: table II of cugola-frey-murphy-picco-dynamic-topology."""
 
-The weights are data, in weights.toml. The reproduction weighs the overlay's runs by them, the overhead table
-those of the radio.
-"""
-
-from __future__ import annotations
-
-import tomllib
-from functools import cache
-from pathlib import Path
+from typing import NamedTuple
 
 
-@cache
-def weights() -> dict[str, tuple[float, float]]:
-    """Message type -> (per message, per pattern)."""
-    tables = tomllib.loads((Path(__file__).parent / "weights.toml").read_text())
-    return {
-        name: (row.get("each", 0), row.get("pattern", 0)) for table in tables.values() for name, row in table.items()
-    }
+class Weight(NamedTuple):
+    """The cost of a message, and of each filter or filter hash in it (the paper's "pattern")."""
+
+    per_message: float = 0
+    per_filter: float = 0
+
+
+# By type in node/schema/messages.toml. The paper sends one SUB or UNSUB per filter.
+PAPER_WEIGHTS = {
+    "SUB": Weight(per_filter=1),
+    "UNSUB": Weight(per_filter=1),
+    "EVENT": Weight(per_message=1),  # if misrouted
+    "FLUSH": Weight(per_message=0.1),
+    "INFORMED_ACTIVATE": Weight(per_filter=1),  # the paper's ACTIVATE
+    "REC": Weight(per_filter=1),
+    "REC_ACK": Weight(per_message=0.1),
+}
+# Our own messages follow the paper's rule: a filter costs 1, and a message without filters 0.1.
+WEIGHTS = {
+    **PAPER_WEIGHTS,
+    "SUB_FLUSH": Weight(per_message=0.1, per_filter=1),
+    **dict.fromkeys(("RESERVE", "RESERVED", "BROKEN", "PATH_REFUSED"), Weight(per_message=0.1)),
+    **dict.fromkeys(("SNAPSHOT", "ADV", "UNADV", "ADV_SNAPSHOT"), Weight(per_filter=1)),
+    "TAGGED_EVENT": PAPER_WEIGHTS["EVENT"],
+}

@@ -1,224 +1,204 @@
-"""From records of change to intervals: radio contacts, tree links, lives of hosts, subscriptions.
+"""Converts records of state changes into intervals: uptime, radio contacts, tree links and subscriptions.
 
-Every interval is closed, [up, down] in s. What is still open at the end of the run ends there. They are
-small enough for every task to get a copy.
+Intervals are closed, [up, down] in s, and end with the run at the latest. One run's intervals must fit into memory.
 """
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left, bisect_right
-from typing import NamedTuple
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
 
-from roamcast.analysis.network.timeline import overlapping
+from roamcast.analysis.network.timeline import intersect, overlapping
 
-_KEY = ["family", "a", "b", "name", "hash"]
+# Records by kind, with the columns `t`, `node`, `line` (the position in the node's file) and the kind's fields.
+Tables = Mapping[str, pd.DataFrame]
+_Change = tuple[tuple[Any, ...], float, Any, bool]  # key, time (s), order within the instant, whether it opens
+_SUBSCRIPTION = {"node": "int64", "client": "object", "hash": "object"}
 
 
 class Intervals(NamedTuple):
-    """Frames with `up` and `down`, and what they are of."""
+    """The intervals of one run. Each frame has `up` and `down` (s) besides the columns named here."""
 
-    lives: pd.DataFrame  # `node`: its host was up
-    radio_links: pd.DataFrame  # `tail`, `head`, two living hosts: head can receive what tail sends
-    contacts: pd.DataFrame  # `i` < `j`: two-way radio between living hosts; a one-way link carries no channel
-    tree_links: pd.DataFrame  # `link`, `i` < `j`: both ends, alive, held the tree link
-    # `link`, `near`, `far`: `near` held the tree link to `far`, or died with it and `far` held it
-    tree_ends: pd.DataFrame
-    wants: pd.DataFrame  # `node`, `client`, `hash`: what a client means to get, whether its host lives or not
-    held: pd.DataFrame  # the same: what the node knew of it, in each life; may overlap
-
-
-def intervals(tables: dict[str, pd.DataFrame], end: float, cut: pd.DataFrame | None = None) -> Intervals:
-    """All intervals of a run that ended at `end` s. `cut`: lives that ended without a word, as lives.cut_short finds
-    them."""
-    changes = [_lives(tables, cut), *_changes(tables)]
-    told = _rows(tables["subscribed"], "told", a="node", name="client", hash="hash")
-    told = told.assign(up=told["t"], down=told["t"])
-    whole = pd.concat([_paired(pd.concat(changes), end), told[[*_KEY, "up", "down"]]], ignore_index=True)
-    return put_together(whole.astype({"a": "int64", "b": "int64", "up": float, "down": float}))
+    uptime: pd.DataFrame  # `node`: one row per incarnation
+    radio_links: pd.DataFrame  # `tail`, `head`: both were up, and head could receive from tail
+    contacts: pd.DataFrame  # `i` < `j`: radio links in both directions, as a channel needs them
+    tree_links: pd.DataFrame  # `link`, `i` < `j`: open at both ends
+    tree_ends: pd.DataFrame  # `link`, `near`, `far`: open at `near`, or `near` went down and `far` had not noticed
+    requested: pd.DataFrame  # `node`, `client`, `hash`: the client wanted the filter, even while its host was down
+    registered: pd.DataFrame  # `node`, `client`, `hash`: the running node knew the subscription; rows may overlap
 
 
-def put_together(found: pd.DataFrame) -> Intervals:
-    """From `family`, `a`, `b`, `name`, `hash`, `up`, `down`, a row a rise with the fall that follows it, and a row a
-    subscription as it was told to the node (family told, `up` and `down` the moment)."""
+def iter_rows(frame: pd.DataFrame, *columns: str) -> Iterator[tuple[Any, ...]]:
+    """Iterate over some columns as tuples of Python values. Much faster than `itertuples`."""
+    return zip(*(frame[name].tolist() for name in columns), strict=True)
 
-    def family(which: str, **columns: str) -> pd.DataFrame:
-        return found[found["family"] == which][[*columns, "up", "down"]].rename(columns=columns)
 
-    lives = family("life", a="node").sort_values(["node", "up"], ignore_index=True)
-    wants = family("want", a="node", name="client", hash="hash")
-    radio = _within(_within(family("radio", a="tail", b="head"), "tail", lives), "head", lives)
-    ends = family("tree", a="near", b="far", name="link")
-    told = family("told", a="node", name="client", hash="hash")
+def build_intervals(tables: Tables, end: float, truncated: pd.DataFrame | None = None) -> Intervals:
+    """Return the intervals of a run that ended at `end` (s). `truncated` is from `uptime.truncated_incarnations`."""
+    uptime = _pair_changes(_uptime_changes(tables, truncated), {"node": "int64"}, end)
+
+    changes = _changes(tables["radio_up"], tables["radio_down"], "from", "to")
+    radio = _pair_changes(changes, {"tail": "int64", "head": "int64"}, end)
+    radio = _while_up(_while_up(radio, "tail", uptime), "head", uptime)
+
+    changes = _changes(tables["link_gained"], tables["link_lost"], "node", "neighbor", "link")
+    ends = _pair_changes(changes, {"near": "int64", "far": "int64", "link": "object"}, end)
+
+    subscribed = tables["subscribed"]
+    requested = _pair_changes(_changes(subscribed, _withdrawals(tables), *_SUBSCRIPTION), _SUBSCRIPTION, end)
     return Intervals(
-        lives,
-        radio,
-        _contacts(radio),
-        _tree_links(ends.rename(columns={"near": "i", "far": "j"}), lives),
-        _ends(ends, lives),
-        _renewed(told, wants, lives),
-        _held(told, wants, lives),
+        uptime=uptime,
+        radio_links=radio,
+        contacts=_contacts(radio),
+        tree_links=_tree_links(ends, uptime),
+        tree_ends=_tree_ends(ends, uptime),
+        requested=_without_lapses(requested, subscribed, uptime),
+        registered=_registered(requested, subscribed, uptime),
     )
 
 
-def _lives(tables: dict[str, pd.DataFrame], cut: pd.DataFrame | None) -> pd.DataFrame:
-    """The rises and falls of lives, as in `_changes`.
+def _changes(opening: pd.DataFrame, closing: pd.DataFrame, *key: str) -> Iterator[_Change]:
+    for records, opens in ((opening, True), (closing, False)):
+        for row in iter_rows(records, "t", "line", *key):
+            yield row[2:], row[0], row[1], opens
 
-    A life is told in two files, whose lines have no common order. So within an instant, the last word decides whether
-    the host ends up down or up: the world's where there is one (it also knows of crashes), else the node's.
+
+def _pair_changes(changes: Iterable[_Change], key_types: dict[str, str], end: float) -> pd.DataFrame:
+    """Pair each opening with the next closing of its key, ignoring repeats. Rows are sorted by key and time."""
+    rows: list[list[Any]] = []
+    open_key = None
+    for key, t, _, opens in sorted(change for change in changes if change[1] <= end):
+        if opens and key != open_key:
+            rows.append([*key, t, end])
+            open_key = key
+        elif not opens and key == open_key:
+            rows[-1][-1] = t
+            open_key = None
+    types = key_types | {"up": "float64", "down": "float64"}
+    return pd.DataFrame(rows, columns=list(types)).astype(types)
+
+
+def _uptime_changes(tables: Tables, truncated: pd.DataFrame | None) -> list[_Change]:
+    """Merge the starts and stops that the nodes and the world recorded.
+
+    Their files have no common order. Within one instant, the last record decides whether the host ends up running:
+    the world's if there is one, since it also knows of crashes, and otherwise the node's.
     """
-    world = _by_the_world(tables)
-    told = [
-        _rows(tables["node_started"], "life", True, a="node").assign(rank=1),
-        _rows(tables["node_stopped"], "life", False, a="node").assign(rank=1),
-        _rows(world[world["rises"]], "life", True, a="host").assign(rank=2),
-        _rows(world[~world["rises"]], "life", False, a="host").assign(rank=2),
-    ]
-    if cut is not None and len(cut):  # no record follows such an end, unless the next life begins at that instant
-        ends = _rows(cut.assign(line=[(0, 0)] * len(cut)), "life", False, a="node")
-        told.append(ends.assign(rank=np.where(cut["back"] == cut["t"], 0, 3)))
-    rows = pd.concat(told).sort_values(["rank", "line"], ignore_index=True)
-    last = rows["rises"] == rows.groupby(["a", "t"])["rises"].transform("last")
-    return rows.drop(columns="rank").assign(line=[(int(one), 0) for one in last])
+    own = _changes(tables["node_started"], tables["node_stopped"], "node")
+    ranked = [(1, line, key, t, starts) for key, t, line, starts in own]
+    ranked += [(2, line, key, t, starts) for key, t, line, starts in _world_changes(tables)]
+    if truncated is not None:  # no record follows such a stop, unless the next incarnation starts at that instant
+        stops = iter_rows(truncated, "node", "t", "back")
+        ranked += [(0 if restart == t else 3, 0, (node,), t, False) for node, t, restart in stops]
+    final = {(key, t): starts for _, _, key, t, starts in sorted(ranked)}
+    return [(key, t, starts == final[key, t], starts) for _, _, key, t, starts in ranked]
 
 
-def _by_the_world(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
-    """`host`, `t`, `line`, `rises`: the world's starts and ends of lives, moved where a node ran all the same.
+def _world_changes(tables: Tables) -> Iterator[_Change]:
+    """Yield the world's starts and stops of hosts, corrected by the nodes' own records.
 
-    In real time, a node stops a moment after it was told to, and may be back before the world has recorded its end.
+    In real time, a node stops a moment after the command, and may restart before the world has recorded the stop.
     """
-    rows = pd.concat([tables["host_up"].assign(rises=True), tables["host_down"].assign(rises=False)])
-    rows = rows.sort_values("line", ignore_index=True)
-    epoch = rows.groupby("host")["epoch"].ffill()
 
-    def own(kind: str, epochs: pd.Series) -> list[float]:
-        once = tables[kind].drop_duplicates(["node", "epoch"], keep=False)
-        at = dict(zip(zip(once["node"], once["epoch"], strict=True), once["t"], strict=True))
-        return [at.get(life, np.nan) for life in zip(rows["host"], epochs, strict=True)]
+    def times(kind: str) -> dict[tuple[int, float], float]:
+        unique = tables[kind].drop_duplicates(["node", "epoch"], keep=False)
+        return {(node, epoch): t for node, epoch, t in iter_rows(unique, "node", "epoch", "t")}
 
-    t = np.where(rows["rises"], rows["t"], np.fmax(rows["t"], own("node_stopped", epoch)))
-    return rows.assign(t=np.fmin(t, own("node_started", epoch + ~rows["rises"])))
+    started, stopped = times("node_started"), times("node_stopped")
+    new_epochs = dict(iter_rows(tables["host_up"], "line", "epoch"))
+    epochs: defaultdict[int, float] = defaultdict(lambda: math.nan)
+    changes = _changes(tables["host_up"], tables["host_down"], "host")
+    for (host,), t, line, starts in sorted(changes, key=lambda change: change[2]):
+        if starts:
+            epochs[host] = new_epochs[line]
+            t = min(t, started.get((host, epochs[host]), t))
+        else:
+            t = max(t, stopped.get((host, epochs[host]), t))
+            t = min(t, started.get((host, epochs[host] + 1), t))
+        yield (host,), t, line, starts
 
 
-def _changes(tables: dict[str, pd.DataFrame]) -> list[pd.DataFrame]:
-    """Every other rise and fall: `family`, `a`, `b`, `name`, `hash` (together its key), `t`, `line`, `rises`."""
-    stops = pd.concat(
-        [
-            tables["host_down"].rename(columns={"host": "who"})[["who", "t"]],
-            tables["node_stopped"].rename(columns={"node": "who"})[["who", "t"]],
-        ]
-    )
-    # taken back in the very instant that the node stops: the host's end, not the client's will
-    taken = tables["unsubscribed"]
-    ended = set(zip(stops["who"], stops["t"], strict=True))
-    willed = taken[
-        np.array([moment not in ended for moment in zip(taken["node"], taken["t"], strict=True)], dtype=bool)
+def _withdrawals(tables: Tables) -> pd.DataFrame:
+    """Return the `unsubscribed` records that clients asked for, without those that a stopping node writes."""
+    stops = {*iter_rows(tables["host_down"], "host", "t"), *iter_rows(tables["node_stopped"], "node", "t")}
+    records = tables["unsubscribed"]
+    return records.loc[[row not in stops for row in iter_rows(records, "node", "t")]]
+
+
+def _contacts(radio: pd.DataFrame) -> pd.DataFrame:
+    forward = radio[radio["tail"] < radio["head"]].rename(columns={"tail": "i", "head": "j"})
+    reverse = radio[radio["tail"] > radio["head"]].rename(columns={"tail": "j", "head": "i"})
+    both = intersect(overlapping(forward, reverse, ["i", "j"]))
+    return both[both["up"] < both["down"]]  # one direction may end in the instant in which the other begins
+
+
+def _tree_links(ends: pd.DataFrame, uptime: pd.DataFrame) -> pd.DataFrame:
+    low = ends[ends["near"] < ends["far"]].rename(columns={"near": "i", "far": "j"})
+    high = ends[ends["near"] > ends["far"]][["link", "up", "down"]]
+    both = intersect(overlapping(low, high, ["link"]))
+    both = both[both["up"] < both["down"]]
+    return _until_stop(_until_stop(both, "i", uptime), "j", uptime)[["link", "i", "j", "up", "down"]]
+
+
+def _tree_ends(ends: pd.DataFrame, uptime: pd.DataFrame) -> pd.DataFrame:
+    """Return when each end had its link open. Routes still lead through a stopped host until its neighbor notices."""
+    ends = _until_stop(ends, "near", uptime)[["link", "near", "far", "up", "down"]]
+    closed = {(link, near): down for link, near, down in iter_rows(ends, "link", "near", "down")}
+    stops = set(iter_rows(uptime, "node", "down"))
+    downs = [
+        max(down, closed.get((link, far), down)) if (near, down) in stops else down
+        for link, near, far, down in iter_rows(ends, "link", "near", "far", "down")
     ]
-    radio, tree = {"a": "from", "b": "to"}, {"a": "node", "b": "neighbor", "name": "link"}
-    want = {"a": "node", "name": "client", "hash": "hash"}
-    return [
-        _rows(tables["radio_up"], "radio", True, **radio),
-        _rows(tables["radio_down"], "radio", False, **radio),
-        _rows(tables["link_gained"], "tree", True, **tree),
-        _rows(tables["link_lost"], "tree", False, **tree),
-        _rows(tables["subscribed"], "want", True, **want),
-        _rows(willed, "want", False, **want),
-    ]
+    return ends.assign(down=np.array(downs, dtype=float))
 
 
-def _rows(table: pd.DataFrame, family: str, rises: bool = True, **key: str) -> pd.DataFrame:
-    columns: dict[str, object] = {"family": family, "a": -1, "b": -1, "name": "", "hash": ""}
-    columns |= {column: table[field] for column, field in key.items()}
-    return pd.DataFrame({**columns, "t": table["t"], "line": table["line"], "rises": rises}, index=table.index)
+def _without_lapses(requested: pd.DataFrame, subscribed: pd.DataFrame, uptime: pd.DataFrame) -> pd.DataFrame:
+    """Interrupt each subscription from the end of an incarnation that never registered it until its next renewal.
 
-
-def _paired(changes: pd.DataFrame, end: float) -> pd.DataFrame:
-    """Each rise with the fall that follows it; repeated rises or falls change nothing."""
-    ordered = changes.sort_values([*_KEY, "t", "line"], ignore_index=True)
-    turns = ordered[ordered["rises"] != ordered.groupby(_KEY)["rises"].shift(1, fill_value=False)]
-    turns = turns.assign(up=turns["t"], down=np.minimum(turns.groupby(_KEY)["t"].shift(-1, fill_value=end), end))
-    return turns[turns["rises"] & (turns["t"] <= end)][[*_KEY, "up", "down"]]
-
-
-def _contacts(directed: pd.DataFrame) -> pd.DataFrame:
-    there = directed[directed["tail"] < directed["head"]].rename(columns={"tail": "i", "head": "j"})
-    back = directed[directed["tail"] > directed["head"]].rename(columns={"tail": "j", "head": "i"})
-    both = meet(overlapping(there, back, ["i", "j"]))
-    return both[both["up"] < both["down"]]  # one direction's end and the other's start in one instant are no contact
-
-
-def _tree_links(ends: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
-    low = ends[ends["i"] < ends["j"]]
-    high = ends[ends["i"] > ends["j"]][["link", "up", "down"]]
-    both = meet(overlapping(low, high, ["link"]))
-    return _lived(_lived(both[both["up"] < both["down"]], "i", lives), "j", lives)[["link", "i", "j", "up", "down"]]
-
-
-def _ends(ends: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
-    """Each end's hold of a link. One that died with it has it for as long as the other does not know: a way still leads
-    there."""
-    lived = _lived(ends, "near", lives)[["link", "near", "far", "up", "down"]]
-    other = lived[["link", "near", "down"]].rename(columns={"near": "far", "down": "known"})
-    both = lived.merge(other, on=["link", "far"], how="left")
-    died = (
-        both.merge(
-            lives.rename(columns={"node": "near", "down": "died"})[["near", "died"]].assign(dead=True),
-            left_on=["near", "down"],
-            right_on=["near", "died"],
-            how="left",
-        )["dead"]
-        .notna()
-        .to_numpy()
-    )
-    both["down"] = np.where(died, np.fmax(both["down"], both["known"]), both["down"])
-    return both.drop(columns="known")
-
-
-def _renewed(told: pd.DataFrame, wants: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
-    """The wants, each interrupted from the end of a life that never hears of it until it is told again.
-
-    Nobody records what a client withdraws while its host is down. It shows when the client does not renew it.
+    A withdrawal while the host is down leaves no record. It shows only when the client fails to subscribe again.
     """
-    births, deaths = (lives.groupby("node")[end].agg(list).to_dict() for end in ("up", "down"))
-    moments: dict[tuple[int, str, str], list[float]] = {}
-    for node, client, hash_, t, _ in told.sort_values("up").itertuples(index=False):
-        moments.setdefault((node, client, hash_), []).append(t)
+    starts, stops, renewals = defaultdict(list), defaultdict(list), defaultdict(list)
+    for node, up, down in iter_rows(uptime, "node", "up", "down"):
+        starts[node].append(up)
+        stops[node].append(down)
+    for t, node, client, hash_ in sorted(iter_rows(subscribed, "t", *_SUBSCRIPTION)):
+        renewals[node, client, hash_].append(t)
     rows = []
-    for node, client, hash_, up, down in wants.itertuples(index=False):
-        born, times = births.get(node, []), moments.get((node, client, hash_), [])
-        for life in range(bisect_right(born, up), bisect_right(born, down)):
-            place = bisect_left(times, born[life])
-            again = times[place] if place < len(times) else np.inf
-            if up < born[life] and again > deaths[node][life]:
-                rows.append((node, client, hash_, up, min(deaths[node][life], down)))
-                up = again
+    for node, client, hash_, up, down in iter_rows(requested, *requested.columns):
+        times = renewals[node, client, hash_]
+        for incarnation in range(bisect_right(starts[node], up), bisect_right(starts[node], down)):
+            start, stop = starts[node][incarnation], stops[node][incarnation]
+            index = bisect_left(times, start)
+            renewed = times[index] if index < len(times) else math.inf
+            if up < start and renewed > stop:
+                rows.append((node, client, hash_, up, min(stop, down)))
+                up = renewed
         if up <= down:
             rows.append((node, client, hash_, up, down))
-    return pd.DataFrame(rows, columns=wants.columns).astype(wants.dtypes)
+    return pd.DataFrame(rows, columns=requested.columns).astype(requested.dtypes)
 
 
-def _held(told: pd.DataFrame, wants: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
-    """A want, in each life of the host in which it was told to the node."""
-    key = ["node", "client", "hash"]
-    wanted = overlapping(told[[*key, "up", "down"]].drop_duplicates(), wants, key)
-    at = overlapping(wanted.drop(columns="up2").rename(columns={"down2": "until"}), lives, ["node"])
-    return at[[*key, "up"]].assign(down=np.minimum(at["down2"], at["until"]))
+def _registered(requested: pd.DataFrame, subscribed: pd.DataFrame, uptime: pd.DataFrame) -> pd.DataFrame:
+    """Return the intervals from each `subscribed` record until the withdrawal or the end of the incarnation."""
+    key = list(_SUBSCRIPTION)
+    instants = subscribed[key].assign(up=subscribed["t"], down=subscribed["t"]).drop_duplicates()
+    rows = overlapping(instants, requested, key).drop(columns="up2").rename(columns={"down2": "withdrawn"})
+    rows = overlapping(rows, uptime, ["node"])
+    return rows[[*key, "up"]].assign(down=np.minimum(rows["down2"], rows["withdrawn"]))
 
 
-def meet(pairs: pd.DataFrame) -> pd.DataFrame:
-    """The common part of each pair of intervals that `overlapping` found."""
-    both = pairs.assign(up=np.maximum(pairs["up"], pairs["up2"]), down=np.minimum(pairs["down"], pairs["down2"]))
-    return both.drop(columns=["up2", "down2"])
+def _until_stop(links: pd.DataFrame, host: str, uptime: pd.DataFrame) -> pd.DataFrame:
+    """End each interval with the incarnation in which it began. `host` names a column."""
+    both = overlapping(links, uptime.rename(columns={"node": host}), [host])
+    return intersect(both[both["up"] >= both["up2"]]).reset_index(drop=True)
 
 
-def _lived(links: pd.DataFrame, host: str, lives: pd.DataFrame) -> pd.DataFrame:
-    """The intervals, cut at the end of the life of `host` in which they began: a host that stops loses its links."""
-    both = overlapping(links, lives.rename(columns={"node": host}), [host])
-    return meet(both[both["up"] >= both["up2"]]).reset_index(drop=True)
-
-
-def _within(links: pd.DataFrame, host: str, lives: pd.DataFrame) -> pd.DataFrame:
-    """The parts of the intervals in which `host` was up."""
-    return meet(overlapping(links, lives.rename(columns={"node": host}), [host]))
+def _while_up(links: pd.DataFrame, host: str, uptime: pd.DataFrame) -> pd.DataFrame:
+    """Return the parts of the intervals during which a host was up. `host` names a column."""
+    return intersect(overlapping(links, uptime.rename(columns={"node": host}), [host]))

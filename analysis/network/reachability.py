@@ -1,93 +1,87 @@
-"""The physical bound: when could an event have reached each host, over space and time?
+"""The physical bound: the earliest time at which an event could have reached each host.
 
-Earliest arrival in the contact graph: hosts store, carry and forward over every radio link between
-living hosts, one-way links too (a broadcast needs no answer); a transmission takes no time, and a host
-that stops keeps what it carries. A protocol that does not carry events delivers less. None delivers
-more over the links that the world recorded; what may pass beside those is in docs/concepts/delivery.md.
+This is the earliest arrival in the contact graph. Hosts store, carry and forward over every radio link, including
+one-way links, since a broadcast needs no answer. A transmission takes no time, and a host that stops keeps the events
+that it carries. No protocol delivers more over the recorded links (docs/concepts/delivery.md).
 """
 
 from __future__ import annotations
 
-from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 import numpy as np
+import pandas as pd
 
-from roamcast.analysis.network.timeline import Timeline, moment
+from roamcast.analysis.network.intervals import iter_rows
+from roamcast.analysis.network.timeline import Timeline, round_time
 
-if TYPE_CHECKING:
-    import pandas as pd
+
+class Arrivals(NamedTuple):
+    """The result of a search from one source. Both arrays have the shape (hosts,)."""
+
+    time: np.ndarray  # s; inf if the host cannot be reached in time
+    hops: np.ndarray  # of the shortest path at the start; valid only where `time` equals the start
 
 
 class ContactGraph:
-    """Directed contacts as arrays of one length, for a fixed number of hosts.
-
-    From `up` to `down` (s) `head` receives what `tail` sends.
-    """
+    """Directed radio links over time: from `up` until just before `down` (s), `head` can receive from `tail`."""
 
     def __init__(self, tail: np.ndarray, head: np.ndarray, up: np.ndarray, down: np.ndarray, hosts: int) -> None:
-        self.tail, self.head = tail.astype(np.int64, copy=False), head.astype(np.int64, copy=False)
-        self.up, self.down = up.astype(float, copy=False), down.astype(float, copy=False)
-        self.hosts = hosts
+        """The arrays have the shape (links,). Host ids are below `hosts`."""
+        order = np.argsort(head, kind="stable")  # so that `reduceat` can take the minimum per head
+        self._tail, self._head = tail[order].astype(np.int64), head[order].astype(np.int64)
+        self._up, down = up[order].astype(float), down[order].astype(float)
+        self._last = np.nextafter(down, -np.inf)
+        self._timeline = Timeline(self._up, down)
+        self._hosts = hosts
 
     @classmethod
-    def of(cls, links: pd.DataFrame, lives: pd.DataFrame, hosts: int) -> ContactGraph:
-        """From `radio_links` and `lives` of intervals.Intervals. A host can still send at its last instant."""
-        tail, down = links["tail"].to_numpy(), links["down"].to_numpy(float)
-        ends = set(zip(lives["node"].tolist(), lives["down"].tolist(), strict=True))
-        last = [end in ends for end in zip(tail.tolist(), down.tolist(), strict=True)]
-        down = np.where(last, np.nextafter(down, np.inf), down)
-        return cls(tail, links["head"].to_numpy(), links["up"].to_numpy(), down, hosts)
+    def from_intervals(cls, radio_links: pd.DataFrame, uptime: pd.DataFrame, hosts: int) -> ContactGraph:
+        """Build the graph from the frames of `Intervals`. A host can still send in the instant in which it stops."""
+        tail, head, up, down = (radio_links[name].to_numpy() for name in ("tail", "head", "up", "down"))
+        stops = set(iter_rows(uptime, "node", "down"))
+        sender_stops = [row in stops for row in iter_rows(radio_links, "tail", "down")]
+        return cls(tail, head, up, np.where(sender_stops, np.nextafter(down, np.inf), down), hosts)
 
-    @cached_property
-    def _timeline(self) -> Timeline:
-        return Timeline(self.up, self.down)
-
-    def joined(self, tail: int, head: int, at: float) -> bool:
-        """Whether `head` could receive what `tail` sent at `at` (s)."""
+    def has_link(self, tail: int, head: int, at: float) -> bool:
+        """Return whether `head` could receive from `tail` at `at` (s)."""
         rows = self._timeline.rows(at, at)
-        return bool(((self.tail[rows] == tail) & (self.head[rows] == head)).any())
+        return bool(((self._tail[rows] == tail) & (self._head[rows] == head)).any())
 
     def needs_one_way_link(self, source: int, target: int, at: float) -> bool:
         """Return whether `source` reaches `target` at `at` (s), but over no path of two-way links."""
-        links = self.between(at, at)
-        two_way = np.isin(links.tail * self.hosts + links.head, links.head * self.hosts + links.tail)
-        if two_way.all():
+        rows = self._timeline.rows(at, at)
+        links = list(zip(self._tail[rows].tolist(), self._head[rows].tolist(), strict=True))
+        reverse = {(head, tail) for tail, head in links}
+        if reverse.issuperset(links):
             return False
-        mutual = Slice(links.tail[two_way], links.head[two_way], links.up[two_way], links.down[two_way], self.hosts)
-        return bool(links.earliest(source, at, at)[target] < mutual.earliest(source, at, at)[target])
+        two_way = rows[[link in reverse for link in links]]
+        return bool(
+            self._search(rows, source, at, at).time[target] < self._search(two_way, source, at, at).time[target]
+        )
 
-    def between(self, start: float, end: float) -> Slice:
-        """The contacts of which some part lies in [start, end] (s), ordered by head."""
-        kept = self._timeline.rows(start, end)
-        kept = kept[np.argsort(self.head[kept], kind="stable")]
-        return Slice(self.tail[kept], self.head[kept], self.up[kept], self.down[kept], self.hosts)
+    def earliest_arrivals(self, source: int, start: float, end: float) -> Arrivals:
+        """Return when an event that `source` has at `start` can reach each host, if it can by `end` (s)."""
+        return self._search(self._timeline.rows(start, round_time(end)), source, start, end)
 
-
-class Slice(ContactGraph):
-    """Contacts ordered by head, as `between` gives them."""
-
-    def __init__(self, tail: np.ndarray, head: np.ndarray, up: np.ndarray, down: np.ndarray, hosts: int) -> None:
-        super().__init__(tail, head, up, down, hosts)
-        self.firsts = (self.head != np.concatenate(([-1], self.head[:-1]))).nonzero()[0]
-        self.heads = self.head[self.firsts]
-
-    def earliest(self, source: int, start: float, end: float) -> np.ndarray:
-        """Earliest arrival (s) at each host of what `source` has at `start`; inf when after `end`.
-
-        Rounds of relaxation over all contacts at once: as many
-        rounds as the longest of the fastest paths has hops.
-        """
-        arrival = np.full(self.hosts, np.inf)
-        arrival[source] = start
-        if not len(self.tail):
-            return arrival
-        limit = np.minimum(np.nextafter(self.down, -np.inf), moment(end))  # at `down`, the contact is over
-        before = arrival[self.heads]
+    def _search(self, rows: np.ndarray, source: int, start: float, end: float) -> Arrivals:
+        """Run Bellman-Ford over the links in `rows`, relaxing all of them at once in each round."""
+        time, hops = np.full(self._hosts, np.inf), np.zeros(self._hosts, dtype=np.int64)
+        time[source] = start
+        if not len(rows):
+            return Arrivals(time, hops)
+        tail, head, up = self._tail[rows], self._head[rows], self._up[rows]
+        last = np.minimum(self._last[rows], round_time(end))
+        offsets = (head != np.concatenate(([-1], head[:-1]))).nonzero()[0]
+        heads = head[offsets]
+        rounds = [time[heads]]
         while True:
-            reached = np.maximum(arrival[self.tail], self.up)
-            reached[reached > limit] = np.inf
-            best = np.minimum(np.minimum.reduceat(reached, self.firsts), before)
-            if best.tobytes() == before.tobytes():
-                return arrival
-            arrival[self.heads] = before = best
+            received = np.maximum(time[tail], up)
+            received[received > last] = np.inf
+            best = np.minimum(np.minimum.reduceat(received, offsets), rounds[-1])
+            if best.tobytes() == rounds[-1].tobytes():
+                break
+            time[heads] = best
+            rounds.append(best)
+        hops[heads] = (np.array(rounds) > start).sum(axis=0)  # round k covers the paths of up to k hops
+        return Arrivals(time, hops)

@@ -1,4 +1,4 @@
-"""Finds closed intervals by time. The cost grows with the answer, not with the length of the run."""
+"""Index and join for closed time intervals. The cost grows with the result, not with the length of the run."""
 
 from __future__ import annotations
 
@@ -10,58 +10,70 @@ import numpy as np
 if TYPE_CHECKING:
     import pandas as pd
 
-STRIDE = 256  # intervals that begin between two checkpoints, at least
+STRIDE = 256  # minimum number of intervals between two checkpoints
 
 
-def moment(t: float) -> float:
-    """A sum of times (s) as a record would state it. 10.6 - 0.3 is less than 10.3 otherwise, and a scenario's round
-    times would fall on either side of an edge."""
+def round_time(t: float) -> float:
+    """Round a sum of times (s) to the nanosecond.
+
+    Without rounding, 10.6 - 0.3 < 10.3, and a scenario's round times would fall on either side of a boundary.
+    """
     return round(t, 9)
 
 
 class Timeline:
-    """Intervals in the order of their beginnings, with checkpoints that list the earlier ones that are still open."""
+    """Intervals sorted by their start, with checkpoints that list the earlier intervals that are still open."""
 
     def __init__(self, up: np.ndarray, down: np.ndarray) -> None:
-        """up, down: s, of shape (n,)."""
+        """`up` and `down` are in s, of shape (n,)."""
         self._down, self._order = down, np.argsort(up, kind="stable")
         self._ups = up[self._order]
-        at, still = 0, self._order[:0]
-        self._times, self._checkpoints = [-np.inf], [(at, still)]
-        # a stride as long as the last list keeps all lists together within 2 n rows
-        while (ahead := at + max(STRIDE, len(still))) < len(up):
-            rows = np.concatenate((still, self._order[at:ahead]))
-            at, still = ahead, rows[down[rows] >= self._ups[ahead]]
-            self._times.append(float(self._ups[at]))
-            self._checkpoints.append((at, still))
+        position, active = 0, self._order[:0]
+        self._times, self._checkpoints = [-np.inf], [(position, active)]
+        # A stride as long as the previous list keeps all lists together within 2 n rows.
+        while (following := position + max(STRIDE, len(active))) < len(up):
+            rows = np.concatenate((active, self._order[position:following]))
+            position, active = following, rows[down[rows] >= self._ups[following]]
+            self._times.append(float(self._ups[position]))
+            self._checkpoints.append((position, active))
 
     def rows(self, start: float, end: float) -> np.ndarray:
-        """The indices, ascending, of the intervals that share a moment with [start, end] (s)."""
-        at, still = self._checkpoints[bisect_right(self._times, start) - 1]
-        rows = np.concatenate((still, self._order[at : self._ups.searchsorted(end, "right")]))
+        """Return the ascending indices of the intervals that intersect [start, end] (s)."""
+        position, active = self._checkpoints[bisect_right(self._times, start) - 1]
+        rows = np.concatenate((active, self._order[position : self._ups.searchsorted(end, "right")]))
         return np.sort(rows[self._down[rows] >= start])
 
 
 def overlapping(left: pd.DataFrame, right: pd.DataFrame, on: list[str]) -> pd.DataFrame:
-    """The pairs of rows that agree in the columns `on` and whose intervals (`up`, `down`) share a moment.
+    """Join the rows that agree in the columns `on` and whose intervals (`up`, `down`) intersect.
 
-    The right interval is `up2`, `down2`; rows keep the order of `left`, then of `right`. A merge followed by a filter
-    gives the same, but first pairs every interval of a key with every other.
+    The right interval becomes `up2`, `down2`. Rows keep the order of `left`, then of `right`. A merge followed by a
+    filter gives the same result, but needs memory quadratic in the number of intervals per key.
     """
-    import pandas as pd
+    codes: dict[tuple[object, ...], int] = {}
+    keys = [
+        codes.setdefault(key, len(codes))
+        for frame in (left, right)
+        for key in zip(*(frame[name].tolist() for name in on), strict=True)
+    ]
+    times = np.concatenate([np.column_stack((frame["up"], frame["down"])) for frame in (left, right)]).astype(float)
+    # Ranks in place of times put all keys on one axis, one after the other, without rounding.
+    ranks = np.unique(times.ravel(), return_inverse=True)[1].reshape(-1, 2)
+    left_spans, right_spans = np.split(ranks + times.size * np.array(keys, dtype=np.int64)[:, None], [len(left)])
+    order = np.argsort(right_spans[:, 0], kind="stable")
+    first = np.maximum.accumulate(right_spans[order, 1]).searchsorted(left_spans[:, 0], "left")
+    counts = np.maximum(right_spans[order, 0].searchsorted(left_spans[:, 1], "right") - first, 0)
+    left_rows = np.repeat(np.arange(len(left)), counts)
+    right_rows = order[np.arange(len(left_rows)) + np.repeat(first + counts - np.cumsum(counts), counts)]
+    kept = np.lexsort((right_rows, left_rows))
+    kept = kept[right_spans[right_rows[kept], 1] >= left_spans[left_rows[kept], 0]]
+    joined = left.iloc[left_rows[kept]].reset_index(drop=True)
+    for name in right.columns.drop(on):
+        joined[f"{name}2" if name in left else name] = right[name].to_numpy()[right_rows[kept]]
+    return joined
 
-    both = pd.concat([frame[on].astype(left[on].dtypes) for frame in (left, right)])
-    keys = both.groupby(on, sort=False).ngroup().to_numpy(np.int64)
-    times = np.concatenate([frame[["up", "down"]].to_numpy(float) for frame in (left, right)])
-    # ranks in place of times put all keys on one axis, one after the other, without rounding
-    axis = np.unique(times.ravel(), return_inverse=True)[1].reshape(-1, 2) + times.size * keys[:, None]
-    ours, theirs = axis[: len(left)], axis[len(left) :]
-    order = np.argsort(theirs[:, 0], kind="stable")
-    first = np.maximum.accumulate(theirs[order, 1]).searchsorted(ours[:, 0], "left")
-    counts = np.maximum(theirs[order, 0].searchsorted(ours[:, 1], "right") - first, 0)
-    here = np.repeat(np.arange(len(left)), counts)
-    there = order[np.arange(len(here)) + np.repeat(first + counts - np.cumsum(counts), counts)]
-    kept = np.lexsort((there, here))
-    kept = kept[theirs[there[kept], 1] >= ours[here[kept], 0]]
-    partners = right.drop(columns=on).iloc[there[kept]].reset_index(drop=True)
-    return left.iloc[here[kept]].reset_index(drop=True).join(partners, rsuffix="2")
+
+def intersect(pairs: pd.DataFrame) -> pd.DataFrame:
+    """Replace the two intervals in each row of `overlapping` with their intersection."""
+    up, down = np.maximum(pairs["up"], pairs["up2"]), np.minimum(pairs["down"], pairs["down2"])
+    return pairs.drop(columns=["up2", "down2"]).assign(up=up, down=down)

@@ -1,155 +1,149 @@
-"""The tree under churn: repairs and how long nodes seek, merges, elections, fragments over time.
+"""Statistics of the overlay tree: repairs, merges, elections, link exchanges and fragments over time.
 
-cugola-murphy-picco-mobile-environment, section 5.1.1, is the protocol. How long its users wait, from the loss
-of the radio on, is in outages.py.
+The protocol is that of cugola-murphy-picco-mobile-environment, section 5.1.1.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
-from scipy.sparse import coo_array
-from scipy.sparse.csgraph import connected_components
 
-from roamcast.analysis.metrics.facts import Exchanges
+from roamcast.analysis.metrics.facts import Exchanges, percentiles
+from roamcast.analysis.network.intervals import Tables, iter_rows
 
 MAX_SAMPLES = 1200
-EXCHANGED = "exchanged"  # the reason of a link that closed on purpose, and so was not lost
+SAMPLES_PER_BATCH = 50  # bounds the memory for large networks
+EXCHANGED = "exchanged"  # the reason for a link that was closed on purpose
 _REFUSED = ["busy", "no_path", "refused"]  # outcomes of an exchange that changed nothing
-_SAMPLE = ["t", "hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"]
-
-
-def repairs(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
-    """Per cause and outcome: `count`, and seconds `median`, `p95`, `max`; unended ones as outcome `open`."""
-    seconds = tables["repair_ended"].groupby(["cause", "outcome"])["seconds"]
-    done = pd.DataFrame(
-        {"count": seconds.size(), "median": seconds.quantile(0.5), "p95": seconds.quantile(0.95), "max": seconds.max()}
-    ).reset_index()
-    begun = tables["repair_started"].groupby("cause").size()
-    over = done.groupby("cause")["count"].sum()
-    left = begun.sub(over, fill_value=0)
-    still = [
-        {"cause": cause, "outcome": "open", "count": int(n), "median": np.nan, "p95": np.nan, "max": np.nan}
-        for cause, n in left.items()
-        if n > 0
-    ]
-    whole = pd.concat([done, pd.DataFrame(still)]) if still else done
-    return whole.sort_values(["cause", "count"], ascending=[True, False], ignore_index=True)
-
-
-def seeking_times(tables: dict[str, pd.DataFrame]) -> np.ndarray:
-    """Percentiles 0, 1, .. 100 of the seconds from noticing a lost link until joined; empty if none."""
-    ended = tables["repair_ended"]
-    joined = ended.loc[(ended["cause"] == "repair") & (ended["outcome"] == "joined"), "seconds"].to_numpy(float)
-    return np.percentile(joined, np.arange(101)) if len(joined) else np.array([])
 
 
 class LinkChanges(NamedTuple):
-    gained: int  # links
-    lost: dict[str, int]  # links by the reason that the first of their ends gave, most first
+    """Counts of tree links and elections."""
+
+    gained: int
+    lost: dict[str, int]  # by the reason at the end that closed first, in descending order
     elections: int
 
     @property
     def broken(self) -> int:
-        return sum(n for reason, n in self.lost.items() if reason != EXCHANGED)
+        """The number of links that were lost and not exchanged."""
+        return sum(count for reason, count in self.lost.items() if reason != EXCHANGED)
 
 
-def _first_ends(lost: pd.DataFrame) -> pd.DataFrame:
-    """The first record `link_lost` of each link."""
-    return lost.sort_values(["t", "line"]).drop_duplicates("link")
-
-
-def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
-    first = _first_ends(tables["link_lost"])
-    lost = first.groupby("reason").size().sort_values(ascending=False, kind="stable")
-    return LinkChanges(
-        tables["link_gained"]["link"].nunique(),
-        {reason: int(n) for reason, n in lost.items()},
-        int((tables["repair_ended"]["outcome"] == "elected").sum()),
+def link_changes(tables: Tables, since: float = -np.inf) -> LinkChanges:
+    """Count the changes after `since` (s)."""
+    gained, lost, ended = (
+        records[records["t"] > since]
+        for records in (tables["link_gained"], first_closings(tables["link_lost"]), tables["repair_ended"])
     )
+    reasons = dict(Counter(sorted(lost["reason"])).most_common())
+    return LinkChanges(gained["link"].nunique(), reasons, int((ended["outcome"] == "elected").sum()))
 
 
-def exchanges(ended: pd.DataFrame, started: int, possible: bool) -> Exchanges | None:
-    """From the counted records `exchange_ended` (portion.COUNTED); None for a run in which none was `possible`."""
-    if ended.empty:
-        return Exchanges(0, 0, 0, 0.0, 0, 0.0, started) if possible or started else None
-    own = ended[ended["initiator"]]
-    done, refused = own["outcome"] == "done", own["outcome"].isin(_REFUSED)
-    return Exchanges(
-        int(own.loc[done, "n"].sum()),
-        int(own.loc[refused, "n"].sum()),
-        int(own.loc[~done & ~refused, "n"].sum()),
-        float(own.loc[done, "seconds"].sum()),
-        int(ended["queued"].sum()),
-        float(ended["queued_seconds"].sum()),
-        max(started - int(own["n"].sum()), 0),
-    )
+def first_closings(link_lost: pd.DataFrame) -> pd.DataFrame:
+    """Return the first `link_lost` record of each link."""
+    return link_lost.sort_values(["t", "line"]).drop_duplicates("link")
 
 
-def over_time(lives: pd.DataFrame, contacts: pd.DataFrame, links: pd.DataFrame, end: float, hosts: int) -> pd.DataFrame:
-    """The network's shape, sampled every second (at most 1200 times in a run).
+def repairs(tables: Tables) -> pd.DataFrame:
+    """Return `count` and the durations `median`, `p95` and `max` (s) by `cause` and `outcome`.
 
-    `t`, `hosts` up, radio `partitions` and tree `fragments` (single hosts count), `cycles` (links too
-    many for a forest), and pairs of hosts connected by radio (`radio_pairs`) and, of these, by tree.
+    Repairs that never ended have the outcome "open".
     """
-    living, radio, tree = _Spans(lives, ["node"]), _Spans(contacts, ["i", "j"]), _Spans(links, ["i", "j"])
-    return pd.DataFrame(
-        [_shape(t, living.at(t)[:, 0], radio.at(t), tree.at(t), hosts) for t in _instants(end)],
-        columns=_SAMPLE,
+    ended = tables["repair_ended"]
+    rows = [
+        (cause, outcome, len(seconds), *np.percentile(seconds, [50, 95, 100]))
+        for (cause, outcome), seconds in ended.groupby(["cause", "outcome"])["seconds"]
+    ]
+    unfinished = Counter(tables["repair_started"]["cause"]) - Counter(ended["cause"])
+    rows += [(cause, "open", count, np.nan, np.nan, np.nan) for cause, count in unfinished.items()]
+    rows.sort(key=lambda row: (row[0], -row[2]))
+    return pd.DataFrame(rows, columns=["cause", "outcome", "count", "median", "p95", "max"])
+
+
+def count_joins(repairs: pd.DataFrame, cause: str) -> int:
+    """Return how many of the `repairs` with this cause ("repair" or "merge") ended by joining a tree."""
+    return int(repairs.loc[(repairs["cause"] == cause) & (repairs["outcome"] == "joined"), "count"].sum())
+
+
+def seeking_times(tables: Tables) -> np.ndarray:
+    """Return the percentiles 0 to 100 of the time (s) from noticing a lost link until joining; empty if none."""
+    ended = iter_rows(tables["repair_ended"], "cause", "outcome", "seconds")
+    times = percentiles(np.array([seconds for *result, seconds in ended if result == ["repair", "joined"]]))
+    return np.array([]) if times is None else times
+
+
+def exchange_facts(ended: pd.DataFrame, started: int, enabled: bool) -> Exchanges | None:
+    """Summarize the grouped `exchange_ended` records, whose counts are in `n`. None if exchanges cannot occur."""
+    if ended.empty:
+        return Exchanges(0, 0, 0, 0.0, 0, 0.0, started) if enabled or started else None
+    attempts = ended[ended["initiator"]]
+    done, refused = attempts["outcome"] == "done", attempts["outcome"].isin(_REFUSED)
+    return Exchanges(
+        done=int(attempts.loc[done, "n"].sum()),
+        refused=int(attempts.loc[refused, "n"].sum()),
+        fell_back=int(attempts.loc[~done & ~refused, "n"].sum()),
+        seconds=float(attempts.loc[done, "seconds"].sum()),
+        queued=int(ended["queued"].sum()),
+        queued_seconds=float(ended["queued_seconds"].sum()),
+        unfinished=max(started - int(attempts["n"].sum()), 0),
     )
 
 
-def _instants(end: float) -> np.ndarray:
-    """When to sample (s). Equal steps of many seconds would keep hitting the same point of a trace's slots, so each
-    sample moves within its step, by the golden ratio."""
+def sample_shape(
+    uptime: pd.DataFrame, contacts: pd.DataFrame, links: pd.DataFrame, end: float, hosts: int
+) -> pd.DataFrame:
+    """Sample the network every second until `end` (s), but at most MAX_SAMPLES times. Host ids are below `hosts`.
+
+    Columns: `t`, `hosts` that were up, radio `partitions` and tree `fragments` (single hosts count), `cycles` (links
+    beyond those of a forest), `radio_pairs` (of hosts connected by radio) and `tree_pairs` (those also in one tree).
+    """
+    rows = []
+    times = _sample_times(end)
+    for offset in range(0, len(times), SAMPLES_PER_BATCH):
+        batch = times[offset : offset + SAMPLES_PER_BATCH]
+        running = np.zeros((len(batch), hosts), dtype=bool)
+        samples, active = _active(uptime, batch)
+        running[samples, uptime["node"].to_numpy(np.int64)[active]] = True
+        partitions, _ = _components(contacts, batch, hosts)
+        fragments, link_counts = _components(links, batch, hosts)
+        for t, up, partition, fragment, link_count in zip(
+            batch, running, partitions, fragments, link_counts, strict=True
+        ):
+            cycles = link_count - (hosts - len(set(fragment.tolist())))
+            radio, tree = partition[up].tolist(), fragment[up].tolist()
+            sizes = Counter(radio).values(), Counter(zip(radio, tree, strict=True)).values()
+            pairs = [sum(size * (size - 1) // 2 for size in group) for group in sizes]
+            rows.append((t, len(radio), len(set(radio)), len(set(tree)), cycles, *pairs))
+    return pd.DataFrame(rows, columns=["t", "hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"])
+
+
+def _sample_times(end: float) -> np.ndarray:
     if end <= MAX_SAMPLES:
         return np.arange(0.5, end)
+    # Long equal steps would alias with a trace's time slots, so the golden ratio shifts each sample within its step.
     steps = np.arange(MAX_SAMPLES)
     return np.asarray((steps + (0.5 + steps * (5**0.5 - 1) / 2) % 1) * end / MAX_SAMPLES)
 
 
-class _Spans:
-    """Intervals to be asked for those of a moment."""
-
-    def __init__(self, frame: pd.DataFrame, keys: list[str]) -> None:
-        self._keys: np.ndarray = frame[keys].to_numpy(dtype=np.int64)
-        self._up, self._down = frame["up"].to_numpy(float), frame["down"].to_numpy(float)
-
-    def at(self, t: float) -> np.ndarray:
-        """Their keys, of shape (n, number of keys)."""
-        there: np.ndarray = self._keys[(self._up <= t) & (self._down > t)]
-        return there
+def _active(intervals: pd.DataFrame, times: np.ndarray) -> tuple[np.ndarray, ...]:
+    """Return the index arrays (sample, row) of all combinations with up <= time < down."""
+    up, down = intervals["up"].to_numpy(float), intervals["down"].to_numpy(float)
+    return np.nonzero((up <= times[:, None]) & (times[:, None] < down))
 
 
-def _shape(
-    t: float, living: np.ndarray, contacts: np.ndarray, links: np.ndarray, hosts: int
-) -> tuple[float, int, int, int, int, int, int]:
-    up = np.zeros(hosts, dtype=bool)
-    up[living] = True
-    partition, _ = _parts(contacts, hosts)
-    fragment, edges = _parts(links, hosts)
-    partitions, fragments = len(np.unique(partition[up])), len(np.unique(fragment[up]))
-    both = partition[up] * np.int64(hosts) + fragment[up]
-    return (
-        t,
-        int(up.sum()),
-        partitions,
-        fragments,
-        edges - (hosts - len(np.unique(fragment))),
-        _pairs(partition[up]),
-        _pairs(both),
-    )
+def _components(links: pd.DataFrame, times: np.ndarray, hosts: int) -> tuple[np.ndarray, np.ndarray]:
+    """Return the component labels (times, hosts) and the numbers of distinct edges (times,).
 
+    One graph holds a copy of all hosts for each time, because a call of SciPy costs more than a small search.
+    """
+    from scipy.sparse import csgraph, csr_array  # slow to import, and `--measure` never gets here
 
-def _parts(edges: np.ndarray, hosts: int) -> tuple[np.ndarray, int]:
-    """Component of each host, and the number of distinct edges."""
-    pairs = np.unique(edges, axis=0)
-    graph = coo_array((np.ones(len(pairs)), (pairs[:, 0], pairs[:, 1])), shape=(hosts, hosts))
-    return connected_components(graph, directed=False)[1].astype(np.int64), len(pairs)
-
-
-def _pairs(labels: np.ndarray) -> int:
-    sizes = np.unique(labels, return_counts=True)[1]
-    return int((sizes * (sizes - 1) // 2).sum())
+    samples, rows = _active(links, times)
+    i, j = (samples * hosts + links[end].to_numpy(np.int64)[rows] for end in "ij")
+    graph = csr_array((np.ones(len(rows)), (i, j)), shape=(len(times) * hosts,) * 2)
+    labels = csgraph.connected_components(graph, directed=False)[1]
+    return labels.reshape(len(times), hosts), np.diff(graph.indptr[hosts * np.arange(len(times) + 1)])

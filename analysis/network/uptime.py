@@ -1,104 +1,117 @@
-"""Where lives ended of which no record says so: a plug was pulled, a disk was full, a process was killed.
+"""Host uptime: measured churn, and incarnations or record files that end without a stop record.
 
-Such a life is taken to have ended with its last record. It is over at the latest when the host starts again; and
-where a run did not come to an end of its own, or nobody knows its end, as in a field, also without that. A world
-that tells of its hosts (`host_up`, `host_down`) knows better, as long as it lived itself.
+After a power cut, a full disk or a kill, an incarnation is taken to end with its last record. The world's `host_down`
+records take precedence where they exist.
 """
 
 from __future__ import annotations
 
 import math
+from collections import defaultdict
+from itertools import zip_longest
+from typing import TYPE_CHECKING
 
 import pandas as pd
 
-from roamcast.analysis.io.ingest import Ingest
-from roamcast.analysis.io.run import Run
+from roamcast.analysis.metrics.facts import Churn
+from roamcast.analysis.network.intervals import iter_rows
 
-HOLE = 3.0  # of these intervals between two such reports: some are missing, or the host stood still
-QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
-CUT = ["node", "epoch", "t", "back"]
+if TYPE_CHECKING:
+    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.run import Run
 
-
-def cut_short(run: Run, found: Ingest) -> pd.DataFrame:
-    """`node`, `epoch`, `t` (s: the last record of a life without an end), `back` (when the host's next life began, or
-    nan)."""
-    told = found.counts.get("host_up", 0) > 0
-    kept = run.in_order and run.world != "field"  # then what lives at the end lives until the run's
-    if told and kept or not found.counts.get("node_started"):
-        return pd.DataFrame(columns=CUT).astype({"node": "int64", "epoch": "int64", "t": float, "back": float})
-    tables = found.tables
-    marks = pd.concat([tables["node_started"].assign(starts=True), tables["node_stopped"].assign(starts=False)])
-    marks = marks[["node", "t", "line", "epoch", "starts"]].sort_values(["node", "line"], ignore_index=True)
-    marks = marks.merge(
-        _downs(tables) if told else pd.DataFrame({"node": marks["node"].unique(), "downed": -1.0}), how="left"
-    )
-    after = marks.groupby("node")[["starts", "t", "line"]].shift(-1)
-    last = after["starts"].isna()
-    over = marks["downed"] >= marks["t"]  # the world told of its end
-    cut = marks["starts"] & ~over & (last & (not kept) | (after["starts"].eq(True) & (not told)))
-    spans = marks[cut].assign(back=after["t"][cut], until=after["line"][cut])
-    if spans.empty:
-        return spans.assign(t=0.0)[CUT]
-    ends = _last_records(spans, found.segments)
-    spans = spans.assign(
-        t=[
-            min(ends[node, line], back) if back == back else ends[node, line]
-            for node, line, back in zip(spans["node"], spans["line"], spans["back"], strict=True)
-        ]
-    )
-    return spans[CUT].reset_index(drop=True)
+MAX_GAP = 3.0  # report intervals between two traffic records, beyond which records are missing or the host stalled
+MAX_FINAL_GAP = 2.0  # report intervals between a node's last record and its stop
+_TRUNCATED = {"node": "int64", "epoch": "int64", "t": "float64", "back": "float64"}
 
 
-def _downs(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
-    """`node`, `downed`: when the world took the host down last, s."""
-    return (
-        tables["host_down"].groupby("host", as_index=False)["t"].max().rename(columns={"host": "node", "t": "downed"})
+def total_uptime(uptime: pd.DataFrame, start: float, end: float) -> float:
+    """Return the total length (s) of the intervals (`up`, `down`) between `start` and `end`."""
+    return float((uptime["down"].clip(start, end) - uptime["up"].clip(start, end)).sum())
+
+
+def measure_churn(
+    uptime: pd.DataFrame, contacts: pd.DataFrame | None, hosts: int, window: tuple[float, float]
+) -> Churn:
+    """Count the departures and link breaks within the measurement `window` (s).
+
+    `uptime` and `contacts` have the columns `up` and `down` (s). `contacts` is None if radio links were not recorded.
+    The window's edges are excluded, because all intervals end with the run.
+    """
+    start, end = window
+
+    def count_ends(intervals: pd.DataFrame) -> int:
+        return int(intervals["down"].between(start, end, inclusive="neither").sum())
+
+    return Churn(
+        departures=count_ends(uptime),
+        link_breaks=math.nan if contacts is None else count_ends(contacts),
+        uptime=total_uptime(uptime, start, end),
+        host_seconds=hosts * (end - start),
     )
 
 
-def _last_records(spans: pd.DataFrame, segments: pd.DataFrame) -> dict[tuple[int, tuple[int, int]], float]:
-    """(node, first line) of each span -> the time of its last record. Spans go by lines: times of two lives may
-    overlap."""
-    of = {node: list(zip(own["line"], own["last"], strict=True)) for node, own in segments.groupby("node")}
+def records_complete(run: Run) -> bool:
+    """Return whether the nodes ran until the run's end and flushed their records. A field run cannot promise that."""
+    return run.in_order and run.world != "field"
+
+
+def truncated_incarnations(run: Run, records: Ingest) -> pd.DataFrame:
+    """Return the incarnations whose stop was not recorded.
+
+    Columns: `node`, `epoch`, `t` (s, the last record) and `back` (s, the host's next start, or NaN).
+    """
+    tables = records.tables
+    last_down = dict(sorted(iter_rows(tables["host_down"], "host", "t")))
+    changes, segments = defaultdict(list), defaultdict(list)
+    for kind in ("node_started", "node_stopped"):
+        for node, line, t, epoch in iter_rows(tables[kind], "node", "line", "t", "epoch"):
+            changes[node].append((line, t, epoch, kind == "node_started"))
+    for node, line, last in iter_rows(records.segments, "node", "line", "last"):
+        segments[node].append((line, last))
+    rows = []
+    for node, own in sorted(changes.items()):
+        own.sort()  # by line, because the times of two incarnations may overlap
+        for (start_line, t, epoch, starts), following in zip_longest(own, own[1:]):
+            if not starts or last_down.get(node, -1.0) >= t:
+                continue
+            if following is None:
+                if not records_complete(run):
+                    last = max(last for line, last in segments[node] if start_line <= line)
+                    rows.append((node, epoch, last, math.nan))
+                continue
+            next_line, next_time, _, restarts = following
+            if restarts and tables["host_up"].empty:
+                last = max(last for line, last in segments[node] if start_line <= line < next_line)
+                rows.append((node, epoch, min(last, next_time), next_time))
+    return pd.DataFrame(rows, columns=list(_TRUNCATED)).astype(_TRUNCATED)
+
+
+def truncated_logs(run: Run, records: Ingest, uptime: pd.DataFrame, truncated: pd.DataFrame) -> dict[int, float]:
+    """Return the time (s) of the last record of each host that kept running long after it.
+
+    `truncated` is from `truncated_incarnations`.
+    """
+    stopped = dict(sorted(iter_rows(uptime, "node", "down")))
+    tolerance = MAX_FINAL_GAP * traffic_interval(run)
     return {
-        (span.node, span.line): max(
-            last
-            for line, last in of[span.node]
-            if span.line <= line and not (isinstance(span.until, tuple) and line >= span.until)
-        )
-        for span in spans.itertuples()
+        host: records.lasts[host]
+        for host in sorted(reporting_hosts(run, records) - set(truncated["node"]))
+        if records.lasts[host] < min(stopped.get(host, 0.0), run.ended) - tolerance
     }
 
 
-def broken_off(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> dict[int, float]:
-    """Host that lived on -> when its records end (s), where it would have reported its traffic later."""
-    ended = lives.groupby("node")["down"].max().to_dict()
-    return {
-        host: found.lasts[host]
-        for host in sorted(_reporting(run, found) - set(cut["node"]))
-        if found.lasts[host] < min(ended.get(host, 0.0), run.ended) - _quiet(run)
-    }
-
-
-def _reporting(run: Run, found: Ingest) -> set[int]:
-    """Hosts that report their traffic."""
-    return set(found.nodes) - set(found.untold.get("traffic", ())) - set(run.roaming)
-
-
-def pause(run: Run) -> float:
-    """s between two reports of a host on its traffic beyond which some are missing."""
-    return (
-        math.inf if run.world == "field" else HOLE * traffic_interval(run) + 1.0
-    )  # of a field `roamcast collect` has looked
-
-
-def _quiet(run: Run) -> float:
-    """s that a living node may be without a record at the end."""
-    return QUIET * traffic_interval(run)
+def reporting_hosts(run: Run, records: Ingest) -> set[int]:
+    """Return the hosts that write traffic records regularly."""
+    return set(records.nodes) - set(records.untold.get("traffic", ())) - set(run.roaming)
 
 
 def traffic_interval(run: Run) -> float:
-    """s between two reports of a host: it has something to report when it has sent a beacon."""
+    """Return the time (s) between a host's traffic records. An idle host reports only after sending a beacon."""
     node = run.scenario.get("node", {})
-    given = [node.get(key) for key in ("traffic_interval", "hello_interval")]
-    return max([float(value) for value in given if isinstance(value, int | float) and 0 < value <= 3600], default=1.0)
+    return max((float(node[key]) for key in ("traffic_interval", "hello_interval") if node.get(key)), default=1.0)
+
+
+def max_report_gap(run: Run) -> float:
+    """Return the longest normal time (s) between traffic records. `roamcast collect` has checked field runs already."""
+    return math.inf if run.world == "field" else MAX_GAP * traffic_interval(run) + 1.0

@@ -9,7 +9,7 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from roamcast.analysis.delivery.loss_causes import WITHOUT_RADIO
+from roamcast.analysis.delivery.reasons import WITHOUT_RADIO
 from roamcast.analysis.quality.incidents import check_incidents
 from roamcast.analysis.quality.messages import enumerate_briefly, list_names
 from roamcast.analysis.quality.records import check_coverage, check_lines
@@ -40,7 +40,9 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *_check_outsiders(result),
         *_check_versions(result),
         *_check_counts(
-            _count(result, "expected"), _count(result, "impossible") if run.radio_known else 0, result.totals["twice"]
+            _count(result, "expected"),
+            _count(result, "impossible") if run.radio_known else 0,
+            result.totals["published_twice"],
         ),
         *_check_deliveries(result),
         *_check_latencies(result),
@@ -132,7 +134,7 @@ def check_corruptions(
 def _describe(episode: Episode) -> str:
     first, last = f"{episode.first:.1f}", f"{episode.last:.1f}"
     period = f"at {last} s" if first == last else f"from {first} to {last} s (times count from the last injection)"
-    text = f"{episode.name} {period}: {episode.verdict}: {episode.says}"
+    text = f"{episode.name} {period}: {episode.verdict}: {episode.explanation}"
     if episode.tables >= 0 and math.isnan(episode.deliveries):
         text += "; deliveries were not judged outside run.window"
     return text
@@ -161,7 +163,7 @@ def _check_counts(expected: int, beyond_bound: int, republished: int) -> Iterato
 
 
 def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
-    if repeated := result.totals["across_lives"]:
+    if repeated := result.totals["repeats_after_restart"]:
         message = (
             f"{repeated:,} deliveries that count as twice came after their host had restarted: a node does not "
             "remember its deliveries across a restart"

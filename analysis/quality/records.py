@@ -145,7 +145,7 @@ def _check_early_ends(result: RunResult) -> Iterator[Diagnostic]:
             "count as up until the end"
         )
         yield Diagnostic("truncated-records", "", message)
-    if not run.treeless and (ends := uptime.broken_off(run, records, result.lives, result.truncated)):
+    if not run.treeless and (ends := uptime.truncated_logs(run, records, result.lives, result.truncated)):
         stops = result.lives.groupby("node")["down"].max()
         hosts = enumerate_briefly(_describe_end(host, end, stops[host]) for host, end in ends.items())
         message = (

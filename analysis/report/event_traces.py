@@ -16,9 +16,9 @@ import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.delivery.loss_causes import REASONS, WITHOUT_RADIO
+from roamcast.analysis.delivery.reasons import REASONS, WITHOUT_RADIO
 from roamcast.analysis.network import roaming
-from roamcast.analysis.network.fragments import Forest
+from roamcast.analysis.network.forest import Forest
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
@@ -157,11 +157,8 @@ def _arrivals(records: _Records) -> list[tuple[float, int, str | None]]:
 
 
 def _describe_losses(lost: list[dict[str, Any]], forest: Forest | None) -> Iterator[dict[str, Any]]:
-    event, paths = None, {}
     for loss in lost:
-        if forest is not None and loss["event"] != event:
-            event, paths = loss["event"], forest.paths(loss["source"], loss["published"])
-        path = paths.get(loss["node"])
+        path = None if forest is None else forest.path(loss["source"], loss["node"], loss["published"])
         yield {key: loss[key] for key in ("event", "node", "client", "reason", "detail", "near", "far")} | {
             "t": _ticks(loss["published"]),
             "path": None if path is None else [loss["source"], *(int(hop.far) for hop in path)],

@@ -9,11 +9,11 @@ import numpy as np
 import pandas as pd
 
 from roamcast.analysis.metrics import recovery
-from roamcast.analysis.metrics.collect import delivered
+from roamcast.analysis.metrics.aggregate import delivery_facts
 from roamcast.analysis.metrics.facts import Sent, share
 from roamcast.analysis.metrics.registry import METRICS, numbers
 from roamcast.analysis.network import roaming
-from roamcast.analysis.network.outages import WAITED, survival
+from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.report import charts, run_details
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
@@ -98,7 +98,7 @@ def _draw_charts(result: RunResult) -> dict[str, charts.Chart]:
         drawn["shape"] = charts.fragments(result.shape, run.radio_known)
     if len(result.seeking_times):
         drawn["seeking"] = charts.seeking_times(result.seeking_times)
-    outages = result.outages[result.outages["outcome"].isin(WAITED)].sort_values("seconds")
+    outages = result.outages[result.outages["outcome"].isin(REPAIRABLE)].sort_values("seconds")
     if len(outages):
         durations = outages["seconds"].to_numpy(float)
         drawn["outages"] = charts.outages(durations, survival(durations, (outages["outcome"] == "joined").to_numpy()))
@@ -127,6 +127,6 @@ def _overhead_rows(result: RunResult, sent: pd.DataFrame) -> list[dict[str, Any]
 
 def _delivery_rows(run: Run, counts: pd.DataFrame, key: str, names: Mapping[int, str]) -> list[dict[str, Any]]:
     return [
-        {**numbers(delivered(row, run.radio_known)), "name": names.get(row[key], row[key])}
+        {**numbers(delivery_facts(row, run.radio_known)), "name": names.get(row[key], row[key])}
         for row in counts.dropna(subset=key).to_dict("records")
     ]

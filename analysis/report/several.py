@@ -211,14 +211,14 @@ def _parts(entry: Entry) -> aggregate.Breakdown | None:
     try:
         window = json.loads((entry.folder / "summary.json").read_text())["window"]
         files = sorted((entry.folder / "tables" / "outcomes.parquet").iterdir())
-        counts = [aggregate.count(pq.read_table(file), tuple(window)) for file in files]
+        counts = [aggregate.partial_counts(pq.read_table(file), tuple(window)) for file in files]
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise AnalysisError(f"{entry.folder}: its tables cannot be read ({error}); analyse it again") from None
     if not counts:
         return None
-    whole = {way: aggregate.together(way, [part[way] for part in counts]) for way in aggregate.WAYS}
-    check_outcomes(entry.folder, int(whole["node"]["expected"].sum()))
-    return aggregate.breakdown(whole, tuple(window))
+    breakdown = aggregate.merge_counts(counts, tuple(window))
+    check_outcomes(entry.folder, int(breakdown.nodes["expected"].sum()))
+    return breakdown
 
 
 def _link(entry: Entry, folder: Path) -> str:

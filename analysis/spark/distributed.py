@@ -57,14 +57,14 @@ def analyse_large_run(
         from roamcast.analysis.io.ingest import parse_splits
         from roamcast.analysis.network import uptime
 
-        yield 0, parse_splits(partitions[part], tables, part, uptime.pause(run))
+        yield 0, parse_splits(partitions[part], tables, part, uptime.max_report_gap(run))
 
     def build_network(_: int, summaries: list[Any]) -> Any:
         from roamcast.analysis import stages
         from roamcast.analysis.io.ingest import merge_partitions
         from roamcast.analysis.network import uptime
 
-        ingest = merge_partitions(partitions, summaries, tables, uptime.pause(run))
+        ingest = merge_partitions(partitions, summaries, tables, uptime.max_report_gap(run))
         digest = _save_network(network_file, stages.build_network(run, ingest, tables))
         return digest, *stages.plan_buckets(ingest, tables, bucket_records or stages.BUCKET_RECORDS)
 

@@ -1,6 +1,6 @@
-"""Compares sets of filters by what they match, so that a cover or a merger equals the filters that it stands for.
+"""Compares sets of filters by the events that they match, so that a cover or merger equals the filters it replaces.
 
-A probe is a made-up event. Each filter contributes probes at and around the values that it and other filters mention.
+A probe is a synthetic event. Each filter contributes probes at and around the values that it and other filters mention.
 A set of probes is an integer with one bit per probe.
 """
 
@@ -8,64 +8,62 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
 
-from roamcast.analysis.delivery.constraints import Filters, matches
+from roamcast.analysis.delivery.matching import Attributes, Constraints, FilterIndex, Value
 
-BORROWED = 32  # values of other filters that are tried for each attribute of a filter, roughly
+MAX_SHARED_VALUES = 32  # values from other filters that are tried for each attribute
 
-Constraints = list[dict[str, Any]]  # a filter, as records have it
-Value = tuple[str, Any]  # the type (n, s, b or x) and the value
-Probe = frozenset[tuple[str, Value]]
+Probe = frozenset[tuple[str, Value]]  # bytes stay in hex
 
 
-def matched(filters: Mapping[str, Constraints], pairs: Iterable[tuple[str, str]] = ()) -> dict[str, int]:
-    """The probes that each filter matches, by its hash; 0 for a filter for which no matching event was found.
+def probe_sets(filters: Mapping[str, Constraints], pairs: Iterable[tuple[str, str]] = ()) -> dict[str, int]:
+    """Return the probes that each filter matches, by hash; 0 if no matching event was found.
 
-    `pairs`: hashes of filters whose overlap needs probes of its own.
+    `pairs` holds the hashes of filters whose intersection needs probes of its own.
     """
     mentioned: dict[str, set[Value]] = {}
     for constraints in filters.values():
-        for one in constraints:
-            mentioned.setdefault(one["name"], set()).update(_around([one]))
-    borrowed = {name: sorted(values)[:: 1 + len(values) // BORROWED] for name, values in mentioned.items()}
-    probes = {probe for constraints in filters.values() for probe in _probes(constraints, borrowed)}
-    probes.update(probe for one, other in pairs for probe in _probes([*filters[one], *filters[other]], {}))
-    index, found = Filters(dict(filters)), dict.fromkeys(filters, 0)
+        for constraint in constraints:
+            mentioned.setdefault(constraint["name"], set()).update(_boundary_values([constraint]))
+    shared = {name: sorted(values)[:: 1 + len(values) // MAX_SHARED_VALUES] for name, values in mentioned.items()}
+    probes = {probe for constraints in filters.values() for probe in _probes(constraints, shared)}
+    probes.update(probe for first, second in pairs for probe in _probes([*filters[first], *filters[second]], {}))
+    index, sets = FilterIndex(filters), dict.fromkeys(filters, 0)
     for bit, probe in enumerate(probes):
-        for key in index.matching(_attributes(probe)):
-            found[key] |= 1 << bit
-    return found
+        for hash_ in index.matching(_attributes(probe)):
+            sets[hash_] |= 1 << bit
+    return sets
 
 
-def _probes(constraints: Constraints, borrowed: Mapping[str, list[Value]]) -> Iterator[Probe]:
-    """Events that match the filter: a first one, and its variations in one attribute at a time."""
-    fitting = {}
-    for name in {one["name"] for one in constraints}:
-        own = [one for one in constraints if one["name"] == name]
-        tried = [*_around(own), *borrowed.get(name, ())]
-        fitting[name] = [value for value in tried if matches(_attributes([(name, value)]), own)]
-    if all(fitting.values()):
-        first = {name: values[0] for name, values in fitting.items()}
-        yield frozenset(first.items())
-        yield from (frozenset({**first, name: value}.items()) for name, values in fitting.items() for value in values)
+def _probes(constraints: Constraints, shared: Mapping[str, list[Value]]) -> Iterator[Probe]:
+    """Yield an event that matches the filter, and its variations in one attribute at a time."""
+    accepted = {}
+    for name in {constraint["name"] for constraint in constraints}:
+        relevant = [constraint for constraint in constraints if constraint["name"] == name]
+        index, candidates = FilterIndex({name: relevant}), [*_boundary_values(relevant), *shared.get(name, ())]
+        accepted[name] = [value for value in candidates if index.matching(_attributes([(name, value)]))]
+    if all(accepted.values()):
+        base = {name: values[0] for name, values in accepted.items()}
+        yield frozenset(base.items())
+        yield from (frozenset({**base, name: value}.items()) for name, values in accepted.items() for value in values)
 
 
-def _around(constraints: Constraints) -> Iterator[Value]:
-    """The values in one attribute's constraints, their neighbors, and a text made of all their patterns."""
-    ordered = sorted(constraints, key=lambda one: {"prefix": -1, "suffix": 1}.get(one["op"], 0))
-    values = [pair for one in ordered for value in one["values"] for pair in value.items() if pair[1] is not None]
-    for kind, value in values:
-        if kind == "n":
-            near: list[object] = [math.nextafter(value, -math.inf), math.nextafter(value, math.inf)]
-        elif kind == "b":
-            near = [not value]
+def _boundary_values(constraints: Constraints) -> Iterator[Value]:
+    """Yield the operands of one attribute's constraints, their neighbors, and the concatenation of all patterns."""
+    ordered = sorted(constraints, key=lambda constraint: {"prefix": -1, "suffix": 1}.get(constraint["op"], 0))
+    operands = [operand for constraint in ordered for operand in constraint["values"]]
+    values = [(type_, value) for operand in operands for type_, value in operand.items() if value is not None]
+    for type_, value in values:
+        if type_ == "n":
+            neighbors: list[object] = [math.nextafter(value, -math.inf), math.nextafter(value, math.inf)]
+        elif type_ == "b":
+            neighbors = [not value]
         else:  # "00" is valid as text and as hex
-            near = ["", value + "00", "00" + value]
-        yield from ((kind, one) for one in (value, *near))
-    for text in "sx":
-        yield text, "".join(value for kind, value in values if kind == text)
+            neighbors = ["", value + "00", "00" + value]
+        yield from ((type_, candidate) for candidate in (value, *neighbors))
+    for text_type in "sx":
+        yield text_type, "".join(value for type_, value in values if type_ == text_type)
 
 
-def _attributes(probe: Iterable[tuple[str, Value]]) -> list[dict[str, Any]]:
-    return [{"name": name, "value": {kind: value}} for name, (kind, value) in probe]
+def _attributes(probe: Iterable[tuple[str, Value]]) -> Attributes:
+    return [{"name": name, "value": {type_: value}} for name, (type_, value) in probe]

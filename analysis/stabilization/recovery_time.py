@@ -1,4 +1,4 @@
-"""How long tables and deliveries took to be right again after corruption, compared with the strategy's bound.
+"""Measures the recovery time after corruption, and compares it with the strategy's stabilization bound.
 
 jaeger-self-managing-thesis, definition 6. As in the thesis, time counts from the last fault.
 """
@@ -12,105 +12,116 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from roamcast.analysis.delivery.loss_causes import SPREAD
+from roamcast.analysis.delivery.loss_causes import PROPAGATION_TIME
 from roamcast.analysis.io.ingest import Ingest
 from roamcast.analysis.io.run import Run, some
 from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network.intervals import Intervals
 from roamcast.analysis.stabilization import probes
 from roamcast.analysis.stabilization.routing import Routing
-from roamcast.analysis.stabilization.table_audit import Flaw, Gaps, flaws
+from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError, find_errors
 from roamcast.node.schema import config, stabilization
 from roamcast.node.schema.record_values import TABLE_POLL
 from roamcast.topologies.validation.stabilization import why_unmeasurable
 
-TOGETHER = 1.0  # s; faults that follow each other this closely are judged as one
-MOST_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time
-MOST_PAIRS = 10_000  # of a distinct subscription and a distinct advertisement
+EPISODE_GAP = 1.0  # s; faults that follow each other this closely form one episode
+MAX_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time
+MAX_PAIRS = 10_000  # of a distinct subscription and a distinct advertisement
 LATENT = {"flags", "clocks"}  # their damage shows in the tables only later
-HEALED, LATE, NEVER, UNJUDGED, HARMLESS = "healed", "BOUND EXCEEDED", "never healed", "cannot be judged", "no effect"
+HEALED, LATE, NEVER, INCONCLUSIVE, HARMLESS = (
+    "healed",
+    "BOUND EXCEEDED",
+    "never healed",
+    "cannot be judged",
+    "no effect",
+)
 
 
 class Audit(NamedTuple):
-    """What the recorded tables show."""
+    """The errors in the recorded tables of one run."""
 
-    obstacle: str | None  # why they cannot be judged
-    flaws: Sequence[Flaw] = ()
-    gaps: Gaps | None = None
+    skip_reason: str | None  # why the tables could not be checked
+    errors: Sequence[TableError] = ()
+    missing_routes: MissingRoutes | None = None
     bound: stabilization.Bound | None = None
     downs: Sequence[float] = ()  # when hosts and tree links went down (s)
 
 
 class Episode(NamedTuple):
-    """One fault, or several that overlap, and what came of it. Times are in s, and nan where unknown."""
+    """One fault, or several that overlap, with the verdict. Times are in s, and NaN if unknown."""
 
     name: str
-    what: list[str]
+    what: list[str]  # the kinds of state that were corrupted
     hosts: int
     changes: int
-    first: float  # injection
+    first: float  # the first injection
     last: float
-    verdict: str = UNJUDGED
-    says: str = ""
-    tables: float = math.nan  # from `last` until every table was right
+    verdict: str = INCONCLUSIVE
+    explanation: str = ""
+    tables: float = math.nan  # from `last` until all tables were correct
     deliveries: float = math.nan  # from `last` until the last delivery that went wrong
 
 
-def audit(run: Run, found: Ingest, spans: Intervals) -> Audit:
-    """Compare the recorded tables with the right ones."""
-    tables, defaults = found.tables, config.defaults()
+def audit_tables(run: Run, records: Ingest, intervals: Intervals) -> Audit:
+    """Compare the recorded tables with the correct ones."""
+    tables = records.tables
     if tables["corrupted"].empty:
         return Audit("nothing was corrupted")
-    node = defaults | run.scenario.get("node", {})
-    if any(
-        isinstance(value, float | int) and not isinstance(node[key], float | int) for key, value in defaults.items()
-    ):
-        return Audit("[node] in scenario.toml is damaged")
-    filters = {one["hash"]: one["constraints"] for added in tables["table_changed"]["added"] for one in added}
+    node = config.defaults() | run.scenario.get("node", {})
+    filters = {entry["hash"]: entry["constraints"] for added in tables["table_changed"]["added"] for entry in added}
     subscribed, sources = tables["subscribed"], tables["source_changed"]
-    for named in (subscribed, sources):
-        filters.update(zip(named["hash"], named["constraints"], strict=True))
-    wanted, offered = set(subscribed["hash"]), {one.hash for one in sources.itertuples() if one.advertised}
-    if len(filters) > MOST_FILTERS:
-        return Audit(f"the tables hold {len(filters):,} distinct filters, and the limit is {MOST_FILTERS:,}")
-    if (pairs := len(wanted) * len(offered)) > MOST_PAIRS:
-        return Audit(f"subscriptions and advertisements form {pairs:,} pairs, and the limit is {MOST_PAIRS:,}")
-    brokers = {*found.nodes, *spans.tree_ends["far"]} - set(run.roaming)
-    if obstacle := why_unmeasurable(node) or _incomplete(run, found, spans, brokers):
-        return Audit(obstacle)
-    matched, bound = probes.matched(filters, product(wanted, offered)), stabilization.bound(node, len(brokers))
-    lag = SPREAD + (bound.seconds if bound else node["unsubscription_timer"] + node["subscription_timer"])
-    wrong = flaws(tables, spans, Routing(node, matched), lag, run.ended)
-    return Audit(None, wrong, Gaps(wrong, matched), bound, [*spans.lives["down"], *spans.tree_ends["down"]])
+    for table in (subscribed, sources):
+        filters.update(zip(table["hash"], table["constraints"], strict=True))
+    wanted, offered = set(subscribed["hash"]), {row.hash for row in sources.itertuples() if row.advertised}
+    if len(filters) > MAX_FILTERS:
+        return Audit(f"the tables hold {len(filters):,} distinct filters, and the limit is {MAX_FILTERS:,}")
+    if (pairs := len(wanted) * len(offered)) > MAX_PAIRS:
+        return Audit(f"subscriptions and advertisements form {pairs:,} pairs, and the limit is {MAX_PAIRS:,}")
+    brokers = {*records.nodes, *intervals.tree_ends["far"]} - set(run.roaming)
+    if skip_reason := why_unmeasurable(node) or _incomplete(run, records, intervals, brokers):
+        return Audit(skip_reason)
+    probes_by_filter, bound = (
+        probes.probe_sets(filters, product(wanted, offered)),
+        stabilization.bound(node, len(brokers)),
+    )
+    lag = PROPAGATION_TIME + (bound.seconds if bound else node["unsubscription_timer"] + node["subscription_timer"])
+    errors = find_errors(tables, intervals, Routing(node, probes_by_filter), lag, run.ended)
+    return Audit(
+        None,
+        errors,
+        MissingRoutes(errors, probes_by_filter),
+        bound,
+        [*intervals.uptime["down"], *intervals.tree_ends["down"]],
+    )
 
 
-def _incomplete(run: Run, found: Ingest, spans: Intervals, brokers: set[int]) -> str | None:
-    """A table is recorded as a series of changes, so one lost record spoils it for good."""
-    tables = found.tables
-    living = set(spans.lives[spans.lives["down"] >= tables["corrupted"]["t"].min()]["node"])
-    if unwatched := brokers & living - set(tables["table_watched"]["node"]):
+def _incomplete(run: Run, records: Ingest, intervals: Intervals, brokers: set[int]) -> str | None:
+    """Return why the tables cannot be replayed, or None. They are recorded as changes, so no record may be lost."""
+    tables = records.tables
+    running = set(intervals.uptime[intervals.uptime["down"] >= tables["corrupted"]["t"].min()]["node"])
+    if unwatched := brokers & running - set(tables["table_watched"]["node"]):
         return f"the tables of hosts {some(sorted(unwatched))} were not recorded"
-    if found.malformed or found.counts.get("records_lost") or not run.in_order:
+    if records.malformed or records.counts.get("records_lost") or not run.in_order:
         return "records are damaged or missing"
     return None
 
 
-def episodes(run: Run, corrupted: pd.DataFrame, audited: Audit, spoiled: Sequence[float]) -> list[Episode]:
-    """The run's faults in order, each with its verdict. `spoiled`: when deliveries went wrong because of them (s)."""
-    struck, judged = _struck(corrupted), []
-    for place, one in enumerate(struck):
-        until = next((later.first for later in struck[place + 1 :] if later.changes), run.ended)
-        one = _judged(one, audited, until, again=until < run.ended)
-        if run.window[0] <= one.last and one.last + one.tables <= run.window[1]:
-            last = max((at for at in spoiled if one.last <= at < until), default=one.last)
-            one = one._replace(deliveries=last - one.last)
-        judged.append(one)
-    return judged
+def evaluate_faults(run: Run, corrupted: pd.DataFrame, audit: Audit, error_times: Sequence[float]) -> list[Episode]:
+    """Group the `corrupted` records into episodes, each with a verdict. `error_times` is from `EventTotals`."""
+    groups, episodes = _group_faults(corrupted), []
+    for index, episode in enumerate(groups):
+        until = next((later.first for later in groups[index + 1 :] if later.changes), run.ended)
+        episode = _with_verdict(episode, audit, until, interrupted=until < run.ended)
+        if run.window[0] <= episode.last and episode.last + episode.tables <= run.window[1]:
+            last = max((at for at in error_times if episode.last <= at < until), default=episode.last)
+            episode = episode._replace(deliveries=last - episode.last)
+        episodes.append(episode)
+    return episodes
 
 
-def _struck(corrupted: pd.DataFrame) -> list[Episode]:
+def _group_faults(corrupted: pd.DataFrame) -> list[Episode]:
     times = corrupted.groupby("fault")["t"].agg(["min", "max"]).sort_values("min")
-    episode = (times["min"] > times["max"].cummax().shift() + TOGETHER).cumsum()
+    groups = (times["min"] > times["max"].cummax().shift() + EPISODE_GAP).cumsum()
     return [
         Episode(
             f"faults[{some(sorted(set(rows['fault'])))}]",
@@ -120,39 +131,47 @@ def _struck(corrupted: pd.DataFrame) -> list[Episode]:
             float(rows["t"].min()),
             float(rows["t"].max()),
         )
-        for _, rows in corrupted.groupby(corrupted["fault"].map(episode))
+        for _, rows in corrupted.groupby(corrupted["fault"].map(groups))
     ]
 
 
-def _judged(one: Episode, audited: Audit, until: float, again: bool) -> Episode:
-    """`until`: when the observation ends (s), because another fault strikes (`again`) or the run is over."""
-    if not one.changes:
-        return one._replace(verdict=HARMLESS, says=_why_harmless(one.what))
-    if audited.obstacle:
-        return one._replace(says=audited.obstacle)
-    during = [flaw for flaw in audited.flaws if flaw.down > one.first and flaw.up < until]
-    right = max([one.last, *(flaw.down for flaw in during if flaw.blamed)])
-    bound = audited.bound
-    due = one.last + bound.seconds + TABLE_POLL if bound else math.inf
-    changes = [flaw.up for flaw in during if not flaw.blamed and flaw.up > one.last + TABLE_POLL]
-    disturbed = min(changes, default=math.inf) < (due if right <= due else right)
-    ending = f"{'the next fault struck' if again else 'the run ended'} {until - one.last:.1f} s later"
-    promise = f"the bound is {bound.seconds:g} s (equation {bound.equation})" if bound else "this strategy has no bound"
+def _with_verdict(episode: Episode, audit: Audit, until: float, interrupted: bool) -> Episode:
+    """The observation ends at `until` (s), with the next fault (`interrupted`) or with the run."""
+    if not episode.changes:
+        return episode._replace(verdict=HARMLESS, explanation=_why_harmless(episode.what))
+    if audit.skip_reason:
+        return episode._replace(explanation=audit.skip_reason)
+    during = [error for error in audit.errors if error.down > episode.first and error.up < until]
+    correct_at = max([episode.last, *(error.down for error in during if error.blamed)])
+    bound = audit.bound
+    due = episode.last + bound.seconds + TABLE_POLL if bound else math.inf
+    changes = [error.up for error in during if not error.blamed and error.up > episode.last + TABLE_POLL]
+    disturbed = min(changes, default=math.inf) < (due if correct_at <= due else correct_at)
+    ending = f"{'the next fault groups' if interrupted else 'the run ended'} {until - episode.last:.1f} s later"
+    bound_text = (
+        f"the bound is {bound.seconds:g} s (equation {bound.equation})" if bound else "this strategy has no bound"
+    )
     if bound and disturbed:
-        promise += " for a quiet network, but the tree or the subscriptions changed meanwhile"
-    if right > until:
-        early = until < due and (bound or right < math.inf or until < one.last + SPREAD)
-        verdict = UNJUDGED if early else NEVER if right == math.inf else LATE
-        hosts = sorted({flaw.place.node for flaw in during if flaw.blamed and flaw.down > until})
-        one = one._replace(says=f"tables were still wrong (hosts {some(hosts)}) when {ending}; {promise}")
-    elif right == one.last and LATENT & set(one.what) and (until < due or disturbed):
-        return one._replace(says=f"no damage was seen by the time {ending}, but it may have been missed; {promise}")
+        bound_text += " for a quiet network, but the tree or the subscriptions changed meanwhile"
+    if correct_at > until:
+        early = until < due and (bound or correct_at < math.inf or until < episode.last + PROPAGATION_TIME)
+        verdict = INCONCLUSIVE if early else NEVER if correct_at == math.inf else LATE
+        hosts = sorted({error.hop.node for error in during if error.blamed and error.down > until})
+        episode = episode._replace(
+            explanation=f"tables were still wrong (hosts {some(hosts)}) when {ending}; {bound_text}"
+        )
+    elif correct_at == episode.last and LATENT & set(episode.what) and (until < due or disturbed):
+        return episode._replace(
+            explanation=f"no damage was seen by the time {ending}, but it may have been missed; {bound_text}"
+        )
     else:
-        verdict, took = HEALED if right <= due else LATE, right - one.last
-        if took and any(0 <= right - down <= TABLE_POLL for down in audited.downs):
-            promise = f"a host or link went down just then, which may have removed the damage; {promise}"
-        one = one._replace(says=f"every table was right after {took:.1f} s; {promise}", tables=took)
-    return one._replace(verdict=UNJUDGED if verdict == LATE and disturbed else verdict)
+        verdict, duration = HEALED if correct_at <= due else LATE, correct_at - episode.last
+        if duration and any(0 <= correct_at - down <= TABLE_POLL for down in audit.downs):
+            bound_text = f"a host or link went down just then, which may have removed the damage; {bound_text}"
+        episode = episode._replace(
+            explanation=f"every table was right after {duration:.1f} s; {bound_text}", tables=duration
+        )
+    return episode._replace(verdict=INCONCLUSIVE if verdict == LATE and disturbed else verdict)
 
 
 def _why_harmless(what: Sequence[str]) -> str:
@@ -164,20 +183,20 @@ def _why_harmless(what: Sequence[str]) -> str:
     return "; ".join(dict.fromkeys(reasons.get(kind, other) for kind in what))
 
 
-def facts(judged: Sequence[Episode], audited: Audit) -> Healing | None:
-    """None for a run without corruption."""
-    if not judged:
+def healing_facts(episodes: Sequence[Episode], audit: Audit) -> Healing | None:
+    """Summarize the episodes. Return None for a run without corruption."""
+    if not episodes:
         return None
-    effective = [one for one in judged if one.verdict != HARMLESS]
-    verdicts = [one.verdict for one in effective]
+    effective = [episode for episode in episodes if episode.verdict != HARMLESS]
+    verdicts = [episode.verdict for episode in effective]
     return Healing(
         healed=verdicts.count(HEALED),
         late=verdicts.count(LATE),
         never=verdicts.count(NEVER),
-        unjudged=verdicts.count(UNJUDGED),
-        tables=_worst([one.tables for one in effective]),
-        deliveries=_worst([one.deliveries for one in effective]),
-        bound=audited.bound.seconds if audited.bound else math.nan,
+        inconclusive=verdicts.count(INCONCLUSIVE),
+        tables=_worst([episode.tables for episode in effective]),
+        deliveries=_worst([episode.deliveries for episode in effective]),
+        bound=audit.bound.seconds if audit.bound else math.nan,
     )
 
 

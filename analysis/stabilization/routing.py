@@ -1,6 +1,6 @@
-"""What the routing tables should hold, computed from scratch from the tree, the subscriptions and the advertisements.
+"""Computes the correct routing tables from the tree, the subscriptions and the advertisements.
 
-jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2. Filters are sets of probes here (probes.py).
+jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2. Filters are represented by sets of probes (probes.py).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from roamcast.topologies.validation.stabilization import floods
 
 
-class Place(NamedTuple):
+class TableHop(NamedTuple):
     """One hop in one table of one broker. It has either a link or a client."""
 
     node: int
@@ -21,7 +21,7 @@ class Place(NamedTuple):
     advertised: bool = False  # in the advertisement table
 
 
-class Right(NamedTuple):
+class ExpectedRoutes(NamedTuple):
     """The probes that a hop's entries must match, and those that they may match."""
 
     needed: int = 0
@@ -31,41 +31,50 @@ class Right(NamedTuple):
 class Routing:
     """The state of the network that determines the tables. The caller keeps it up to date."""
 
-    def __init__(self, node: Mapping[str, Any], matched: Mapping[str, int]) -> None:
-        """`node`: a complete configuration. `matched`: probes by filter hash."""
-        self.matched = matched
+    def __init__(self, node: Mapping[str, Any], probes_by_filter: Mapping[str, int]) -> None:
+        """`node` is a complete node configuration, and `probes_by_filter` is from `probe_sets`."""
+        self.probes_by_filter = probes_by_filter
         self.floods = floods(node)
         strategy = node["strategy"]
         self.hierarchical = node["hierarchical"] if strategy in ("leased", "wrapped") else strategy == "hierarchical"
         self._advertised = node["advertisements"] == "on"
         self.links: Counter[tuple[str, int, int]] = Counter()
-        self.subscriptions: Counter[tuple[Place, str]] = Counter()  # the filter hashes of local clients
-        self.sources: Counter[tuple[Place, str]] = Counter()  # those of sessions, and advertisements
+        self.subscriptions: Counter[tuple[TableHop, str]] = Counter()  # the filter hashes of local clients
+        self.sources: Counter[tuple[TableHop, str]] = Counter()  # those of sessions, and advertisements
         self.parents: dict[int, float] = {}  # nan for a root
 
-    def right(self) -> dict[Place, Right]:
-        """With advertisements, a link needs a route only for the events that can be published on its near side."""
-        ways = [] if self.floods else [way for link, i, j in self.links for way in ((link, i, j), (link, j, i))]
-        behind = self._spread((link, i, j) for link, i, j in ways if not self.hierarchical or self.parents.get(i) == j)
-        right = {place: Right(probes, probes) for place, probes in behind.items()}
-        for link, near, far in ways if self._advertised else ():
-            wanted, offered = behind[Place(near, link)], behind[Place(far, link, advertised=True)]
-            right[Place(near, link)] = Right(wanted & offered, wanted)
-        return right
+    def expected(self) -> dict[TableHop, ExpectedRoutes]:
+        """Return the correct content of all tables.
 
-    def _spread(self, ways: Iterable[tuple[str, int, int]]) -> defaultdict[Place, int]:
-        """The probes behind each hop. Filters travel each (link, from, to) until they find nothing new to enter."""
-        behind: defaultdict[Place, int] = defaultdict(int)
-        for place, key in (*self.subscriptions, *self.sources):
-            behind[place] |= self.matched[key]
-        around = defaultdict(list)
-        for link, sender, receiver in ways:
+        With advertisements, a link needs routes only for the events that can be published on its near side.
+        """
+        directions = (
+            []
+            if self.floods
+            else [direction for link, i, j in self.links for direction in ((link, i, j), (link, j, i))]
+        )
+        behind = self._propagate(
+            (link, i, j) for link, i, j in directions if not self.hierarchical or self.parents.get(i) == j
+        )
+        expected = {hop: ExpectedRoutes(probes, probes) for hop, probes in behind.items()}
+        for link, near, far in directions if self._advertised else ():
+            wanted, offered = behind[TableHop(near, link)], behind[TableHop(far, link, advertised=True)]
+            expected[TableHop(near, link)] = ExpectedRoutes(wanted & offered, wanted)
+        return expected
+
+    def _propagate(self, directions: Iterable[tuple[str, int, int]]) -> defaultdict[TableHop, int]:
+        """Return the probes behind each hop, by sending filters over each (link, from, to) until nothing changes."""
+        behind: defaultdict[TableHop, int] = defaultdict(int)
+        for hop, hash_ in (*self.subscriptions, *self.sources):
+            behind[hop] |= self.probes_by_filter[hash_]
+        outgoing = defaultdict(list)
+        for link, sender, receiver in directions:
             for advertised in (False, True):
-                around[sender, advertised].append(Place(receiver, link, None, advertised))
-        spreading = list(behind)
-        for place in spreading:
-            for onward in around[place.node, place.advertised]:
-                if onward.link != place.link and behind[place] & ~behind[onward]:
-                    behind[onward] |= behind[place]
-                    spreading.append(onward)
+                outgoing[sender, advertised].append(TableHop(receiver, link, None, advertised))
+        queue = list(behind)
+        for hop in queue:
+            for onward in outgoing[hop.node, hop.advertised]:
+                if onward.link != hop.link and behind[hop] & ~behind[onward]:
+                    behind[onward] |= behind[hop]
+                    queue.append(onward)
         return behind

@@ -24,7 +24,7 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import Known, Tally
+from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.analysis.quality import notes
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.observe import observe
@@ -113,10 +113,7 @@ def warnings(scenario: Scenario) -> list[str]:
 
 
 class Measure:
-    """Measures scenarios in sequence. Runs with the same movement share the computation of the physical bound."""
-
-    def __init__(self) -> None:
-        self._bounds = Known()
+    """Measures scenarios without writing their records."""
 
     def __call__(self, values: dict[str, Any]) -> dict[str, Any]:
         """Measure a scenario given as dotted keys. Raises MeasureError and the errors of `topologies.build`."""
@@ -132,18 +129,18 @@ class Measure:
         link lost after the warm-up, `cpu` the time in s, and `notes` all warnings.
         """
         start = time.process_time()
-        tally = Tally(scenario)
-        involvement = None if tally.treeless else Involvement()
-        observe(scenario, tally.record, involvement)
-        metrics = tally.numbers(self._bounds)
+        collector = MetricsCollector(scenario)
+        involvement = None if collector.treeless else Involvement()
+        observe(scenario, collector.record, involvement)
+        metrics = collector.metrics()
         numbers = {key: None if math.isnan(value) else value for key, value in metrics.items()}
         return {
             "numbers": numbers,
-            "records": dict(sorted(tally.counts.items())),
+            "records": dict(sorted(collector.counts.items())),
             "link_messages": numbers["messages"],
             "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
             "cpu": round(time.process_time() - start, 3),
-            "notes": [*scenario_warnings, *notes.as_notes(tally.diagnostics(metrics))],
+            "notes": [*scenario_warnings, *notes.as_notes(collector.diagnostics())],
         }
 
 

@@ -21,30 +21,30 @@ _BY_FILE = {
         ("a session's withdrawal is not recorded", "self._watcher(session.hop, subscription, False)", "pass"),
     ],
     "node/local_clients": [("an advertisement never ends", "self._observer(PUBLISHERS, advertisement, False)", "pass")],
-    "analysis/routing": [
+    "analysis/stabilization/routing": [
         ("subscriptions go down a hierarchy", "self.parents.get(i) == j", "self.parents.get(j) == i"),
         ("subscriptions need no advertisement", "wanted & offered", "wanted"),
         ("advertisements pull nothing", "wanted & offered", "0"),
-        ("filters return over their link", "onward.link != place.link and ", ""),
+        ("filters return over their link", "onward.link != hop.link and ", ""),
     ],
-    "analysis/flaws": [
-        ("missing entries go unnoticed", "right.needed & ~held", "0"),
-        ("extra entries go unnoticed", "held & ~right.allowed", "0"),
+    "analysis/stabilization/table_audit": [
+        ("missing entries go unnoticed", "expected.needed & ~actual", "0"),
+        ("extra entries go unnoticed", "actual & ~expected.allowed", "0"),
         ("ordinary changes are blamed", "0 if injected else excused", "0"),
         ("messages in transit are blamed", "at - when <= IN_TRANSIT", "False"),
         ("an ordinary change excuses all later flaws", "at - when <= IN_TRANSIT", "True"),
         ("advertisements outlive their broker", "self.count(self.routing.sources, source, -1)", "pass"),
     ],
-    "analysis/healing": [
-        ("no bound is ever exceeded", "HEALED if right <= due else LATE", "HEALED"),
-        ("a short run counts as never healed", "UNJUDGED if early", "NEVER if early"),
+    "analysis/stabilization/recovery_time": [
+        ("no bound is ever exceeded", "HEALED if correct_at <= due else LATE", "HEALED"),
+        ("a short run counts as never healed", "INCONCLUSIVE if early", "NEVER if early"),
         ("devices count as brokers", " - set(run.roaming)", ""),
-        ("missing tables go unnoticed", " or _incomplete(run, found, spans, brokers)", ""),
-        ("deliveries heal at the first loss", "max((at for at in spoiled", "min((at for at in spoiled"),
+        ("missing tables go unnoticed", " or _incomplete(run, records, intervals, brokers)", ""),
+        ("deliveries heal at the first loss", "max((at for at in error_times", "min((at for at in error_times"),
     ],
-    "analysis/losses": [
+    "analysis/delivery/loss_causes": [
         ("a device's entries are not searched", 'client=f"@{hop.far}"', "hop.link"),
-        ("a broker's corrupt entry counts as a handoff", "(MOVED, WITHHELD)", "(MOVED,)"),
+        ("a broker's corrupt entry counts as a handoff", "(CLIENT_MOVED, BROKER_KEPT)", "(CLIENT_MOVED,)"),
     ],
 }
 

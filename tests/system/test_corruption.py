@@ -13,8 +13,8 @@ from roamcast.analysis.quality.checks import check_corruptions
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.analysis.stabilization import recovery_time, table_audit
-from roamcast.analysis.stabilization.recovery_time import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
-from roamcast.analysis.stabilization.routing import Place, Routing
+from roamcast.analysis.stabilization.recovery_time import HARMLESS, HEALED, INCONCLUSIVE, LATE, NEVER
+from roamcast.analysis.stabilization.routing import Routing, TableHop
 from roamcast.emulation import records, runner
 from roamcast.node.host import journal_replay
 from roamcast.node.host.record_kinds import is_host_record
@@ -94,7 +94,7 @@ def test_the_wrapper_with_advertisements_is_held_to_equation_3_11(tmp_path):
     publish = [{"hosts": [1], "at": 14, "event": {"x": 9, "z": 1}}]
     unserved = {"hosts": [0], "filter": "x = 0", "at": 10}  # rightly stays where it is
     found = studied(chain(WRAPPED | ADVERTISED, [corrupt(at=9)], unserved, publish=publish, duration=22), tmp_path)
-    assert verdicts(found) == [HEALED] and "the bound is 8.4 s (equation 3.11)" in found.episodes[0].says
+    assert verdicts(found) == [HEALED] and "the bound is 8.4 s (equation 3.11)" in found.episodes[0].explanation
     assert 0 < found.numbers["heal_tables"] <= 4.3
     assert found.numbers["lost_corrupted"] == found.numbers["expected"] - found.numbers["delivered"] > 0
 
@@ -165,25 +165,25 @@ def test_a_broken_promise_and_missing_records_are_reported(tmp_path):
     assert verdicts(analyse_run(run.read(path))) == [LATE]
     (path / "nodes" / "1.jsonl").unlink()
     (episode,) = analyse_run(run.read(path)).episodes
-    assert episode.verdict == UNJUDGED and "hosts 1 were not recorded" in episode.says
+    assert episode.verdict == INCONCLUSIVE and "hosts 1 were not recorded" in episode.explanation
 
 
 @pytest.mark.extended
 def test_healing_that_is_cut_short_cannot_be_judged(tmp_path):
     found = studied(chain(LEASED, [corrupt(), corrupt(at=9.5)], duration=11), tmp_path)
-    assert verdicts(found) == [UNJUDGED, UNJUDGED]
-    assert "the next fault struck" in found.episodes[0].says and "the run ended" in found.episodes[1].says
+    assert verdicts(found) == [INCONCLUSIVE, INCONCLUSIVE]
+    assert "the next fault struck" in found.episodes[0].explanation and "the run ended" in found.episodes[1].explanation
 
 
 @pytest.mark.extended
 def test_a_fault_just_before_the_end_is_not_called_never_healed(tmp_path):
-    assert verdicts(studied(chain({}, [corrupt()], duration=8.01), tmp_path)) == [UNJUDGED]
+    assert verdicts(studied(chain({}, [corrupt()], duration=8.01), tmp_path)) == [INCONCLUSIVE]
 
 
 @pytest.mark.extended
 def test_damage_that_ends_with_its_host_is_not_credited_to_the_strategy_in_silence(tmp_path):
     faults = [corrupt(hosts=[0]), {"at": 10, "host": 0, "action": "crash"}]
-    assert "went down" in studied(chain({"digest": False}, faults), tmp_path).episodes[0].says
+    assert "went down" in studied(chain({"digest": False}, faults), tmp_path).episodes[0].explanation
 
 
 @pytest.mark.extended
@@ -200,7 +200,7 @@ def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
 def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
     found = studied(chain(node, [corrupt(), {"at": 11, "host": host, "action": "crash"}], duration=24), tmp_path)
     assert verdicts(found) == [HEALED] and found.numbers["heal_tables"] < 3
-    assert "went down" not in found.episodes[0].says
+    assert "went down" not in found.episodes[0].explanation
 
 
 @pytest.mark.extended
@@ -284,22 +284,22 @@ def test_no_corruption_crashes_a_node_while_everything_changes(tmp_path, node):
 def test_a_restart_without_effect_says_why(tmp_path):
     alone = [{"at": 9.2, "link": [1, other], "action": "cut"} for other in (0, 2)]
     [one] = studied(chain(LEASED, [*RESTART, *alone], GONE), tmp_path).episodes
-    assert one.verdict == HARMLESS and "did not rejoin" in one.says
+    assert one.verdict == HARMLESS and "did not rejoin" in one.explanation
 
 
 @pytest.mark.parametrize(("later", "blamed"), [(0.01, False), (0.1, False), (1.0, True)])
 def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(later, blamed):
     routing = Routing(config.defaults(), {"f": 1})
-    network, link, client = table_audit._Network(routing), Place(0, "0-1.1"), Place(1, client="app")
+    network, link, client = table_audit.TableReplay(routing), TableHop(0, "0-1.1"), TableHop(1, client="app")
     network.count(routing.subscriptions, (client, "f"), 1)
     for place in (link, client):
         network.edit(place, ["f"], [])
-    network.judge(0.0, injected=False)
+    network.check(0.0, injected=False)
     network.count(routing.links, (link.link, 0, 1), 1)
-    network.judge(10.0, injected=False)  # all tables look right
+    network.check(10.0, injected=False)  # all tables look right
     network.edit(link, [], ["f"])
-    network.judge(10.0 + later, injected=False)
-    assert [flaw.blamed for flaw in network.flaws() if flaw.missing] == [blamed]
+    network.check(10.0 + later, injected=False)
+    assert [error.blamed for error in network.errors() if error.missing] == [blamed]
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ import pytest
 from roamcast import mobility, topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
-from roamcast.analysis.metrics.streaming import Tally
+from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.run_details import headline
 from roamcast.emulation import runner
@@ -43,9 +43,12 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     path = runner.run(scenario, tmp_path / "run")
     assert [times(path, host, "node_started", "node_stopped") for host in range(4)] == [[0], [10, 30, 40], [0, 25], []]
     assert times(path, 1, "subscribed") == [10, 40] and runs.manifest(path)["never_up"] == [3]
-    found, tally = analyse_run(analysed.read(path)), Tally(scenario)
-    observe(scenario, tally.record)
-    for numbers in (found.numbers, tally.numbers()):  # published at 15-28 and 45-58 s for host 1, at 5-23 s for host 2
+    found, collector = analyse_run(analysed.read(path)), MetricsCollector(scenario)
+    observe(scenario, collector.record)
+    for numbers in (
+        found.numbers,
+        collector.metrics(),
+    ):  # published at 15-28 and 45-58 s for host 1, at 5-23 s for host 2
         assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18 and numbers["bound"] == 1
         assert numbers["bytes"] / numbers["bytes_per_host_second"] == pytest.approx(60 + 40 + 25)
     assert "· trace t.movements ·" in headline(found.run)

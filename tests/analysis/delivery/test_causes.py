@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.delivery.loss_causes import REASONS
+from roamcast.analysis.delivery.reasons import REASONS
 from roamcast.emulation import runner
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import SigningKeys

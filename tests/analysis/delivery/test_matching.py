@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from roamcast.analysis.delivery.constraints import Filters, matches
+from roamcast.analysis.delivery.matching import Filters, matches
 from roamcast.node import filters
 from roamcast.node.filters import Constraint, Filter
 

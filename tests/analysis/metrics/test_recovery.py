@@ -27,7 +27,7 @@ SENT = pd.DataFrame(
 
 def test_numbers():
     found = frame([(1, 0, 0, 1, 0.5), (2, 0, 1, 3, 1.5), (3, 0, 1, 2, 2.5)])
-    told = registry.numbers(recovery.facts(found, SENT))
+    told = registry.numbers(recovery.recovery_facts(found, SENT))
     assert told == pytest.approx(
         {
             "recovered_events": 3,
@@ -41,8 +41,8 @@ def test_numbers():
 
 
 def test_a_run_without_recovery_has_no_word_of_it():
-    assert recovery.facts(frame([]), SENT[:1]) is None
-    told = registry.numbers(recovery.facts(frame([]), SENT))
+    assert recovery.recovery_facts(frame([]), SENT[:1]) is None
+    told = registry.numbers(recovery.recovery_facts(frame([]), SENT))
     assert told["recovered_events"] == 0 and told["recovery_share"] == 0.4 and math.isnan(told["recovered_rounds"])
 
 

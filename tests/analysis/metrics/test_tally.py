@@ -8,8 +8,8 @@ import random
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.delivery.constraints import matches
-from roamcast.analysis.metrics.streaming import Known, Tally
+from roamcast.analysis.delivery.matching import matches
+from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.node import filters
@@ -76,9 +76,9 @@ NARROW = {"run": {"duration": 30, "warm_up": 5, "deadline": 2, "capture": False,
 def test_numbers_are_those_of_the_analysis(study, tmp_path, given):
     scenario = topologies.build(_copy(given))
     studied = study(runner.run(scenario, tmp_path / "run")).numbers
-    tally = Tally(scenario)
-    observe(scenario, tally.record)
-    numbers = tally.numbers()
+    collector = MetricsCollector(scenario)
+    observe(scenario, collector.record)
+    numbers = collector.metrics()
     compared = {key for key in numbers if key in studied}
     assert len(compared) >= 22
     for key in sorted(compared):
@@ -108,9 +108,9 @@ def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
             },
         }
     )
-    tally = Tally(scenario)
-    observe(scenario, tally.record)
-    numbers = tally.numbers()
+    collector = MetricsCollector(scenario)
+    observe(scenario, collector.record)
+    numbers = collector.metrics()
     assert numbers["delivered"] == 1 and numbers["unavoidable_p95"] == pytest.approx(3)
     assert 0 < numbers["added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
 
@@ -122,11 +122,11 @@ def test_a_bound_is_kept_for_the_same_movement_only(monkeypatch):
         scenario = topologies.build(
             _copy(WALK | {"run": WALK["run"] | {"seed": changed.get("run.seed", 3)}, "node": {"reconcile": name}})
         )
-        tally = Tally(scenario)
-        observe(scenario, tally.record)
-        fresh = tally.numbers()
+        collector = MetricsCollector(scenario)
+        observe(scenario, collector.record)
+        fresh = collector.metrics()
         before = known._bounds
-        numbers = tally.numbers(known)
+        numbers = collector.metrics()
         assert {k: v for k, v in numbers.items() if not math.isnan(v)} == {
             k: v for k, v in fresh.items() if not math.isnan(v)
         }

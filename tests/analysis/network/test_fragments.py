@@ -7,7 +7,7 @@ import math
 import pandas as pd
 import pytest
 
-from roamcast.analysis.network.fragments import Forest, Hop, Pieces, Standings
+from roamcast.analysis.network.forest import Forest, Hop, Pieces, Standings
 
 END = 100.0
 

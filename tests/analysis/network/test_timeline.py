@@ -67,7 +67,7 @@ def test_two_hosts_that_restart_thousands_of_times_take_little_memory():
     tracemalloc.start()
     try:
         spans = intervals.put_together(found)
-        waits = outages.outages(spans.tree_links, spans.contacts, spans.lives, 10.0 * rounds)
+        waits = outages.find_outages(spans.tree_links, spans.contacts, spans.lives, 10.0 * rounds)
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

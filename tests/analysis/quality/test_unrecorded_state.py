@@ -11,7 +11,7 @@ from roamcast import topologies
 from roamcast.analysis.captures import show
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.metrics.streaming import Tally
+from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import put_together
 from roamcast.analysis.network.outages import outages
@@ -41,9 +41,9 @@ def test_what_a_broker_keeps_for_a_client_that_is_away_is_not_misrouted(tmp_path
     )
     found = analyse_run(runs.read(runner.run(scenario, tmp_path / "run")))
     assert found.misrouted == {"sent": 4, "misrouted": 1} and found.numbers["delivered"] == 0
-    tally = Tally(scenario)
-    observe(scenario, tally.record)
-    assert tally.numbers()["misrouted_share"] == 0.25
+    collector = MetricsCollector(scenario)
+    observe(scenario, collector.record)
+    assert collector.metrics()["misrouted_share"] == 0.25
 
 
 @pytest.mark.extended

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import Known, Tally
+from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.analysis.stats import confidence
 from roamcast.emulation.observe import observe
 from roamcast.node import schema
@@ -78,12 +78,12 @@ def scenario(row: str, optimize: str, seed: int) -> topologies.Scenario:
     )
 
 
-def measure(given: topologies.Scenario, known: Known) -> Numbers:
+def measure(given: topologies.Scenario) -> Numbers:
     """The columns of one run, and its `breaches`: deliveries that were double, unpublished or unsubscribed."""
-    tally, counts = Tally(given), Counter[str]()
+    collector, counts = MetricsCollector(given), Counter[str]()
 
     def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
-        tally.record(t, node, kind, fields)
+        collector.record(t, node, kind, fields)
         if kind == "exchange_ended" and fields["initiator"] and fields["outcome"] == "done":
             counts["late" if t > WARM_UP else "early"] += 1
         elif kind == "traffic" and t > WARM_UP:
@@ -94,7 +94,7 @@ def measure(given: topologies.Scenario, known: Known) -> Numbers:
             counts["delivered"] += fields["hops"] > 0
 
     observe(given, record)
-    found = tally.numbers(known)
+    found = collector.metrics()
     compared = (
         100 * found["ratio_to_bound"],
         found["hops_mean"],
@@ -128,9 +128,8 @@ def table(rows: list[str], seeds: range) -> str:
         runs: dict[str, dict[int, Numbers]] = {optimize: {} for optimize in OPTIMIZERS}
         for seed in seeds:
             print(f"{row}: seed {seed} of {len(seeds)}", file=sys.stderr)
-            known = Known()
             for optimize in OPTIMIZERS:
-                runs[optimize][seed] = measure(scenario(row, optimize, seed), known)
+                runs[optimize][seed] = measure(scenario(row, optimize, seed))
                 breaches += runs[optimize][seed]["breaches"]
         lines += [line(ROWS[row][0], optimize, runs[optimize], runs["none"]) for optimize in OPTIMIZERS]
     total = f"{len(seeds)} seeds. Deliveries that were double, unpublished or unsubscribed, all runs: {breaches:.0f}."

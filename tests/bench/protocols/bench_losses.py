@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pandas as pd
 
-from roamcast.analysis.delivery.loss_causes import REASONS
+from roamcast.analysis.delivery.reasons import REASONS
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from tests.bench import measured

@@ -1,14 +1,14 @@
 """The paper's measures of a run: normalized cost, misrouted events and dispatchers involved.
 
 cugola-frey-murphy-picco-dynamic-topology, section V-C.1. The cost per reconfiguration is the traffic from the first one
-on, divided by their number. Table II's weights are in analysis/metrics/weights.toml.
+on, divided by their number. Table II's weights are in analysis/metrics/weights.py.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcast.analysis.metrics.weights import weights
+from roamcast.analysis.metrics.weights import WEIGHTS
 from roamcast.emulation.reproduction.evaluation import counts, parameter
 from roamcast.emulation.studies.engine import Result
 
@@ -16,11 +16,11 @@ from roamcast.emulation.studies.engine import Result
 def parts(result: Result) -> Iterator[tuple[str, float, float]]:
     """(message type, messages, normalized cost) of all overhead of the run, misrouted events last."""
     for name, sent in result["sent"].items():
-        each, pattern = weights()[name]
+        each, pattern = WEIGHTS[name]
         yield name, sent["messages"], each * sent["messages"] + pattern * sent["patterns"]
     lost = misrouted(result)
     if lost:
-        yield "EVENT", lost, weights()["EVENT"][0] * lost
+        yield "EVENT", lost, WEIGHTS["EVENT"].per_message * lost
 
 
 def normalized(result: Result) -> float:

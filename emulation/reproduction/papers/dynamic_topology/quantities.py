@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from roamcast.analysis.metrics.weights import weights
+from roamcast.analysis.metrics.weights import WEIGHTS
 from roamcast.emulation.reproduction.evaluation import Quantities, counts, parameter
 from roamcast.emulation.reproduction.papers.dynamic_topology import cost
 from roamcast.emulation.studies.engine import Result
@@ -31,7 +31,7 @@ def _settled(result: Result) -> int:
 
 SCALAR: dict[str, Callable[[Result], float]] = {
     "cost": lambda r: cost.normalized(r) / _changes(r),
-    "control": lambda r: (cost.normalized(r) - weights()["EVENT"][0] * cost.misrouted(r)) / _changes(r),
+    "control": lambda r: (cost.normalized(r) - WEIGHTS["EVENT"].per_message * cost.misrouted(r)) / _changes(r),
     "misrouted": lambda r: cost.misrouted(r) / _changes(r),
     "involved": lambda r: 100 * cost.involved(r),
     "good": lambda r: cost.good(r) / _span(r),

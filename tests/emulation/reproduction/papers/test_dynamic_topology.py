@@ -40,7 +40,7 @@ def result(**sent) -> dict:
 
 
 def test_weights_are_table_two_and_name_messages_that_exist():
-    weights = cost.weights()
+    weights = cost.WEIGHTS
     assert set(weights) <= set(schema.messages())
     assert [weights[name] for name in ("EVENT", "FLUSH", "REC_ACK")] == [(1, 0), (0.1, 0), (0.1, 0)]
     assert weights["SUB"] == weights["UNSUB"] == (0, 1)  # the paper sends one a pattern

@@ -1,0 +1,65 @@
+"""Counts misrouted event messages.
+
+cugola-frey-murphy-picco-dynamic-topology, section V-C.1: a message is misrouted if neither its receiver nor any broker
+behind it has a client that wants the event. A message that was lost, or sent to a node without records, gets the
+benefit of the doubt, and so do the messages that led to it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import lru_cache
+
+from roamcast.analysis.delivery.event import Event, PublishedEvent
+from roamcast.analysis.delivery.expected import Subscribers
+from roamcast.analysis.delivery.state import NetworkState
+
+
+def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribers | None) -> set[int]:
+    """Return the brokers that wanted the event, or may have.
+
+    A roaming client counts for a broker until its session ends, even if it gets the event elsewhere or never.
+    """
+    brokers = set(state.unrecorded_nodes)
+    if state.attachments is None or state.sessions is None:
+        return brokers.union([host for host, _ in event.deliveries])
+    for t, host, _, _, _, published in event.records("delivered"):
+        brokers.update([attachment.broker for attachment in state.attachments.during(host, t, t)] or [host])
+        brokers.update(session.broker for session in state.sessions.during(host, published, t))
+    brokers.update(broker for _, broker, _, _ in event.records("buffer_dropped"))
+    # No record names the events that are still buffered when a broker crashes or the run ends.
+    if subscribers is not None and isinstance(event, PublishedEvent):
+        for host in subscribers.hosts(event.published) | state.unrecorded_nodes:
+            brokers.update(session.broker for session in state.sessions.during(host, event.published, event.published))
+    return brokers
+
+
+def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
+    """Return the numbers of all and of misrouted messages over tree links, without retransmissions.
+
+    Only the message that first brought the event to a host is useful. After a replay, that need not be the one on the
+    shortest path.
+    """
+    forwarded = event.records("forwarded")
+    sent = {(host, link) for _, host, _, links in forwarded for link in links}  # a message is (sender, link)
+    relayed = sent & {(_other_end(host, link), link) for _, host, link, links in forwarded if link and links}
+    duplicates = {(_other_end(host, link), link) for _, host, link in event.records("duplicate") if link}
+    # A sender also drops an event that has arrived, if the acknowledgement is missing.
+    lost = (sent & {(host, link) for _, host, link, _ in event.records("event_dropped")}) - relayed - duplicates
+    # Stronger evidence comes later, and overwrites weaker evidence.
+    candidates = *sorted(lost), *sorted(sent - lost - duplicates - relayed), *sorted(relayed)
+    first_message = {_other_end(*message): message for message in candidates}
+    first_message.pop(event.source, None)
+    useful = set(lost)
+    for host in (*interested, *(sender for sender, _ in lost)):
+        while (message := first_message.get(host)) is not None and message not in useful:
+            useful.add(message)
+            host = message[0]
+    return len(sent), len(sent) - len(useful)
+
+
+@lru_cache(maxsize=4096)  # events that are close in time use the same links
+def _other_end(host: int, link: str) -> int:
+    """A link's id is "low-high.nonce"."""
+    low, high = map(int, link.partition(".")[0].split("-"))
+    return high if host == low else low

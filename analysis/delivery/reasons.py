@@ -1,0 +1,25 @@
+"""The values of the outcomes' column `reason`, with their descriptions. loss_causes.py assigns them."""
+
+REASONS = {
+    "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
+    "apart": "no radio path that the protocol can use connected the two at publication; delivery needed a host "
+    "carrying the event, or a one-way link",
+    "link_broke": "the tree looked intact, but a link on the route broke before or while the event crossed it",
+    "seeking": "the tree was split, and a fragment was looking for a new parent",
+    "unmerged": "a radio path connected the two, but their trees had not merged",
+    "stale_route": "a node on the way did not know where to send the event",
+    "corrupted": "an injected fault had removed its route from a table on the way",
+    "overflow": "a queue on the way was full, or the client read too slowly",
+    "radio": "sent over a link and not received",
+    "node_down": "the host holding the event went down, or the next host on its route was down",
+    "late": "delivered after the deadline",
+    "handoff": "a roaming client had no broker, or moved too soon",
+    "rejected": "a host on the way found no valid signature, and dropped it",
+    "unknown": "the records do not show the cause",
+}
+# Descriptions for runs without recorded radio links, where these reasons may only mean "out of range".
+WITHOUT_RADIO = {
+    "seeking": "the tree was split, and a fragment was looking for a new parent, perhaps with none in range",
+    "unmerged": "the two were in different trees, perhaps out of range of each other",
+    "radio": "sent and not received, perhaps with no host in range",
+}
