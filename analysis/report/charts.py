@@ -182,6 +182,36 @@ def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
         return _export(axes, "Share of tree link outages that are over, by time since the radio loss", data)
 
 
+def channel_load(series: pd.DataFrame, width: float) -> Chart:
+    """Draw the load columns of `channel.channel_series`, or the total airtime for runs that lack them."""
+    lines = {"load_max": ("busiest host", WARM), "load_mean": ("mean over hosts", MAIN)}
+    if "load_mean" not in series:
+        lines = {"airtime": ("airtime of all senders", MAIN)}
+    data = series[list(lines)]
+    with _axes("time (s)") as axes:
+        for column, (label, color) in lines.items():
+            axes.plot(*_steps(data[column], width), color=color, label=label, linewidth=1.4)
+        _percent_axis(axes, max(0.1, data.max(axis=None)))
+        axes.set_xmargin(0)
+        _legend(axes)
+        return _export(axes, "Channel load over time", data.reset_index(names="from_s"))
+
+
+def queueing(series: pd.DataFrame, width: float) -> Chart:
+    """Draw the waits in `channel.channel_series`, and mark the bins in which queues dropped something."""
+    waits, drops = series.filter(like="_wait_s"), series.filter(like="_drops")
+    factor, unit = (1000, "ms") if waits.max(axis=None) < 1 else (1, "s")
+    with _axes("time (s)", f"longest wait ({unit})") as axes:
+        for column, label, color in (("radio_wait_s", "in a radio", WARM), ("node_wait_s", "in a node", MAIN)):
+            if column in waits:
+                axes.plot(*_steps(waits[column] * factor, width), color=color, label=label, linewidth=1.4)
+        if len(starts := series.index[drops.any(axis=1)]):
+            axes.plot(starts + width / 2, [0] * len(starts), "x", color=BAD, label="drops", markersize=5, clip_on=False)
+        axes.set(xmargin=0, ylim=(0, None))
+        _legend(axes)
+        return _export(axes, "Queueing delay over time", waits.join(drops).reset_index(names="from_s"))
+
+
 def delivery_of_runs(groups: Mapping[str, Mapping[str, pd.DataFrame]], width: float) -> Chart:
     """Draw the delivery ratio over time, thin for each run and thick for each group, from bins by group and run."""
     ratios = {}
@@ -239,11 +269,11 @@ def _axes(xlabel: str, ylabel: str = "", rows: Sequence[str] = (), height: float
     left = 0.25 + 0.095 * longest if rows else 0.85 if ylabel else 0.55  # inches
     with matplotlib.rc_context(_STYLE):
         figure = Figure(figsize=(WIDTH, height), frameon=False)
-        figure.subplots_adjust(left / WIDTH, 0.48 / height, 1 - 0.2 / WIDTH, 1 - 0.15 / height)
+        figure.subplots_adjust(left / WIDTH, 0.48 / height, 1 - 0.25 / WIDTH, 1 - 0.15 / height)
         axes = figure.add_subplot(xlabel=xlabel, ylabel=ylabel, facecolor="none")
         axes.xaxis.set_label_coords(0.5 + left / WIDTH / 2, 0.19 / height, figure.transFigure)
         axes.yaxis.set_label_coords(0.18 / WIDTH, 0.55, figure.transFigure)
-        axes.locator_params(nbins=6)
+        axes.locator_params(nbins=6, steps=[1, 2, 5, 10])
         if rows:
             axes.set_yticks(range(len(rows)), rows)
             axes.set_ylim(len(rows) - 0.4, -0.6)
@@ -276,7 +306,7 @@ def _plot_shares(axes: Axes, x: np.ndarray, shares: np.ndarray, color: str, labe
 def _plot_bars(axes: Axes, values: pd.Series, colors: list[str]) -> None:
     bars = axes.barh(range(len(values)), values.to_numpy(float), height=0.7, color=colors)
     axes.bar_label(bars, fmt="{:,.0f}", padding=4, fontsize=9)
-    axes.set_xmargin(0.12)
+    axes.set_xmargin(0.18)
 
 
 def _percent_axis(axes: Axes, top: float = 1.0) -> None:

@@ -15,6 +15,7 @@ from roamcast.analysis.metrics.registry import METRICS, numbers
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.report import charts, run_details
+from roamcast.analysis.report.channel import channel_series
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.text import Summary
@@ -41,6 +42,7 @@ def render(result: RunResult) -> str:
     sections, omitted_keys = run_details.scenario_sections(run)
     families = result.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
     losses = breakdown.reasons.sort_values("expected", ascending=False)
+    channel, channel_width = channel_series(result.tables, run.ended)
     return render_page(
         "report.html",
         run=run,
@@ -51,7 +53,9 @@ def render(result: RunResult) -> str:
         outcome=_outcome(run),
         violations=result.violations,
         order=result.order,
-        charts=_draw_charts(result),
+        charts=_draw_charts(result, channel, channel_width),
+        channel=channel,
+        channel_width=channel_width,
         bin_width=breakdown.bin_width,
         losses=losses.assign(share=losses["expected"] / losses["expected"].sum()).to_dict("records"),
         event_kinds=_delivery_rows(run, breakdown.kinds, "kind", {}),
@@ -78,7 +82,7 @@ def render(result: RunResult) -> str:
     )
 
 
-def _draw_charts(result: RunResult) -> dict[str, charts.Chart]:
+def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict[str, charts.Chart]:
     """Return the charts for which the run has data, by their name in the template."""
     run, breakdown, drawn = result.run, result.parts, {}
     if len(breakdown.bins):
@@ -92,6 +96,10 @@ def _draw_charts(result: RunResult) -> dict[str, charts.Chart]:
         drawn["losses"] = charts.losses(breakdown.reasons)
     if result.sent["bytes"].sum() > 0:
         drawn["overhead"] = charts.overhead(result.sent)
+    if "airtime" in channel:
+        drawn["load"] = charts.channel_load(channel, width)
+    if "radio_wait_s" in channel or "node_wait_s" in channel:
+        drawn["queueing"] = charts.queueing(channel, width)
     if run.treeless:
         return drawn
     if len(result.shape) and result.shape["hosts"].max() > 0:
