@@ -43,14 +43,16 @@ class DefaultRates(NamedTuple):
 
     broadcast: float = 6e6
     unicast: float = 24e6
-    always_ofdm: bool = False  # as in the emulated medium
+    standard: str | None = None  # of the emulated medium, such as "802.11a"
 
 
 @lru_cache(maxsize=4096)
 def estimate_airtime(size: int, is_broadcast: bool, rates: DefaultRates) -> float:
-    """Return the duration (s) of an 802.11 frame of `size` bytes: as OFDM or DSSS at their rates, otherwise as HT."""
+    """Return the duration (s) of an 802.11 frame of `size` bytes. Without a standard, the rate implies one."""
     rate = rates.broadcast if is_broadcast else rates.unicast
-    if rates.always_ofdm or rate in ieee80211.OFDM:
+    if rates.standard:
+        return ieee80211.STANDARDS[rates.standard].frame_time(size, rate)
+    if rate in ieee80211.OFDM:
         return Modulation(rate, ieee80211.PREAMBLE, ieee80211.SYMBOL).duration(size)
     if rate in ieee80211.DSSS:
         return Modulation(rate, ieee80211.DSSS_PREAMBLE).duration(size)

@@ -64,7 +64,8 @@ class CaptureSet(NamedTuple):
             return default
         settings = self.run.scenario.get("node", {}) | self.run.scenario.get("radio", {})
         rates = settings.get("base_rate", default.broadcast), settings.get("data_rate", default.unicast)
-        return DefaultRates(*rates, always_ofdm=self.run.world in (*ETHERNET_WORLDS, "hwsim"))
+        uses_medium = self.run.world in (*ETHERNET_WORLDS, "hwsim")
+        return DefaultRates(*rates, settings.get("standard", "802.11a") if uses_medium else None)
 
 
 def capture_name(file_name: str) -> str:

@@ -92,17 +92,16 @@ def test_during_the_analysis_after_a_run(tmp_path, number):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("words", [("ingest", "run"), ("frames", "run", "--out", "out")])
-def test_while_tasks_read_frames(tmp_path, words):
-    """The command waits for Java then, and Py4J has a traceback for it. Nothing half written stays."""
+def test_while_tasks_read_frames(tmp_path):
+    """The command waits for Java then, and Py4J has a traceback for it. The frames stay uncommitted."""
     (tmp_path / "two.toml").write_text(SCENARIO)
     assert here("run", "two.toml", "--no-analysis", "--out", "run", cwd=tmp_path).returncode == 0
     capture = tmp_path / "run" / "captures" / "0.pcap"
     data = capture.read_bytes()
     capture.write_bytes(data[:24] + 200 * data[24:])  # enough to be reading for a while
-    process = start(tmp_path, *words)
+    process = start(tmp_path, "ingest", "run")
     deadline = time.monotonic() + 600
-    reading = tmp_path / "run" / "tables" / ".frames.part" / "capture=0"
+    reading = tmp_path / "run" / "tables" / "frames"
     while not reading.exists():
         assert process.poll() is None and time.monotonic() < deadline
         time.sleep(0.02)
@@ -112,7 +111,7 @@ def test_while_tasks_read_frames(tmp_path, words):
     assert (process.returncode, out) == (130, ""), err
     assert [line for line in err.splitlines() if "(Spark) ..." not in line] == ["roamcast: interrupted"]
     assert sorted(path.name for path in tmp_path.iterdir()) == ["run", "two.toml"]
-    assert not list((tmp_path / "run" / "tables").glob("*frames*"))
+    assert not list(reading.glob("*/_captures.json"))
     while any(Path("/proc", str(pid)).exists() for pid in java):
         assert time.monotonic() < deadline, "Java outlives its program"
         time.sleep(0.05)

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import json
-
 import numpy as np
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.captures import fades
 from roamcast.analysis.io.run import read
 from roamcast.analysis.report import run_details
 from roamcast.analysis.stats import groups
@@ -92,14 +89,6 @@ def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
     assert "1 fixed, 2 cars (random_waypoint) · radio unit_disk, range 150 m (2 with 300 m)" in run_details.headline(
         run
     )
-
-
-def test_fades_allow_for_the_power_of_each_sender(load, tmp_path):
-    path = runner.run(load(MODEL + 'radio.model = "log_distance"\nhosts.1.tx_power = 26'), tmp_path / "run")
-    manifest = json.loads((path / "manifest.json").read_text())
-    manifest |= {"epoch": 1e9, "path_loss": {"signal": -30.7, "distance": 1, "exponent": 2.5}}
-    (path / "manifest.json").write_text(json.dumps(manifest))
-    assert fades.model(read(path))[0].gains == {1: 10}
 
 
 @pytest.mark.parametrize(

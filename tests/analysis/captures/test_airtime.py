@@ -8,7 +8,6 @@ import zlib
 import pytest
 
 from roamcast.analysis.captures.airtime import DefaultRates
-from roamcast.node.schema.ieee80211 import frame_time
 from tests.analysis.support import captures as build
 from tests.analysis.support.captures import (
     decode_bytes,
@@ -98,7 +97,10 @@ def test_the_estimate_equals_the_airtime_at_a_recorded_rate(tmp_path, rate):
     assert estimated["estimated_airtime"] == recorded["airtime"]
 
 
-@pytest.mark.parametrize("rate", [5.5e6, 11e6, 6e6, 65e6])
-def test_the_estimate_for_an_emulated_world_equals_the_mediums(tmp_path, rate):
-    [row] = decode_bytes(tmp_path, build.pcap([WIRED]), rates=DefaultRates(rate, rate, always_ofdm=True)).to_pylist()
-    assert row["estimated_airtime"] == pytest.approx(frame_time(len(PLAIN) + 4, rate))
+@pytest.mark.parametrize(
+    ("standard", "rate", "microseconds"),
+    [("802.11a", 2e6, 20 + 103 * 4), ("802.11b", 2e6, 192 + 400), ("802.11p", 6e6, 40 + 18 * 8)],
+)
+def test_the_estimate_follows_the_standard_of_the_emulated_medium(tmp_path, standard, rate, microseconds):
+    frames = decode_bytes(tmp_path, build.pcap([PLAIN[:24] + bytes(72)], 105), rates=DefaultRates(rate, rate, standard))
+    assert frames["estimated_airtime"].to_pylist() == pytest.approx([microseconds / 1e6])

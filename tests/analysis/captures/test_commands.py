@@ -21,7 +21,7 @@ from tests.support.command import here
 CHAIN = Path(topologies.__file__).with_name("chain-5.toml")
 RUNS = {
     "plain": {},
-    "keyed": {"node.secret": "emulated", "radio.base_rate": 5.5e6, "radio.data_rate": 11e6},
+    "keyed": {"node.secret": "emulated", "radio.standard": "802.11b"},
     "limited": {"run.capture_most": 3000},
     "damaged": {},
 }

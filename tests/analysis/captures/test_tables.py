@@ -13,7 +13,7 @@ from roamcast.analysis.captures.files import CaptureSet, list_captures
 from roamcast.analysis.captures.pcap import FILE_HEADER
 from roamcast.analysis.spark.capture_jobs import summarize
 from roamcast.node import wire
-from roamcast.node.schema.ieee80211 import frame_time
+from roamcast.node.schema.ieee80211 import Phy
 from roamcast.node.types import Peer
 from tests.analysis.support import captures as build
 from tests.analysis.support.captures import message, patched, transmit_report
@@ -247,7 +247,7 @@ def test_reported_retries_count_once(rows, case):
     ]
     assert rows(case, "channels", "radio_retries") == [(3,)]
     assert rows(case, "airtime", "messages airtime") == [
-        (4, pytest.approx(4 * frame_time(len(data(0, 1, 1)) - 11, 6e6)))
+        (4, pytest.approx(4 * Phy().frame_time(len(data(0, 1, 1)) - 11, 6e6)))
     ]
 
 

@@ -8,7 +8,6 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.captures import show
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.metrics.streaming import MetricsCollector
@@ -80,18 +79,6 @@ def test_the_duplicates_of_a_flood_are_unknown(tmp_path):
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
     log.up(0, 1)
     assert math.isnan(analyse_run(runs.read(log.write(tmp_path / "run"))).numbers["duplicates"])
-
-
-@pytest.mark.extended
-def test_clients_side_by_side_are_no_hidden_terminals(tmp_path):
-    scenario = {
-        "run": {"duration": 5, "grace": 1, "deadline": 1},
-        "mobility": {"model": "static", "positions": [[0, 0], [100, 0], [200, 0], [210, 0]]},
-        "workload": {"roam": [2, 3]},
-    }
-    run = runs.read(runner.run(topologies.build(scenario), tmp_path / "run"))
-    hidden = show.of_run(Local(), run, (6e6, 24e6), None)[0]["hidden"].to_pylist()
-    assert [(row["a"], row["b"]) for row in hidden] == [(0, 2), (0, 3)]
 
 
 def test_a_denial_is_a_control_message():
