@@ -11,10 +11,9 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.io import ingest, study_table, warehouse
+from roamcast.analysis.io import study_table
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.report import server
-from roamcast.analysis.spark import local
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.emulation.studies import store
@@ -63,35 +62,9 @@ def write_table(*rows):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(
-    ("name", "words"), [("delivered", "analyse run"), ("frames", "frames run"), ("traffic", "compare run other")]
-)
-def test_a_table_that_lost_a_part_is_written_again(run, cli, name, words):
-    shutil.copytree(run, "other")
-    part = next((run / "tables" / f"{name}.parquet").rglob("part-*"))
-    part.unlink()
-    cli(0, words)
-    assert part.exists()
-
-
-@pytest.mark.extended
-def test_an_analysis_keeps_a_file_among_its_tables(run, cli):
-    (run / "tables" / "mine.csv").touch()
-    cli(0, "analyse run")
-    assert (run / "tables" / "mine.csv").exists()
-
-
-@pytest.mark.extended
 def test_an_analysis_notes_another_version(run, cli):
     change(run / "manifest.json", roamcast="9.0")
     assert "version 9.0" in cli(0, "analyse run")
-
-
-@pytest.mark.extended
-def test_a_damaged_summary_is_written_again(run, cli):
-    shutil.copytree(run, "other")
-    change(run / "summary.json", notes=5)
-    assert "analysing it first" in cli(0, "compare run other")
 
 
 @pytest.mark.extended
@@ -143,16 +116,6 @@ def test_a_sweep_removes_only_its_own_scratch(tmp_path):
     assert {path.name for path in tmp_path.iterdir()} == {"trial.1", "film.part"}
 
 
-def test_new_tables_replace_ours_and_keep_those_of_the_user(tmp_path):
-    run = SimpleNamespace(path=tmp_path, tables=tmp_path / "tables")
-    run.tables.mkdir()
-    for name in ("mine.parquet", "notes.txt", "moves.parquet", "delivered.parquet", "frames.parquet"):
-        (run.tables / name).touch()
-    with warehouse.growing(run) as new:
-        (new / "outcomes.parquet").touch()
-    assert {path.name for path in run.tables.iterdir()} == {"mine.parquet", "notes.txt", "outcomes.parquet"}
-
-
 def test_a_key_inside_a_value_names_the_study(cli):
     write_study("run.duration.x")
     assert "s.toml: run.duration.x" in cli(2, "sweep s.toml")
@@ -175,21 +138,6 @@ def test_a_figure_is_written_in_all_formats_or_none(cli):
 @pytest.mark.parametrize("command", ["frames", "plot", "serve", "runs show"])
 def test_a_name_that_is_too_long_is_one_sentence(cli, command):
     assert cli(2, f"{command} {'x' * 300}").count("\n") == 1
-
-
-@pytest.mark.extended
-def test_outcomes_with_a_part_too_many_or_too_few_are_not_drawn(run, cli):
-    outcomes = run / "tables" / "outcomes.parquet"
-    shutil.copy(outcomes / "part-0.parquet", outcomes / "part-1.parquet")
-    assert "analyse it again" in cli(2, "plot run --over time --out .")
-
-
-def test_a_record_with_damaged_text_is_counted_as_malformed(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    line = b'{"t":1,"node":0,"kind":"node_started","epoch":1,"version":"%s"}\n'
-    Path("0.jsonl").write_bytes(line % b"\xff" + line % "\ufffd".encode())
-    found = ingest.ingest(local.Local(), [Path("0.jsonl")], Path())
-    assert (found.malformed, found.counts) == ({"0.jsonl": 1}, {"node_started": 1})
 
 
 @pytest.mark.parametrize("epoch", ["1767225600", True, [1]])

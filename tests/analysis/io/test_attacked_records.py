@@ -17,37 +17,43 @@ from roamcast.node.optimize.consensus import MAX_ESTIMATE
 from roamcast.node.schema.record_values import HOST_FIELDS
 from tests.analysis.support.rundirs import Log
 
-TOP = 2**32 - 1
-OF_THE_WORLD = ("radio_", "host_")
-# what the wire can bring into a field; the ends of a link that a message names need not be in order
-BROUGHT = {
-    **dict.fromkeys((*HOST_FIELDS, "holders", "cycle", "path", "epoch", "epochs", "turn", "counter"), TOP),
+MAX_ID = 2**32 - 1
+WORLD_PREFIXES = ("radio_", "host_")
+# The largest values that a datagram can put into a field.
+NUMBERS = {
+    **dict.fromkeys((*HOST_FIELDS, "holders", "cycle", "path", "epoch", "epochs", "turn", "counter"), MAX_ID),
     **dict.fromkeys(("cost", "expected"), 2 * MAX_ESTIMATE),
     **dict.fromkeys(("hops", "depth"), 255),
     "published": sys.float_info.max,
 }
 TEXTS = {
-    **dict.fromkeys(("link", "from", "to"), f"0-{TOP}.ffffffff"),
-    "rid": f"{TOP}-0.00000000",
+    **dict.fromkeys(("link", "from", "to"), f"0-{MAX_ID}.ffffffff"),
+    "rid": f"{MAX_ID}-0.00000000",
     "lost": "5-5.00000000",
-    "new": f"{TOP}-{TOP}.ffffffff",
-    "event": f"{TOP}.{TOP}.{TOP}",
+    "new": f"{MAX_ID}-{MAX_ID}.ffffffff",
+    "event": f"{MAX_ID}.{MAX_ID}.{MAX_ID}",
 }
-KINDS = [kind for kind in schema.records() if not kind.startswith(OF_THE_WORLD)]
+KINDS = [kind for kind in schema.records() if not kind.startswith(WORLD_PREFIXES)]
 
 
-def extreme(name: str, of: schema.RecordType) -> object:
-    if of.kind == "list":
-        return [] if of.items[0].kind == "struct" else [extreme(name, of.items[0])]
-    return TEXTS.get(name, "a") if of.kind == "text" else True if of.kind == "bool" else BROUGHT.get(name, 1)
+def extreme(name: str, field_type: schema.RecordType) -> object:
+    if field_type.kind == "list":
+        return [] if field_type.items[0].kind == "struct" else [extreme(name, field_type.items[0])]
+    return (
+        TEXTS.get(name, "a")
+        if field_type.kind == "text"
+        else True
+        if field_type.kind == "bool"
+        else NUMBERS.get(name, 1)
+    )
 
 
 def fields(kind: str) -> dict:
-    return {name: extreme(name, of) for name, of in schema.records()[kind].fields.items()}
+    return {name: extreme(name, field_type) for name, field_type in schema.records()[kind].fields.items()}
 
 
-def read(found: list[dict], owner: int = 0) -> list[str | None]:
-    lines = [json.dumps({"t": 1.0, "node": owner, **record}).encode() for record in found]
+def read(entries: list[dict], owner: int = 0) -> list[str | None]:
+    lines = [json.dumps({"t": 1.0, "node": owner, **record}).encode() for record in entries]
     zeros = np.zeros(len(lines), dtype=np.int64)
     return list(records.parse(records.Lines(lines, zeros + owner, zeros, zeros)).kind)
 
@@ -63,7 +69,7 @@ def test_collect_reads_the_extremes_of_every_kind(tmp_path):
         assert not [line for line in logs.read(tmp_path / "0.jsonl") if line.record is None]
 
 
-@pytest.mark.parametrize("kind", [kind for kind in schema.records() if kind not in KINDS and kind != "radio_traffic"])
+@pytest.mark.parametrize("kind", [kind for kind in schema.records() if kind not in KINDS and fields(kind).keys() & HOST_FIELDS])
 def test_the_world_names_only_its_hosts(kind):
     """Tables are indexed by these."""
     small = {name: 1 if name in HOST_FIELDS else value for name, value in fields(kind).items()}
@@ -85,7 +91,7 @@ def test_strangers_change_no_delivery_and_size_no_table(tmp_path):
     for kind in (kind for kind in KINDS if kind not in own):
         ends = kind in ("link_lost", "moved_out", "session_closed")
         log.add(2 if kind in ("moved_in", "moved_out", "let_in") else 0, 15.0 if ends else 5.0, kind, **fields(kind))
-    found = analyse_run(run.read(log.write(tmp_path / "run")))
-    assert not found.ingest.malformed
-    assert (found.numbers["expected"], found.numbers["delivered"], found.numbers["unpublished"]) == (2, 1, 2)
-    assert str(TOP) in html.render(found)
+    result = analyse_run(run.read(log.write(tmp_path / "run")))
+    assert not result.ingest.malformed
+    assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["unpublished"]) == (2, 1, 2)
+    assert str(MAX_ID) in html.render(result)

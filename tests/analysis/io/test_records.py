@@ -1,26 +1,22 @@
-"""Logs as they are found: torn, with nonsense in them, of kinds unknown, or not there at all."""
+"""Parsing and validation of record lines."""
 
 from __future__ import annotations
 
 import json
 
 import numpy as np
-import pandas as pd
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis import AnalysisError, analyse
 from roamcast.analysis.io import records
-from roamcast.analysis.io.ingest import ingest
 from roamcast.emulation.field import logs
 from roamcast.node import schema
 from roamcast.node.schema import parse_record_type
-from tests.analysis.support.rundirs import Log
 
 
 def test_types_are_read_from_their_notation():
-    found = records.arrow_type(parse_record_type("list<{reason: text, n: int?, at: list<float>}>"))
-    assert found == pa.list_(pa.struct([("reason", pa.string()), ("n", pa.int64()), ("at", pa.list_(pa.float64()))]))
+    result = records.arrow_type(parse_record_type("list<{reason: text, n: int?, at: list<float>}>"))
+    assert result == pa.list_(pa.struct([("reason", pa.string()), ("n", pa.int64()), ("at", pa.list_(pa.float64()))]))
     assert [f.name for f in records.arrow_type(parse_record_type("value"))] == ["n", "s", "b", "x"]
 
 
@@ -31,123 +27,98 @@ def test_every_kind_is_a_table_and_the_two_meanings_of_from_stay_apart():
     assert known["forwarded"].field("from").type == pa.string()
 
 
-@pytest.fixture(scope="module")
-def battered(tmp_path_factory):
-    log = Log(3, 50.0, deadline=5.0)
-    log.up(0, 1, 2)
-    log.contact(0, 1, 0.0)
-    link = log.link(0, 1, 0.5)
-    for host in (0, 1):
-        log.subscribe(host, 1.0, "app", [], "00")  # the empty filter: everything
-    log.publish(0, 10.0, "0.1.1", {})
-    log.add(0, 10.0, "forwarded", event="0.1.1", to=[link], **{"from": None})
-    log.deliver(1, 10.5, "0.1.1", 1, 10.0)
-    log.deliver(0, 10.0, "0.1.1", 0, 10.0)
-    path = log.write(tmp_path_factory.mktemp("run") / "run")
-    (path / "manifest.json").write_text(json.dumps({"outcome": "interrupted", "ended": 30.0, "reason": None}))
-    (path / "nodes" / "2.jsonl").unlink()
-    with open(path / "nodes" / "1.jsonl", "a") as file:
-        file.write('\n{"t":11.0,"node":1,"kind":"dreamt","of":3}\nnonsense\n{"t":"x","node":1,"kind":"delivered"}\n')
-        file.write('{"t":12.0,"node":1,"kind":"delivered","client":"app","eve')
-    return path, analyse(path)
+VALID = b'{"t":1.5,"node":3,"kind":"neighbor_up","neighbor":1,"epoch":2}'
+MALFORMED = [
+    b"null",
+    b"5",
+    b"[]",
+    b"{}",
+    b"{",
+    b"}",
+    b'"text"',
+    b"nonsense",
+    b"\x00" * 40,
+    VALID[:-1],
+    VALID + VALID,
+    VALID + b"null" + VALID,
+    VALID + b" null {}",
+    VALID + b"]",
+    b"[" + VALID + b"]",
+    b"\xef\xbb\xbf" + VALID,
+    b'{"a":' * 3000 + b"1" + b"}" * 3000,
+    b'{"a":' + b"[" * 50_000 + b"}",
+    *(
+        VALID.replace(*change)
+        for change in [
+            (b"1.5", b'"1.5"'),
+            (b"1.5", b"-1"),
+            (b"1.5", b"NaN"),
+            (b"1.5", b"1e300"),
+            (b"1.5", b"1e999"),
+            (b"1.5", b"null"),
+            (b"1.5", b'1.5,"t":2.5'),
+            (b'"node":3', b'"node":3.0'),
+            (b'"node":3', b'"node":true'),
+            (b'"node":3', b'"node":1' + b"0" * 30),
+            (b'"neighbor_up"', b"7"),
+            (b'"neighbor_up"', b'"\\ud800"'),
+            (b'"neighbor_up"', b"null"),
+            (b'"epoch":2', b'"epoch":"2"'),
+            (b'"epoch":2', b'"epoch":null'),
+            (b',"epoch":2', b""),
+            (b'"neighbor":1', b'"neighbor":-1'),
+            (b'"neighbor":1', b'"neighbor":4294967296'),
+            (b'"epoch":2', b'"epoch":[2]'),
+        ]
+    ),
+    *(character.encode() + VALID for character in ("\x0b", "\x0c", "\x85", "\u2028")),
+    *(VALID.replace(b",", f",{character}".encode(), 1) for character in ("\x0b", "\x0c", "\x85", "\u2028")),
+    b'{"t":1,"node":3,"kind":"forwarded","event":"1.1.1","from":null,"to":["1-2.0000000a",null]}',
+    b'{"t":1,"node":3,"kind":"forwarded","event":"1.1","from":null,"to":[]}',
+    b'{"t":1,"node":3,"kind":"subscribed","client":"a","filter":"","hash":"","constraints":[{"name":"a","op":"=","values":7}]}',
+]
 
 
-@pytest.mark.extended
-def test_what_can_be_read_is_read(battered):
-    path, summary = battered
-    assert (summary["expected"], summary["delivered"], summary["ratio"]) == (1, 1, 1.0)
-    assert summary.correct
-    rows = pd.read_parquet(path / "tables" / "delivered.parquet")
-    assert sorted(rows["t"]) == [10.0, 10.5]
-    assert list(rows.columns) == ["t", "node", "line", "client", "event", "hops", "published", "recovered"]
+def parse(lines: list[bytes]) -> records.ParsedLines:
+    count = len(lines)
+    return records.parse(records.Lines(lines, np.full(count, 3), np.zeros(count, dtype=np.int64), np.arange(count)))
 
 
-@pytest.mark.extended
-def test_what_cannot_is_told(battered):
-    notes = " | ".join(battered[1].notes)
-    assert "3 lines of the logs are not records, 1 of them a torn last line" in notes
-    assert "dreamt (1)" in notes
-    assert "no records of 1 of 3 hosts (h2)" in notes
-    assert "ended after 30 s of 50 s" in notes
+@pytest.mark.parametrize("group_size", [1, 2, 7])
+def test_a_malformed_line_affects_no_other(group_size):
+    lines, expected = [], []
+    for start in range(0, len(MALFORMED), group_size):
+        bad = MALFORMED[start : start + group_size]
+        lines += [VALID, *bad, VALID]
+        expected += ["neighbor_up", *[None] * len(bad), "neighbor_up"]
+    result = parse(lines)
+    assert dict(zip(enumerate(lines), result.kind, strict=True)) == dict(zip(enumerate(lines), expected, strict=True))
+    rows = result.tables["neighbor_up"].to_pylist()
+    assert [row["line"]["row"] for row in rows] == [at for at, kind in enumerate(expected) if kind]
+    assert {(row["t"], row["node"], row["neighbor"], row["epoch"]) for row in rows} == {(1.5, 3, 1, 2)}
 
 
-@pytest.mark.extended
-def test_fields_that_are_not_those_of_their_kind_are_counted(spark, tmp_path):
-    log = Log(2, 20.0)
-    log.up(0, 1)
+def test_spacing_key_order_and_extra_fields_are_accepted():
     lines = [
-        '{"t":1.0,"node":0,"kind":"neighbor_up","neighbor":1,"epoch":1,"rssi":-70}',
-        '{"t":2.0,"node":0,"kind":"neighbor_up","neighbor":1,"epoch":1,"rssi":-70}',
-        '{"t":3.0,"node":0,"kind":"neighbor_up","neighbor":1,"neighbor":0,"epoch":1}',
-        '{"t":4.0,"node":0,"kind":"forwarded","event":"0.1.1","origin":null,"to":[]}',
-        '{"t":4.5,"node":0,"kind":"tree_state","leader":0,"depth":0,"seeking":false}',
-        '{"t":4.6,"node":0,"kind":"tree_state", "leader":0,"depth":0,"parent" : null,"seeking":false}',
-        '{"t":4.7,"node":0,"kind":"published","client":"a","event":"0.1.1","bytes":0,'
-        '"attributes":[{"name":"a","value":{"n":5,"unit":"m"}}]}',
-        '{"t":5.0,"node":0,"kind":"dreamt","of":3}',
-        '{"t":6.0,"node":0,"kind":"neighbor_down","neighbor":1,"why":"silent"}{"t":6.5,"node":0,"kind":"neighbor_up"}',
+        VALID.replace(b",", b" , "),
+        b'{"epoch":2,"kind":"neighbor_up","x":[{"}":"} {"}],"neighbor":1,"node":3,"t":15e-1}',
+        VALID.replace(b"}", b',"more":{"t":"x"}}'),
+        VALID.replace(b"}", b',"more":"} x"}'),
     ]
-    lines += [json.dumps({"t": 7.0, "node": 1, "kind": "node_stopped", "epoch": 1, f"x{k}": k}) for k in range(100)]
-    path = log.write(tmp_path / "run")
-    for node in (0, 1):
-        with open(path / "nodes" / f"{node}.jsonl", "a") as file:
-            file.writelines(
-                line + "\n" for line in lines if json.loads(line.split("}{")[0].rstrip("}") + "}")["node"] == node
-            )
-    found = ingest(spark, [path / "nodes" / f"{node}.jsonl" for node in (0, 1)], tmp_path / "run")
-    assert found.odd["neighbor_up has rssi"] == 2
-    assert found.odd["tree_state lacks parent"] == 1 and found.odd["published has attributes[].value.unit"] == 1
-    assert found.odd["forwarded has origin"] == 1 and found.unknown == {"dreamt": 1}
-    assert found.odd["node_stopped has x0"] == 1 and found.odd["node_stopped otherwise"] == 100 - records.MOST_ODD
-    assert sum(found.odd.values()) == 105
-    assert found.malformed == {"0.jsonl": 2}  # a field that stands twice, two objects in one line
+    assert parse(lines).tables["neighbor_up"].drop(["line"]).to_pylist() == [
+        {"t": 1.5, "node": 3, "neighbor": 1, "epoch": 2}
+    ] * len(lines)
 
 
-@pytest.mark.extended
+PUBLISHED = {"t": 1, "node": 3, "kind": "published", "client": "a", "event": "3.1.1", "bytes": 0}
+
+
 @pytest.mark.parametrize(
-    "line",
-    [
-        pytest.param(line, id=line[40:])
-        for line in (
-            '{"t":6.0,"node":0,"kind":"node_stopped","epoch":1}{"t":6.5,"node":0,"kind":"node_stopped","epoch":1}',
-            '{"t":6.0,"node":0,"kind":"node_stopped","epoch":1} {"t":6.5,"node":0,"kind":"node_stopped","epoch":1}',
-            '{"t":6.0,"node":0,"kind":"node_stopped","epoch":1} rest',
-            '{"t":6.0,"node":0,"kind":"node_stopped","epoch":1},',
-            '[{"t":6.0,"node":0,"kind":"node_stopped","epoch":1}]',
-            '{"t":6.0,"node":0,"kind":"node_stopped","epoch":-1}',
-            '{"t":6.0,"node":0,"kind":"tree_state","leader":0,"depth":1,"parent":"x","seeking":false}',
-            '{"t":6.0,"node":0,"kind":"tree_state","leader":0,"depth":1,"parent":1.5,"seeking":false}',
-            '{"t":6.0,"node":0,"kind":"delivered","client":"a","event":"0.1.1","hops":-3,"published":1.0,"recovered":false}',
-            '{"t":6.0,"node":0,"kind":"delivered","client":"a","event":"0.1.1","hops":256,"published":1.0,"recovered":false}',
-            '{"t":6.0,"node":0,"kind":"delivered","client":"a","event":"0.1.1","hops":1,"published":NaN,"recovered":false}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{"n":"5"}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{"s":5}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{"x":"a"}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{"x":"AB"}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{"x":"a b0"}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{"n":1e999}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":0,"attributes":[{"name":"a","value":{"n":5,"s":"x"}}]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","event":"0.1.2","bytes":9007199254740994,"attributes":[]}',
-            '{"t":6.0,"node":0,"kind":"published","client":"a","client":"b","event":"0.1.2","bytes":0,"attributes":[]}',
-            '{"t":6.0,"node":0,"kind":"node_stopped","epoch":0}',
-            '{"t":6.0,"node":0,"kind":"node_stopped","epoch":4294967296}',
-            '{"t":6.0,"node":0,"kind":"delivered","client":"a","event":"0.1.1","hops":1,"published":1e999,"recovered":false}',
-            '{"t":6.0,"node":0,"kind":"duplicate","event":"00.1.1","link":null}',
-            '{"t":6.0,"node":0,"kind":"duplicate","event":"0.0.1","link":null}',
-            '{"t":6.0,"node":0,"kind":"duplicate","event":"0.1.01","link":null}',
-            '{"t":6.0,"node":0,"kind":"link_abandoned","rid":"0-01.00000001"}',
-            '{"t":6.0,"node":0,"kind":"repair_ended","rid":null,"cause":"merge","outcome":"joined","attempts":1,"seconds":-4.0}',
-        )
-    ],
+    "value", [{}, None, {"n": "5"}, {"s": 5}, {"x": "a"}, {"x": "AB"}, {"n": float("inf")}, {"n": 5, "s": "x"}], ids=str
 )
-def test_a_line_that_is_not_one_whole_record_is_none(spark, tmp_path, line):
-    (tmp_path / "0.jsonl").write_text(
-        '{"t":1.0,"node":0,"kind":"subscribed","client":"a","filter":"a = \'} '
-        '{\'","hash":"0","constraints":[{"name":"a","op":"=","values":[{"s":"} {"}]}]}\n' + line + "\n"
-    )
-    found = ingest(spark, [tmp_path / "0.jsonl"], tmp_path)
-    assert found.malformed == {"0.jsonl": 1} and found.counts == {"subscribed": 1}
+def test_an_attribute_needs_exactly_one_valid_value(value):
+    lines = [json.dumps(PUBLISHED | {"attributes": [{"name": "a", "value": v}]}).encode() for v in ({"x": "ab"}, value)]
+    assert list(parse(lines).kind) == ["published", None]
 
 
 LINK, EVENT = {"link": "1-2.0000000a", "neighbor": 2}, {"client": "a", "event": "0.1.1"}
@@ -155,7 +126,7 @@ DELIVERED = {"kind": "delivered", **EVENT, "hops": 1, "published": 1.0, "recover
 
 
 @pytest.mark.parametrize(
-    "sound, name, values, beyond",
+    "record, name, values, invalid",
     [
         (
             {"kind": "link_gained", **LINK},
@@ -186,60 +157,10 @@ DELIVERED = {"kind": "delivered", **EVENT, "hops": 1, "published": 1.0, "recover
         ({"kind": "published", **EVENT, "attributes": [], "bytes": 1}, "t", [0.0, 1e8], [1.1e8]),
     ],
 )
-def test_what_a_field_can_hold_is_the_same_for_who_collects_and_who_analyses(tmp_path, sound, name, values, beyond):
-    lines = [json.dumps({"t": 1.0, "node": 0, **sound, name: value}).encode() for value in values + beyond]
+def test_collect_and_analyse_accept_the_same_values(tmp_path, record, name, values, invalid):
+    lines = [json.dumps({"t": 1.0, "node": 0, **record, name: value}).encode() for value in values + invalid]
     zeros = np.zeros(len(lines), dtype=np.int64)
     analysed = [kind is not None for kind in records.parse(records.Lines(lines, zeros, zeros, zeros)).kind]
     (tmp_path / "0.jsonl").write_bytes(b"\n".join(lines) + b"\n")
     collected = [line.record is not None for line in logs.read(tmp_path / "0.jsonl")]
-    assert analysed == collected == [True] * len(values) + [False] * len(beyond)
-
-
-@pytest.mark.extended
-def test_summary_and_report_are_written(battered):
-    path, summary = battered
-    saved = json.loads((path / "summary.json").read_text())
-    assert saved["numbers"]["expected"] == 1 and saved["window"] == [0.0, 25.0]
-    report = (path / "report.html").read_text()
-    assert "interrupted" in report and "torn last line" in report
-    assert "delivery ratio" in summary.table() and "100.0 %" in summary.table()
-
-
-@pytest.mark.extended
-def test_a_run_without_a_record(spark, tmp_path):
-    path = Log(2, 20.0).write(tmp_path / "run")
-    summary = analyse(path)
-    assert summary["expected"] == 0
-    assert "nothing was expected" in summary.table()
-    assert (path / "report.html").is_file()
-
-
-@pytest.mark.extended
-def test_a_run_that_was_killed_ends_with_its_last_record(spark, tmp_path):
-    log = Log(2, 90.0, deadline=5.0)
-    log.manifest = {"outcome": "running", "ended": 0.0}
-    log.up(0, 1)
-    log.add(0, 40.0, "neighbor_up", neighbor=1, epoch=1)
-    for log_file in ("world.jsonl",):
-        path = log.write(tmp_path / "run")
-        (path / log_file).unlink()
-    summary = analyse(path)
-    assert "ended after 40 s of 90 s" in summary.table() and "no physical bound" in summary.table()
-    assert "killed" in (path / "report.html").read_text()
-
-
-@pytest.mark.parametrize(
-    "make, said",
-    [
-        (lambda p: None, "no such folder"),
-        (lambda p: p.mkdir(), "not a run directory"),
-        (lambda p: (p.mkdir(), (p / "scenario.toml").write_text("[run\n")), "cannot be read"),
-        (lambda p: (p.mkdir(), (p / "scenario.toml").write_text("[run]\nduration = 'long'\n")), "run.duration"),
-    ],
-)
-def test_what_is_no_run_is_one_line(tmp_path, make, said):
-    path = tmp_path / "elsewhere"
-    make(path)
-    with pytest.raises(AnalysisError) as raised:
-        analyse(path)
-    assert said in str(raised.value) and "\n" not in str(raised.value)
+    assert analysed == collected == [True] * len(values) + [False] * len(invalid)

@@ -1,0 +1,38 @@
+"""The documented schemas are those of the stored tables."""
+
+from __future__ import annotations
+
+import pyarrow.parquet as pq
+import pytest
+
+from roamcast.analysis.captures import signal
+from roamcast.analysis.delivery.outcomes import OUTCOMES
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.io import records
+from roamcast.analysis.io.schema import TABLES, arrow_schema, record_fields
+from tests.analysis.support import reference
+
+
+@pytest.mark.extended
+def test_every_stored_table_has_its_documented_schema(tmp_path):
+    for name in ("roaming", "order"):
+        analyse_run(reference.extract(name, tmp_path))
+    stored = {file.parents[1].name: pq.read_schema(file) for file in tmp_path.rglob("*.parquet")}
+    assert stored.keys() >= TABLES.keys() - {"signals"}
+    for table, schema in stored.items():
+        documented = list(arrow_schema(table))
+        assert list(schema)[: len(documented) if table == "runs" else -1] == documented, table
+        assert schema.names[-1] == "run_id"
+
+
+def test_the_kernels_use_the_documented_schemas():
+    assert (arrow_schema("outcomes"), arrow_schema("signals")) == (OUTCOMES, signal.SCHEMA)
+
+
+def test_no_table_is_named_like_a_record_kind():
+    assert not TABLES.keys() & records.schemas().keys()
+
+
+def test_every_quantity_has_a_unit():
+    for columns in (*(table.columns for table in TABLES.values()), *map(record_fields, records.schemas())):
+        assert all(column.unit for column in columns if column.type == "double")

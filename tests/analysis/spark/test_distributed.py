@@ -1,0 +1,63 @@
+"""The plan for large runs, on small runs that are cut into many partitions and buckets."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.io.run import read
+from roamcast.analysis.io.schema import TABLES
+from roamcast.analysis.io.warehouse import RunTables
+from roamcast.analysis.spark.distributed import analyse_large_run
+from tests.analysis.support import reference
+from tests.analysis.support.rundirs import Log
+from tests.support.command import ENVIRONMENT, ROOT
+
+pytestmark = pytest.mark.extended
+
+
+@pytest.mark.parametrize("name", reference.NAMES)
+def test_both_drivers_write_the_same_tables(spark_session, tmp_path, name):
+    path, tables = reference.extract(name, tmp_path), RunTables(tmp_path / "warehouse", name)
+    log = path / "nodes" / "1.jsonl"
+    log.write_bytes(log.read_bytes() * 2)  # a bad copy
+    analyse_large_run(spark_session, read(path), tables, partition_bytes=400_000, bucket_records=600)
+    assert len(tables.files("outcomes")) > 1 and len(tables.files("traffic")) > 1 and not tables.staging.exists()
+    reference.assert_reproduced(path, tables)
+    expected = analyse_run(path).tables
+    for table in TABLES.keys() - {"runs"}:  # its sums of floats depend on the order
+        assert sorted(map(str, tables.read(table).to_pylist())) == sorted(map(str, expected.read(table).to_pylist()))
+
+
+def test_a_run_without_events_is_committed(spark_session, tmp_path):
+    run, tables = read(Log(2, 20.0).write(tmp_path / "run")), RunTables(tmp_path / "warehouse", "empty")
+    analyse_large_run(spark_session, run, tables)
+    assert tables.is_current(run) and tables.marker()["summary"]["numbers"]["expected"] == 0
+
+
+CLUSTER_DRIVER = """
+import sys
+from roamcast.analysis.io.run import read
+from roamcast.analysis.io.warehouse import Warehouse
+from roamcast.analysis.spark.distributed import analyse_large_run
+from roamcast.analysis.spark.session import get_session
+from tests.analysis.support.crashes import crashing
+
+tables = crashing(Warehouse(sys.argv[2]).partition("churn"), after="outcomes", executor=True)
+spark = get_session(master="local-cluster[1,1,1024]")
+analyse_large_run(spark, read(sys.argv[1]), tables, bucket_records=600)
+spark.stop()
+assert not {"roamcast.analysis.io.ingest", "roamcast.analysis.stages"} & sys.modules.keys(), "the driver ran a stage"
+"""
+
+
+def test_a_cluster_recovers_from_a_killed_executor(tmp_path):
+    path, tables = reference.extract("churn", tmp_path), RunTables(tmp_path / "warehouse", "churn")
+    command = [sys.executable, "-c", CLUSTER_DRIVER, path, tables.root]
+    environment = ENVIRONMENT | {"PYTHONPATH": f"{ROOT / 'src'}:{ROOT}", "JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
+    subprocess.run(command, env=environment, cwd=tmp_path, check=True, timeout=600)
+    assert (tables.root / "crashed").exists() and tables.marker()
+    reference.assert_reproduced(path, tables)

@@ -1,0 +1,36 @@
+"""Recorded runs, each with the outcomes and metrics that commit 408dc00f computed (`expected.json`).
+
+All were simulated. `roaming` was then cut short like a killed run, and `field` is `churn` without the world's records
+and with uncertain clocks. The records are stored, so that a change to the node does not change the expected values.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from roamcast.analysis.io.warehouse import RunTables
+
+ARCHIVE = Path(__file__).parents[1] / "data" / "reference_runs.tar.xz"
+NAMES = ("churn", "field", "flood", "order", "corrupted", "roaming")
+
+
+def extract(name: str, folder: Path) -> Path:
+    """Unpack one run into `folder`, and return its directory."""
+    with tarfile.open(ARCHIVE) as archive:
+        archive.extractall(folder, (member for member in archive if member.name.startswith(name)), filter="data")
+    return folder / name
+
+
+def assert_reproduced(run: Path, tables: RunTables) -> None:
+    expected = json.loads((run / "expected.json").read_text())
+    outcomes = tables.read("outcomes").sort_by([(key, "ascending") for key in ("event", "node", "client")])
+    for column, values in expected["outcomes"].items():
+        assert outcomes[column].to_pylist() == values, column
+    [row] = tables.read("runs").to_pylist()
+    metrics = {key: math.nan if row[key] is None else row[key] for key in expected["metrics"]}
+    assert metrics == pytest.approx(expected["metrics"], rel=1e-9, nan_ok=True)
