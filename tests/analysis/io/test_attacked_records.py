@@ -69,7 +69,9 @@ def test_collect_reads_the_extremes_of_every_kind(tmp_path):
         assert not [line for line in logs.read(tmp_path / "0.jsonl") if line.record is None]
 
 
-@pytest.mark.parametrize("kind", [kind for kind in schema.records() if kind not in KINDS and fields(kind).keys() & HOST_FIELDS])
+@pytest.mark.parametrize(
+    "kind", [kind for kind in schema.records() if kind not in KINDS and fields(kind).keys() & HOST_FIELDS]
+)
 def test_the_world_names_only_its_hosts(kind):
     """Tables are indexed by these."""
     small = {name: 1 if name in HOST_FIELDS else value for name, value in fields(kind).items()}

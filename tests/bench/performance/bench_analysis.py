@@ -19,12 +19,12 @@ from pathlib import Path
 
 from tests.bench import measured
 from tests.bench.performance import long_run
+from tests.bench.processes import measure
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE, COMMAND = ROOT / "docs/results/performance.md", "tests/bench/performance/bench_analysis.py --write"
 TARGETS = {"chain-5": 3, "park-30": 8}  # s from the end of the simulation to the table
 TRIES = 3
-TICKS = os.sysconf("SC_CLK_TCK")
 
 
 def wait_for_table(name: str, out: Path) -> float:
@@ -34,39 +34,6 @@ def wait_for_table(name: str, out: Path) -> float:
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=unbuffered) as process:
         seen = {line.partition(" ")[0]: time.monotonic() for line in process.stdout}
     return seen["Delivery"] - seen["Ran"]
-
-
-def measure(*arguments: str) -> tuple[float, float, float]:
-    """(wall s, processor s, MB at most) of a command and all the processes under it."""
-    begun, spent, most = time.monotonic(), dict[int, float](), 0.0
-    process = subprocess.Popen([str(ROOT / "roamcast"), *arguments], stdout=subprocess.DEVNULL)
-    while process.poll() is None:
-        resident = 0.0
-        for pid in _family(process.pid):
-            try:
-                fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-            except OSError:
-                continue
-            spent[pid] = sum(map(int, fields[11:13])) / TICKS
-            resident += int(fields[21]) * os.sysconf("SC_PAGE_SIZE") / 1e6
-        most = max(most, resident)
-        time.sleep(0.2)
-    if process.returncode:
-        raise SystemExit(f"{arguments}: ended with {process.returncode}")
-    return time.monotonic() - begun, sum(spent.values()), most
-
-
-def _family(pid: int) -> list[int]:
-    found, todo = [], [pid]
-    while todo:
-        one = todo.pop()
-        found.append(one)
-        for task in Path(f"/proc/{one}/task").glob("*/children"):
-            try:
-                todo += map(int, task.read_text().split())
-            except OSError:
-                pass
-    return found
 
 
 def waits(folder: Path) -> str:
@@ -84,7 +51,8 @@ def costs(folder: Path, millions: list[float]) -> str:
         run = shutil.copytree(one, folder / "long")
         records, frames = long_run.lengthen(run, round(size * 1e6), round(size * 1e5))
         for command in ("ingest", "analyse", "frames"):
-            wall, spent, most = measure(command, str(run))
+            usage = measure([ROOT / "roamcast", command, run])
+            wall, spent, most = usage.elapsed, usage.cpu["total"], usage.memory["total"]
             text += f"| {records:,} | {frames:,} | `{command}` | {wall:.0f} | {spent:.0f} | {most:,.0f} |\n"
             print(text.splitlines()[-1], file=sys.stderr)
         shutil.rmtree(run)

@@ -52,7 +52,7 @@ def lengthen(run: Path, records: int, frames: int) -> tuple[int, int]:
     manifest["workload"] = {key: rounds * count for key, count in manifest["workload"].items()}
     (run / "scenario.toml").write_text(tomli_w.dumps(tables))
     (run / "manifest.json").write_text(json.dumps(with_checksum(manifest)))
-    return rounds * lines, _repeat_captures(run, frames, length)
+    return rounds * lines, _repeat_captures(run, frames, length) if frames else 0
 
 
 def _partings(world: str, at: float) -> Iterator[str]:

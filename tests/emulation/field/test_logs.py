@@ -9,7 +9,7 @@ import trio
 
 from roamcast.analysis.io import ingest, splits
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.quality import messages
+from roamcast.analysis.quality.records import check_lines
 from roamcast.emulation import records
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.field.logs import scan
@@ -190,8 +190,8 @@ def test_two_deliveries_in_one_instant_both_count_and_are_reported(tmp_path, mon
     lines = with_records(LIFE, delivery(4.2, "1.100.4", 4), LIFE[TRAFFIC])
     result, tables = ingested(tmp_path / "in", lines, 1, monkeypatch)
     collect([tmp_path / "in" / "0.jsonl"], tmp_path / "run")
-    output = "\n".join(messages.about_logs(runs.read(tmp_path / "run"), result))
-    assert tables["delivered"] == [4.2, 4.2] and "deliveries stand twice at one instant in 0.jsonl (1)" in output
+    output = "\n".join(map(str, check_lines(runs.read(tmp_path / "run"), result)))
+    assert tables["delivered"] == [4.2, 4.2] and "deliveries are recorded twice at one instant in 0.jsonl (1)" in output
     assert "as after a bad copy, were left out: 0.jsonl (1)" in output
 
 
