@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.analysis import analyse
 from roamcast.emulation.field.collect import collect
-from tests.analysis.network.test_lives import WANTED, field, power_cut, publish, write
+from tests.analysis.support.field_runs import WANTED, field, power_cut, publish, write
 from tests.support import field_logs
 from tests.support.field_logs import WALK, node_records
 

@@ -5,9 +5,7 @@ from __future__ import annotations
 import json
 import random
 
-import pytest
-
-from roamcast.analysis.delivery.matching import Filters, matches
+from roamcast.analysis.delivery.matching import FilterIndex
 from roamcast.node import filters
 from roamcast.node.filters import Constraint, Filter
 
@@ -54,27 +52,25 @@ def as_json(value):
     return json.loads(json.dumps(value))
 
 
-@pytest.mark.extended
 def test_records_match_what_the_node_matches():
     rng = random.Random(5)
-    made = {
+    node_filters = {
         f.hash.hex(): f
         for f in (Filter(random_constraint(rng) for _ in range(rng.choice([0, 1, 1, 1, 2, 3]))) for _ in range(400))
     }
     events = [{name: rng.choice(VALUES) for name in rng.sample(NAMES, rng.randint(0, 3))} for _ in range(200)]
-    told = {hash_: as_json(f.as_record()) for hash_, f in made.items()}
-    many, matched = Filters(told), 0
+    records = {hash_: as_json(f.as_record()) for hash_, f in node_filters.items()}
+    index, matched = FilterIndex(records), 0
     for event in events:
-        wanted = {hash_ for hash_, f in made.items() if f.matches(event)}
+        wanted = {hash_ for hash_, f in node_filters.items() if f.matches(event)}
         attributes = as_json(filters.attributes_as_record(event))
-        found = many.matching(attributes)
-        assert len(found) == len(set(found)) and set(found) == wanted
-        assert {hash_ for hash_, constraints in told.items() if matches(attributes, constraints)} == wanted
+        result = index.matching(attributes)
+        assert result == wanted
         matched += len(wanted)
-    assert 0.05 < matched / (len(made) * len(events)) < 0.6  # the draw exercises both outcomes
+    assert 0.05 < matched / (len(node_filters) * len(events)) < 0.6  # the draw exercises both outcomes
 
 
-def test_what_no_node_writes_matches_nothing():
+def test_damaged_constraints_and_values_match_nothing():
     """Records of other versions, or damaged: an operator that is not known, no value, a value without a type."""
     constraint = {"name": "a", "op": "near", "values": [{"n": 1.0}]}
     attributes = [{"name": "a", "value": {"n": 1.0}}, {"name": "b", "value": {}}, {"name": "c", "value": {"x": "0"}}]
@@ -84,5 +80,4 @@ def test_what_no_node_writes_matches_nothing():
         "type": {"name": "b", "op": "!=", "values": [{"n": 1.0}]},
         "hex": {"name": "c", "op": "prefix", "values": [{"x": ""}]},
     }
-    assert Filters({name: [one] for name, one in bad.items()}).matching(attributes) == []
-    assert not any(matches(attributes, [one]) for one in bad.values())
+    assert FilterIndex({name: [constraint] for name, constraint in bad.items()}).matching(attributes) == set()

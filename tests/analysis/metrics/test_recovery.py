@@ -1,4 +1,4 @@
-"""Lost events that came back, by hand: counted in time or late, from whom, after how many rounds."""
+"""Metrics of recovered events."""
 
 from __future__ import annotations
 
@@ -7,7 +7,10 @@ import math
 import pandas as pd
 import pytest
 
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.metrics import recovery, registry
+from roamcast.analysis.report.html import render
+from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log
 
 
@@ -25,10 +28,10 @@ SENT = pd.DataFrame(
 )
 
 
-def test_numbers():
-    found = frame([(1, 0, 0, 1, 0.5), (2, 0, 1, 3, 1.5), (3, 0, 1, 2, 2.5)])
-    told = registry.numbers(recovery.recovery_facts(found, SENT))
-    assert told == pytest.approx(
+def test_metrics():
+    recoveries = frame([(1, 0, 0, 1, 0.5), (2, 0, 1, 3, 1.5), (3, 0, 1, 2, 2.5)])
+    metrics = registry.numbers(recovery.recovery_facts(recoveries, SENT))
+    assert metrics == pytest.approx(
         {
             "recovered_events": 3,
             "recovered_from_source": 1 / 3,
@@ -40,10 +43,14 @@ def test_numbers():
     )
 
 
-def test_a_run_without_recovery_has_no_word_of_it():
+def test_a_run_without_recovery_has_no_facts():
     assert recovery.recovery_facts(frame([]), SENT[:1]) is None
-    told = registry.numbers(recovery.recovery_facts(frame([]), SENT))
-    assert told["recovered_events"] == 0 and told["recovery_share"] == 0.4 and math.isnan(told["recovered_rounds"])
+    metrics = registry.numbers(recovery.recovery_facts(frame([]), SENT))
+    assert (
+        metrics["recovered_events"] == 0
+        and metrics["recovery_share"] == 0.4
+        and math.isnan(metrics["recovered_rounds"])
+    )
 
 
 def test_givers():
@@ -59,9 +66,7 @@ def test_no_giver_is_left_out():
 
 
 @pytest.mark.extended
-def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_have_lost_it(spark, tmp_path):
-    from roamcast.analysis import analyse
-
+def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
     log = Log(4, 40.0, deadline=5.0)
     log.scenario.setdefault("node", {})["retransmission"] = False
     log.up(0, 1, 2, 3)
@@ -69,15 +74,15 @@ def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_
     for i in range(3):
         log.contact(i, i + 1, 0.0)
     log.subscribe(3, 1.0, "app", [("kind", "=", ["a"])], "aa")
-    for number, came, recovered in ((1, 0.1, False), (2, 2.0, True), (3, 8.0, True), (4, None, False)):
+    for number, delay, recovered in ((1, 0.1, False), (2, 2.0, True), (3, 8.0, True), (4, None, False)):
         t, event = 5.0 + 2 * number, f"0.1.{number}"
         log.publish(0, t, event, {"kind": "a"})
         for host in range(3 if number == 1 else 2):
             log.add(host, t, "forwarded", event=event, to=[links[host]], **{"from": links[host - 1] if host else None})
-        if came is not None:
-            log.add(3, t + came, "delivered", client="app", event=event, hops=3, published=t, recovered=recovered)
+        if delay is not None:
+            log.add(3, t + delay, "delivered", client="app", event=event, hops=3, published=t, recovered=recovered)
         if recovered:
-            log.add(3, t + came, "event_recovered", event=event, giver=1, rounds=2, seconds=1.5)
+            log.add(3, t + delay, "event_recovered", event=event, giver=1, rounds=2, seconds=1.5)
     log.add(
         1,
         39.0,
@@ -92,13 +97,13 @@ def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_
         datagrams_received=0,
     )
     path = log.write(tmp_path / "run")
-    summary = analyse(path)
-    assert (summary["expected"], summary["delivered"], summary["lost_late"]) == (4, 2, 1)
-    assert summary["recovered_events"] == 2 and summary["recovered_in_time"] == 1
-    assert summary["recovery_share"] == pytest.approx(0.1)
+    result = analyse_run(path)
+    assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["lost_late"]) == (4, 2, 1)
+    assert result.numbers["recovered_events"] == 2 and result.numbers["recovered_in_time"] == 1
+    assert result.numbers["recovery_share"] == pytest.approx(0.1)
     pairs = pd.read_parquet(path / "tables" / "outcomes").set_index("event")
     assert pairs.loc["0.1.4", "reason"] == "radio" and "once" in pairs.loc["0.1.4", "detail"]
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
-    assert "Recovered events" in (path / "report.html").read_text()
-    assert "<tr><td>h" in (path / "report.html").read_text().partition("events given")[2].partition("</table>")[0]
-    assert "recovered or replayed" in summary.table()
+    assert "Recovered events" in render(result)
+    assert "<tr><td>h" in render(result).partition("events given")[2].partition("</table>")[0]
+    assert "recovered or replayed" in Summary.of_run(result).table()

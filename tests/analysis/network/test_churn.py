@@ -7,6 +7,7 @@ import tomllib
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis.driver import analyse_run
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.topologies.churn import is_down
@@ -81,7 +82,7 @@ def test_measured_metrics_match_a_recount(tmp_path, capsys):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("world, tolerance", [("sim", 1e-6), pytest.param("netns", 0.1, marks=netns.NETNS_MARKS)])
-def test_analysed_metrics_match_a_recount(tmp_path, study, world, tolerance):
+def test_analysed_metrics_match_a_recount(tmp_path, world, tolerance):
     tables = tomllib.loads(CLIQUE + netns.LIMITS)
     tables["run"]["world"] = world
     scenario = topologies.build(tables)
@@ -89,5 +90,5 @@ def test_analysed_metrics_match_a_recount(tmp_path, study, world, tolerance):
     departures = sorted((f.host, f.at) for f in scenario.all_faults() if f.action != "start" and 0 < f.at < END)
     recorded = sorted((r["host"], r["t"]) for r in runs.of_kind(directory, "host_down") if r["t"] < END)
     assert recorded == [(host, pytest.approx(time, abs=10 * tolerance)) for host, time in departures]
-    expected, metrics = recount(directory, scenario), study(directory).numbers
+    expected, metrics = recount(directory, scenario), analyse_run(directory).numbers
     assert {key: metrics[key] for key in expected} == pytest.approx(expected, rel=tolerance)

@@ -1,4 +1,4 @@
-"""Clients that roam, in the analysis: what they are owed, why they lost it, what their moves cost."""
+"""Roaming clients: expected deliveries, loss causes and the cost of moves."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.network import roaming
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
@@ -17,9 +18,8 @@ DEVICE = 3  # hosts 0-1-2 are brokers in a row
 
 
 @pytest.fixture(scope="module")
-def found(tmp_path_factory, study):
-    """A client that is at 0 from 5 to 20 s and at 2 from 22 to 40 s, then nowhere, and walks at 2 m/s; it wants all
-    that 1 publishes, each case once."""
+def result(tmp_path_factory):
+    """The device walks at 2 m/s and wants every event. It is at broker 0 from 5 to 20 s, at 2 from 22 to 40 s."""
     log = Log(4, 60.0)
     log.scenario["workload"] = {"roam": [DEVICE]}
     still = [mobility.Trajectory(np.zeros(1), np.array([[100.0 * host, 0.0]])) for host in range(3)]
@@ -101,7 +101,7 @@ def found(tmp_path_factory, study):
         datagrams_sent=15,
         datagrams_received=0,
     )
-    return study(log.write(tmp_path_factory.mktemp("roaming") / "run"))
+    return analyse_run(log.write(tmp_path_factory.mktemp("roaming") / "run"))
 
 
 def moved(
@@ -123,18 +123,18 @@ def moved(
         ("3.1.3", 2, "handoff", "the publisher gave it up"),
     ],
 )
-def test_why_it_was_lost(found, event, node, reason, detail):
-    pairs = found.tables.read("outcomes").to_pandas().set_index(["event", "node"])
+def test_loss_causes(result, event, node, reason, detail):
+    pairs = result.tables.read("outcomes").to_pandas().set_index(["event", "node"])
     assert pairs.loc[event, node]["reason"] == reason and detail in pairs.loc[event, node]["detail"]
 
 
-def test_what_roaming_clients_are_owed_counts(found):
-    assert (found.numbers["expected"], found.numbers["delivered"]) == (12, 5)
-    assert found.numbers["lost_handoff"] == 6
+def test_devices_count_as_subscribers(result):
+    assert (result.numbers["expected"], result.numbers["delivered"]) == (12, 5)
+    assert result.numbers["lost_handoff"] == 6
 
 
-def test_each_move_has_a_row(found):
-    rows = found.moves.to_dict("records")
+def test_each_move_has_a_row(result):
+    rows = result.moves.to_dict("records")
     assert [(row["broker"], row["at"], row["moved"]) for row in rows] == [(0, 5.0, False), (2, 22.0, True)]
     last = rows[1]
     assert last["speed"] == pytest.approx(2.0, abs=0.01) and last["first"] == pytest.approx(0.6)
@@ -145,41 +145,72 @@ def test_each_move_has_a_row(found):
         3,
         2,
     )
-    assert found.tables.read("moves").to_pandas().shape == found.moves.shape
+    assert result.tables.read("moves").to_pandas().shape == result.moves.shape
 
 
-def test_the_headline_numbers(found):
-    numbers = found.numbers
+def test_roaming_metrics(result):
+    numbers = result.numbers
     assert (numbers["roam_attachments"], numbers["roam_moves"], numbers["roam_waited"]) == (2, 1, 1)
     assert numbers["roam_control"] == 3.0 and numbers["roam_dropped"] == 2
     table = Summary("title", [numbers]).table()
     assert "Roaming" in table and "first event, median" in table
-    assert roaming.by_speed(found.moves)[0]["speed"] == "1.5 to 3"
+    assert roaming.by_speed(result.moves)[0]["speed"] == "1.5 to 3"
 
 
-def test_the_tree_is_that_of_the_brokers(found):
-    assert found.numbers["tree_share"] > 0.97 and found.shape["hosts"].max() == 3
+def test_devices_are_not_part_of_the_tree(result):
+    assert result.numbers["tree_share"] > 0.97 and result.shape["hosts"].max() == 3
 
 
-def test_what_came_to_a_client_was_not_misrouted(found):
-    """Of 10 event messages those led somewhere that went to its broker with events that came, both of its own, the one
-    with the event that a buffer dropped, and the two to the former broker while that held its subscriptions."""
-    assert found.misrouted == {"sent": 10, "misrouted": 2}
+def test_messages_to_a_broker_with_a_session_are_not_misrouted(result):
+    """Messages are useful even if a former broker buffered the event, or dropped it."""
+    assert result.misrouted == {"sent": 10, "misrouted": 2}
 
 
 @pytest.mark.extended
-def test_the_report_has_a_section_of_moves_by_speed(found):
-    page = render(found)
+def test_the_report_has_a_section_of_moves_by_speed(result):
+    page = render(result)
     assert "Roaming clients" in page and "<td>1.5 to 3</td><td>1</td>" in page and "250 ms" in page
 
 
 @pytest.mark.extended
-def test_nothing_is_said_where_no_client_roams(tmp_path, study):
+def test_a_run_without_devices_has_no_roaming_section(tmp_path):
     log = Log(2, 60.0)
     log.up(0, 1)
-    quiet = study(log.write(tmp_path / "run"))
+    quiet = analyse_run(log.write(tmp_path / "run"))
     assert quiet.moves is None and all(
         math.isnan(value) for key, value in quiet.numbers.items() if key.startswith("roam_")
     )
-    assert "Roaming" not in Summary("title", [quiet.numbers]).table()
+    assert "Roaming" not in Summary.of_run(quiet).table()
     assert "Roaming clients" not in render(quiet)
+
+
+@pytest.mark.extended
+def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
+    log = Log(4, 60.0)
+    log.scenario["workload"] = {"roam": [DEVICE]}
+    log.up(*range(4))
+    for turn, (t, broker) in enumerate(((5.0, 0), (10.0, 1), (15.0, 0), (20.0, 1)), 1):
+        moved(log, t, broker, turn, [], 1.0 if turn > 1 else None)
+        log.add(DEVICE, t + 4, "moved_out", broker=broker, turn=turn, reason="silent", announced=False)
+    rest = {"device": DEVICE, "holder": 0, "outcome": "fetched", "bytes": 9, "late": True, "asked": 1, "seconds": 1.0}
+    log.add(1, 16.0, "handoff", events=3, duplicates=1, **rest)
+    log.add(1, 21.0, "handoff", events=5, duplicates=2, **rest)
+    moves = analyse_run(log.write(tmp_path / "run")).moves
+    assert (moves["fetched"].tolist(), moves["duplicates"].tolist()) == ([0, 3, 0, 5], [0, 1, 0, 2])
+
+
+@pytest.mark.extended
+def test_the_first_event_after_a_move_is_another_hosts(tmp_path):
+    log = Log(4, 60.0)
+    log.scenario["workload"] = {"roam": [DEVICE]}
+    log.up(*range(4))
+    log.subscribe(DEVICE, 2.0, "app", [], "00")
+    moved(log, 5.0, 0, 1, [], None)
+    for source, t, hops in ((DEVICE, 5.5, 0), (0, 7.0, 1)):
+        log.publish(source, t, f"{source}.1.1", {"n": 1})
+        log.deliver(DEVICE, t, f"{source}.1.1", hops, t)
+    assert analyse_run(log.write(tmp_path / "run")).moves["first"].tolist() == [2.0]
+
+
+def test_a_denial_is_a_control_message():
+    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 15  # with older nodes' KNOCK and INVITE

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.analysis.stabilization.probes import matched
+from roamcast.analysis.stabilization.probes import probe_sets
 from roamcast.node.filters import parse
 
 
@@ -20,12 +20,12 @@ from roamcast.node.filters import parse
         ("*", "x > 1", "x <= 1", False),
     ],
 )
-def test_two_filters_against_one(whole, first, second, same):
-    found = matched({text: parse(text).as_record() for text in (whole, first, second)})
-    assert (found[whole] == found[first] | found[second]) == same
+def test_two_filters_against_one(cover, first, second, same):
+    probes = probe_sets({text: parse(text).as_record() for text in (cover, first, second)})
+    assert (probes[cover] == probes[first] | probes[second]) == same
 
 
 def test_an_overlap_across_attributes_gets_a_probe():
     filters = {text: parse(text).as_record() for text in ("x > 1", "y = 2", "x < 0")}
-    found = matched(filters, [("x > 1", "y = 2"), ("x > 1", "x < 0")])
-    assert found["x > 1"] & found["y = 2"] and not found["x > 1"] & found["x < 0"]
+    probes = probe_sets(filters, [("x > 1", "y = 2"), ("x > 1", "x < 0")])
+    assert probes["x > 1"] & probes["y = 2"] and not probes["x > 1"] & probes["x < 0"]

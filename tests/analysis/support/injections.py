@@ -38,7 +38,7 @@ class Injection(NamedTuple):
     distrusting: int | None = None  # the host whose roster is empty
 
 
-def moments(times: int) -> list[float]:
+def injection_times(times: int) -> list[float]:
     return [SETTLED + CYCLE * k for k in range(times)]
 
 
@@ -50,7 +50,7 @@ def scenario(
     faults: list[Table] | None = None,
     **tables: Table,
 ) -> Table:
-    found: Table = {
+    result: Table = {
         "run": {
             "duration": SETTLED + CYCLE * times,
             "deadline": 5,
@@ -66,8 +66,8 @@ def scenario(
         "faults": sorted(faults or [], key=lambda fault: fault["at"]),
     }
     for name, table in tables.items():
-        found[name] = {**found.get(name, {}), **table}
-    return copy.deepcopy(found)
+        result[name] = {**result.get(name, {}), **table}
+    return copy.deepcopy(result)
 
 
 def burst(at: float, until: float, host: int = 0, every: float = 0.01, **event: object) -> Table:
@@ -91,37 +91,37 @@ def link(at: float, action: str, *ends: int) -> Table:
 
 def flips(times: int, later: float = 0.0) -> list[Table]:
     """At each moment the way that there was breaks, and the other one is there, `later` s after."""
-    faults, ways = [link(0, "cut", 0, 3)], [1, 3]
-    for t in moments(times):
-        faults += [link(t + later, "restore", 0, ways[1]), link(t, "cut", 0, ways[0])]
-        ways.reverse()
+    faults, relays = [link(0, "cut", 0, 3)], [1, 3]
+    for t in injection_times(times):
+        faults += [link(t + later, "restore", 0, relays[1]), link(t, "cut", 0, relays[0])]
+        relays.reverse()
     return faults
 
 
 def gaps(times: int, seconds: float) -> list[Table]:
     """The publisher's side is parted from the subscribers for so long before each moment."""
     return [link(0, "cut", 0, 3)] + [
-        fault for t in moments(times) for fault in (link(t - seconds, "cut", 0, 1), link(t, "restore", 0, 1))
+        fault for t in injection_times(times) for fault in (link(t - seconds, "cut", 0, 1), link(t, "restore", 0, 1))
     ]
 
 
 # ---- the radio ----------------------------------------------------------------------------------------------
 def partitioned(times: int) -> Table:
     return scenario(
-        times, FORK, (burst(t - 8, t - 7.5, every=0.02) for t in moments(times)), [1, 2, 3], gaps(times, 10)
+        times, FORK, (burst(t - 8, t - 7.5, every=0.02) for t in injection_times(times)), [1, 2, 3], gaps(times, 10)
     )
 
 
 def apart(times: int) -> Table:
     return scenario(
-        times, FORK, (burst(t - 4, t - 3.5, every=0.02) for t in moments(times)), [1, 2, 3], gaps(times, 10)
+        times, FORK, (burst(t - 4, t - 3.5, every=0.02) for t in injection_times(times)), [1, 2, 3], gaps(times, 10)
     )
 
 
 # ---- the tree ---------------------------------------------------------------------------------------------------
 def in_flight(times: int) -> Table:
     return scenario(
-        times, FORK, (burst(t + 0.01, t + 0.1, every=0.005) for t in moments(times)), [1, 2, 3], flips(times)
+        times, FORK, (burst(t + 0.01, t + 0.1, every=0.005) for t in injection_times(times)), [1, 2, 3], flips(times)
     )
 
 
@@ -129,7 +129,7 @@ def seeking(times: int) -> Table:
     return scenario(
         times,
         FORK,
-        (burst(t + 1.05, t + 1.2) for t in moments(times)),
+        (burst(t + 1.05, t + 1.2) for t in injection_times(times)),
         [1, 2, 3],
         flips(times, 0.4),
         node={"replay_window": 0, "request_attempts": 6},
@@ -138,25 +138,25 @@ def seeking(times: int) -> Table:
 
 def unmerged(times: int) -> Table:
     return scenario(
-        times, FORK, (burst(t + 0.05, t + 0.5, every=0.02) for t in moments(times)), [1, 2, 3], gaps(times, 8)
+        times, FORK, (burst(t + 0.05, t + 0.5, every=0.02) for t in injection_times(times)), [1, 2, 3], gaps(times, 8)
     )
 
 
 # ---- tables ---------------------------------------------------------------------------------------------------------
 def not_spread(times: int) -> Table:
     """A subscription and, in the same millisecond and four hops away, the event that it wants."""
-    found = scenario(times, ROW, [], [4], run={"grace": 0})
-    found["workload"] = {
+    result = scenario(times, ROW, [], [4], run={"grace": 0})
+    result["workload"] = {
         "subscribe": [
-            {"hosts": [4], "filter": f'kind = "x{t:g}-{n}"', "at": t} for t in moments(times) for n in range(40)
+            {"hosts": [4], "filter": f'kind = "x{t:g}-{n}"', "at": t} for t in injection_times(times) for n in range(40)
         ],
         "publish": [
             {"hosts": [0], "at": t + 0.0002, "event": {"kind": f"x{t:g}-{n}"}}
-            for t in moments(times)
+            for t in injection_times(times)
             for n in range(40)
         ],
     }
-    return found
+    return result
 
 
 def held_back(times: int) -> Table:
@@ -164,14 +164,14 @@ def held_back(times: int) -> Table:
     waits for it and tells nothing of others meanwhile: what is published beyond that link is lost to the hosts behind
     its end. The end itself wants nothing, since its own clients' filters are told at once."""
     faults = [link(0, "cut", 2, 3)]
-    for t in moments(times):
+    for t in injection_times(times):
         faults += [
             link(t - 4, "restore", 2, 3),
             {"at": t, "host": 1, "action": "crash"},
             {"at": t + 10, "host": 1, "action": "start"},
             link(t + 14, "cut", 2, 3),
         ]
-    published = [burst(t + 4, t + 6, host=host, every=0.04) for t in moments(times) for host in (0, 2)]
+    published = [burst(t + 4, t + 6, host=host, every=0.04) for t in injection_times(times) for host in (0, 2)]
     return scenario(
         times,
         FORK[:4],
@@ -185,16 +185,16 @@ def held_back(times: int) -> Table:
 def held_beyond(times: int) -> Table:
     """The same, published one host further on: its neighbor has not withdrawn yet what the dead broker's side
     wanted."""
-    found = held_back(times)
-    found["mobility"]["positions"] = [*FORK[:4], [260, 0]]
-    found["node"] |= {"unsubscription_timer": 12}
-    for row in found["workload"]["publish"]:
+    result = held_back(times)
+    result["mobility"]["positions"] = [*FORK[:4], [260, 0]]
+    result["node"] |= {"unsubscription_timer": 12}
+    for row in result["workload"]["publish"]:
         row["hosts"] = [4 if host == 2 else host for host in row["hosts"]]
-    return found
+    return result
 
 
 def hops(times: int) -> Table:
-    return scenario(times, ROW, (burst(t, t + 1, every=0.04) for t in moments(times)), [3, 4])
+    return scenario(times, ROW, (burst(t, t + 1, every=0.04) for t in injection_times(times)), [3, 4])
 
 
 # ---- queues ----------------------------------------------------------------------------------------------------------
@@ -202,7 +202,7 @@ def full_channel(times: int) -> Table:
     return scenario(
         times,
         ROW,
-        [event for t in moments(times) for event in at_once(t, 50, text="y" * 900)],
+        [event for t in injection_times(times) for event in at_once(t, 50, text="y" * 900)],
         [4],
         node={"replay_window": 0, "channel_queue": 4096},
     )
@@ -213,7 +213,7 @@ def full_radio(times: int) -> Table:
     return scenario(
         times,
         ROW[:2],
-        [event for t in moments(times) for event in at_once(t, 50, text="y" * 900)],
+        [event for t in injection_times(times) for event in at_once(t, 50, text="y" * 900)],
         [1],
         radio={"range": 110, "queue": 2},
         node={"replay_window": 0, "retransmission": False},
@@ -227,7 +227,7 @@ def too_large(times: int) -> Table:
     return scenario(
         times,
         ROW,
-        (burst(t, t + 1, every=0.05, text="y" * 800, more="y" * 800) for t in moments(times)),
+        (burst(t, t + 1, every=0.05, text="y" * 800, more="y" * 800) for t in injection_times(times)),
         [2, 4],
         node=FLOOD,
     )
@@ -239,7 +239,7 @@ def bad_radio(times: int) -> Table:
     return scenario(
         times,
         ROW[:3],
-        (burst(t, t + 9, every=0.05) for t in moments(times)),
+        (burst(t, t + 9, every=0.05) for t in injection_times(times)),
         [1, 2],
         radio={"range": 110, "retries": 0, "links": [{"from": 0, "to": 1, "loss": 0.1}]},
         node={"replay_window": 0, "retransmission": False},
@@ -250,7 +250,7 @@ def bad_broadcasts(times: int) -> Table:
     return scenario(
         times,
         ROW[:3],
-        (burst(t, t + 4, every=0.05) for t in moments(times)),
+        (burst(t, t + 4, every=0.05) for t in injection_times(times)),
         [1, 2],
         radio={"range": 110, "loss": 0.4},
         node=FLOOD,
@@ -261,27 +261,33 @@ def bad_broadcasts(times: int) -> Table:
 def next_down(times: int) -> Table:
     """The broker on the way dies, and another way is there at once."""
     faults = [link(0, "cut", 0, 3)]
-    for t in moments(times):
+    for t in injection_times(times):
         faults += [
             {"at": t, "host": 1, "action": "crash"},
             link(t, "restore", 0, 3),
             {"at": t + 8, "host": 1, "action": "start"},
             link(t + 12, "cut", 0, 3),
         ]
-    return scenario(times, FORK, (burst(t + 0.01, t + 0.15, every=0.004) for t in moments(times)), [2, 3], faults)
+    return scenario(
+        times, FORK, (burst(t + 0.01, t + 0.15, every=0.004) for t in injection_times(times)), [2, 3], faults
+    )
 
 
 def publisher_down(times: int) -> Table:
     """An instant after it published, before a frame can have left."""
     faults = [
         fault
-        for t in moments(times)
+        for t in injection_times(times)
         for fault in ({"at": t, "host": 0, "action": "crash"}, {"at": t + 5, "host": 0, "action": "start"})
     ]
     return scenario(
         times,
         FORK,
-        ({"hosts": [0], "at": t - 0.00001, "event": {"kind": "x", "n": n}} for t in moments(times) for n in range(20)),
+        (
+            {"hosts": [0], "at": t - 0.00001, "event": {"kind": "x", "n": n}}
+            for t in injection_times(times)
+            for n in range(20)
+        ),
         [1, 2, 3],
         faults,
     )
@@ -289,17 +295,17 @@ def publisher_down(times: int) -> Table:
 
 # ---- time ------------------------------------------------------------------------------------------------------------
 def late_replay(times: int) -> Table:
-    found = in_flight(times)
-    found["node"] = {}
-    found["run"] |= {"deadline": 0.5}
-    return found
+    result = in_flight(times)
+    result["node"] = {}
+    result["run"] |= {"deadline": 0.5}
+    return result
 
 
 def late_frames(times: int) -> Table:
     return scenario(
         times,
         ROW,
-        (burst(t, t + 3, every=0.05) for t in moments(times)),
+        (burst(t, t + 3, every=0.05) for t in injection_times(times)),
         [4],
         radio={"range": 110, "delay": 0.03},
         run={"deadline": 0.1},
@@ -309,11 +315,11 @@ def late_frames(times: int) -> Table:
 # ---- clients that roam -----------------------------------------------------------------------------------------------
 def away(times: int) -> Table:
     """A device (4) that no broker reaches; what waits for it is given up after a second."""
-    faults = [fault for t in moments(times) for fault in (link(t, "cut", 0, 4), link(t + 7, "restore", 0, 4))]
+    faults = [fault for t in injection_times(times) for fault in (link(t, "cut", 0, 4), link(t + 7, "restore", 0, 4))]
     return scenario(
         times,
         FORK,
-        (burst(t + 3, t + 5, host=2, every=0.05) for t in moments(times)),
+        (burst(t + 3, t + 5, host=2, every=0.05) for t in injection_times(times)),
         [4],
         faults,
         run={"deadline": 6},
@@ -326,18 +332,20 @@ def away(times: int) -> Table:
 def corrupted(times: int) -> Table:
     """Without digests, nothing brings back the publisher's only route."""
     faults = [{"at": SETTLED - 1, "action": "corrupt", "hosts": [0], "share": 1}] * 20
-    return scenario(times, ROW, [burst(t, t + 0.5) for t in moments(times)], [2], faults, node={"digest": False})
+    return scenario(
+        times, ROW, [burst(t, t + 0.5) for t in injection_times(times)], [2], faults, node={"digest": False}
+    )
 
 
 def rejected(times: int, **node: object) -> Table:
     """More events at a time than the host in the middle may record; once is enough."""
-    published = [burst(t, t + 1.5, every=0.005) for t in moments(1)]
+    published = [burst(t, t + 1.5, every=0.005) for t in injection_times(1)]
     return scenario(1, ROW[:3], published, [1, 2], node={"secret": "emulated", "signatures": True, **node})
 
 
 def one_way(times: int) -> Table:
     """The subscriber hears the publisher, but its own frames do not reach back."""
-    published = [burst(t, t + 0.5) for t in moments(times)]
+    published = [burst(t, t + 0.5) for t in injection_times(times)]
     return scenario(times, [[0, 0], [200, 0]], published, [1], hosts={"0": {"range": 250}})
 
 

@@ -1,8 +1,9 @@
 """Each cause of loss injected alone, and the share that the analysis names rightly; in `sim`, or another world.
 
 Run by name: python -m tests.bench.protocols.bench_causes [--write] [--world netns] [--seeds N] [INJECTION ...]
-The default is all injections in sim; tests/analysis/delivery/test_causes.py defines the right answers. --write puts the world's
-table into docs/results/losses.md. netns runs in real time, up to a minute and a half for each injection and seed.
+The default is all injections in sim; tests/analysis/delivery/test_injected_losses.py defines the right answers.
+--write puts the world's table into docs/results/losses.md. netns runs in real time, up to a minute and a half for each
+injection and seed.
 """
 
 from __future__ import annotations
@@ -13,10 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.io import run as runs
-from roamcast.analysis.result import RunResult
-from tests.analysis.delivery.test_causes import TIMES, lost, named
+from tests.analysis.delivery.test_injected_losses import TIMES, is_identified, run_injection
 from tests.analysis.support.injections import INJECTIONS
 from tests.bench import measured
 
@@ -25,16 +23,12 @@ PAGE, COMMAND = ROOT / "docs/results/losses.md", "tests/bench/protocols/bench_ca
 HEAD = "| injection | cause | losses | named rightly |\n|---|---|---|---|"
 
 
-def studied(path: Path) -> RunResult:
-    return analyse_run(runs.read(path))
-
-
 def line(name: str, world: str, seeds: int) -> str:
     right = losses = 0
     for seed in range(1, seeds + 1):
         with tempfile.TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:
-            found = lost(INJECTIONS[name], Path(folder) / "run", studied, patch, TIMES, seed, world)
-        right, losses = right + int(named(INJECTIONS[name], found).sum()), losses + len(found)
+            found = run_injection(INJECTIONS[name], Path(folder) / "run", patch, TIMES, seed, world)
+        right, losses = right + int(is_identified(INJECTIONS[name], found).sum()), losses + len(found)
     return (
         f"| {name} | `{INJECTIONS[name].reason}` | {losses} | {100 * right / losses:.1f} % |"
         if losses

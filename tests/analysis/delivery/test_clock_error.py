@@ -1,5 +1,4 @@
-"""One-way delays of a field run whose clocks are known: what the clocks may be wrong by is withheld, and all else is
-right within it."""
+"""In a field run, latencies below the clock error are withheld, and the others are accurate to that error."""
 
 from __future__ import annotations
 
@@ -9,13 +8,14 @@ import math
 import pandas as pd
 import pytest
 
-from roamcast.analysis import analyse
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import Rules
+from roamcast.analysis.report.html import render
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
 from tests.support.field_logs import HASH, WALK, WANTED, record, write
 
-BORN = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest
+CLOCK_ZERO = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest
 SECONDS = 40
 
 
@@ -25,21 +25,21 @@ def delay(source: int, to: int, k: int) -> float:
     return (0.02 if 1 in (source, to) else 0.008) + 0.002 * (k % 30) + (0.001 if source < to else 0.0)
 
 
-def cards(folder, wanted=(0, 1, 2)):
-    lives = {
+def write_logs(folder, nodes=(0, 1, 2)):
+    logs = {
         node: [
             record(0, node, "node_started", epoch=100, version="1"),
-            record(0, node, "clock", wall=WALK + BORN[node] + node),
+            record(0, node, "clock", wall=WALK + CLOCK_ZERO[node] + node),
             record(0.1, node, "subscribed", client="a", filter='kind = "walk"', hash=HASH, constraints=WANTED),
         ]
-        for node in wanted
+        for node in nodes
     }
     for k in range(10, 10 + SECONDS):
-        for source in wanted:
+        for source in nodes:
             t, event = k + source / 4, f"{source}.100.{k - 9}"
-            lives[source].append(
+            logs[source].append(
                 record(
-                    t - BORN[source],
+                    t - CLOCK_ZERO[source],
                     source,
                     "published",
                     client="a",
@@ -48,25 +48,25 @@ def cards(folder, wanted=(0, 1, 2)):
                     attributes=[{"name": "kind", "value": {"s": "walk"}}],
                 )
             )
-            for node in set(wanted) - {source}:
-                lives[node].append(
+            for node in set(nodes) - {source}:
+                logs[node].append(
                     record(
-                        t + delay(source, node, k) - BORN[node],
+                        t + delay(source, node, k) - CLOCK_ZERO[node],
                         node,
                         "delivered",
                         client="a",
                         event=event,
                         hops=1,
-                        published=t - BORN[source],
+                        published=t - CLOCK_ZERO[source],
                         recovered=False,
                     )
                 )
-    for node in wanted:
-        lives[node] = [
-            *sorted(lives[node], key=lambda one: one["t"]),
-            record(70 - BORN[node] + (node == 1), node, "node_stopped", epoch=100),
+    for node in nodes:
+        logs[node] = [
+            *sorted(logs[node], key=lambda entry: entry["t"]),
+            record(70 - CLOCK_ZERO[node] + (node == 1), node, "node_stopped", epoch=100),
         ]
-    return write(folder, **{f"n{node}": life for node, life in lives.items()})
+    return write(folder, **{f"n{node}": records for node, records in logs.items()})
 
 
 def outcomes(run):
@@ -75,48 +75,48 @@ def outcomes(run):
 
 
 @pytest.mark.extended
-def test_what_clocks_may_be_wrong_by_is_withheld_and_the_rest_is_true_within_it(spark, tmp_path):
-    collect([cards(tmp_path / "cards")], tmp_path / "run", NodeConfig())
-    wrong = {
+def test_latencies_are_withheld_or_accurate(tmp_path):
+    collect([write_logs(tmp_path / "cards")], tmp_path / "run", NodeConfig())
+    errors = {
         clock["node"]: clock["wrong"]
         for clock in json.loads((tmp_path / "run" / "manifest.json").read_text())["clocks"]
     }
-    assert wrong[1] == 0.0 and 0.015 < wrong[0] < 0.025 and 0.015 < wrong[2] < 0.025
-    summary = analyse(tmp_path / "run")
+    assert errors[1] == 0.0 and 0.015 < errors[0] < 0.025 and 0.015 < errors[2] < 0.025
+    result = analyse_run(tmp_path / "run")
     pairs = outcomes(tmp_path / "run")
     assert len(pairs) > 100 and pairs.in_time.all()
-    ways = zip(pairs.source, pairs.node, pairs.event, strict=True)
+    keys = zip(pairs.source, pairs.node, pairs.event, strict=True)
     true = pd.Series(
-        [delay(source, node, int(event.split(".")[2]) + 9) for source, node, event in ways], index=pairs.index
+        [delay(source, node, int(event.split(".")[2]) + 9) for source, node, event in keys], index=pairs.index
     )
     measured = pairs.delivered - pairs.published
     assert pairs.clocks_apart.tolist() == pytest.approx(
-        [wrong[source] + wrong[node] for source, node in zip(pairs.source, pairs.node, strict=True)]
+        [errors[source] + errors[node] for source, node in zip(pairs.source, pairs.node, strict=True)]
     )
     # as bounded, and not by luck
     assert ((measured - true).abs() <= pairs.clocks_apart + 1e-6).all() and (measured - true).abs().max() > 1e-4
     withheld = pairs.latency.isna()
     assert (withheld == (pairs.clocks_apart > measured)).all() and 10 < withheld.sum() < len(pairs) / 2
     assert set(zip(pairs[withheld].source, pairs[withheld].node, strict=True)) >= {(0, 2), (2, 0)}
-    numbers = summary.numbers[0]
+    numbers = result.numbers
     assert numbers["latency_withheld"] == withheld.sum() and numbers["delivered"] == len(pairs)
     assert numbers["latency_median"] == pytest.approx(measured[~withheld].median(), abs=1e-9)
-    [note] = [note for note in summary.notes if "withheld" in note]
+    [note] = [note for note in result.notes if "withheld" in note]
     assert note.startswith(f"the one-way delays of {withheld.sum()} of {len(pairs)} deliveries in time are withheld")
     assert "two clocks may differ by up to" in note and "the other, slower deliveries" in note
-    assert note.partition(" (")[0] in (tmp_path / "run" / "report.html").read_text()
+    assert note.partition(" (")[0] in render(result)
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("spoiled", [{"by": "wall clock", "wrong": None}, {"by": "one way", "wrong": 0.001}])
-def test_a_clock_without_a_bound_leaves_no_delay_of_its_node(spark, tmp_path, spoiled):
-    collect([cards(tmp_path / "cards")], tmp_path / "run", NodeConfig())
+def test_an_unbounded_clock_error_withholds_all_latencies_of_its_node(tmp_path, unbounded):
+    collect([write_logs(tmp_path / "cards")], tmp_path / "run", NodeConfig())
     path = tmp_path / "run" / "manifest.json"
     manifest = json.loads(path.read_text())
     [clock] = [clock for clock in manifest["clocks"] if clock["node"] == 2]
-    clock |= spoiled
+    clock |= unbounded
     path.write_text(json.dumps(manifest))
-    notes = analyse(tmp_path / "run").notes
+    notes = analyse_run(tmp_path / "run").notes
     pairs = outcomes(tmp_path / "run")
     of_two = (pairs.source == 2) | (pairs.node == 2)
     assert pairs.latency[of_two].isna().all() and pairs.latency[~of_two].notna().any() and pairs.in_time.all()

@@ -1,19 +1,17 @@
-"""The numbers without Spark are those of the analysis of the same run, whatever happens in it."""
+"""`--measure` gives the same metrics as the analysis of the recorded run."""
 
 from __future__ import annotations
 
-import math
-import random
+from copy import deepcopy
 
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.delivery.matching import matches
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.metrics import streaming
 from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
-from roamcast.node import filters
-from roamcast.node.filters.language import attributes_as_record
 
 WALK = {
     "run": {"duration": 40, "warm_up": 8, "deadline": 4, "capture": False, "seed": 3},
@@ -73,27 +71,21 @@ NARROW = {"run": {"duration": 30, "warm_up": 5, "deadline": 2, "capture": False,
     ],
     ids=["informed", "churn", "flood", "nothing", "roaming", "colored"],
 )
-def test_numbers_are_those_of_the_analysis(study, tmp_path, given):
-    scenario = topologies.build(_copy(given))
-    studied = study(runner.run(scenario, tmp_path / "run")).numbers
+def test_numbers_are_those_of_the_analysis(tmp_path, monkeypatch, tables):
+    monkeypatch.setattr(streaming, "BATCH_RECORDS", 100)
+    scenario = topologies.build(deepcopy(tables))
+    analysed = analyse_run(runner.run(scenario, tmp_path / "run")).numbers
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
     numbers = collector.metrics()
-    compared = {key for key in numbers if key in studied}
+    compared = {key for key in numbers if key in analysed}
     assert len(compared) >= 22
     for key in sorted(compared):
-        assert numbers[key] == pytest.approx(studied[key], rel=1e-9, nan_ok=True), key
-    if given is CHURN:
+        assert numbers[key] == pytest.approx(analysed[key], rel=1e-9, nan_ok=True), key
+    if tables is CHURN:
         assert numbers["expected"] > 500 and numbers["delivered"] < numbers["expected"]
-    if given is ROAM:
-        assert studied["roam_moves"] > 10 and 0 < numbers["misrouted_share"] < 0.5
-        without = {key for key in studied if key not in numbers}
-        assert {
-            "lost_handoff",
-            "lost_partitioned",
-            "roam_moves",
-            "roam_away",
-        } <= without  # docs/concepts/delivery.md says so
+    if tables is ROAM:
+        assert analysed["roam_moves"] > 10 and 0 < numbers["misrouted_share"] < 0.5
 
 
 def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
@@ -115,58 +107,18 @@ def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
     assert 0 < numbers["added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
 
 
-@pytest.mark.extended
-def test_a_bound_is_kept_for_the_same_movement_only(monkeypatch):
-    known, asked = Known(), []
-    for name, changed in (("strawman", {}), ("timed", {}), ("timed", {"run.seed": 4})):
-        scenario = topologies.build(
-            _copy(WALK | {"run": WALK["run"] | {"seed": changed.get("run.seed", 3)}, "node": {"reconcile": name}})
-        )
-        collector = MetricsCollector(scenario)
-        observe(scenario, collector.record)
-        fresh = collector.metrics()
-        before = known._bounds
-        numbers = collector.metrics()
-        assert {k: v for k, v in numbers.items() if not math.isnan(v)} == {
-            k: v for k, v in fresh.items() if not math.isnan(v)
-        }
-        asked.append(known._bounds is before)
-    assert asked == [False, True, False]
-
-
-def test_a_filter_matches_what_it_matches_in_the_node():
-    chance = random.Random(5)
-    values = [0, 1, 2.5, -3, True, False, "", "a", "ab", "b", b"", b"a", b"ab", "1"]
-    for _ in range(4000):
-        event = {name: chance.choice(values) for name in chance.sample("abc", chance.randint(0, 3))}
-        wanted = _filter(chance, values)
-        record = filters.Filter(wanted).as_record()
-        assert matches(attributes_as_record(event), record) == filters.Filter(wanted).matches(event), (event, record)
-
-
-def _filter(chance: random.Random, values: list) -> list:
-    found = []
-    for _ in range(chance.randint(0, 2)):
-        op, value = chance.choice(filters.language.OPERATORS), chance.choice(values)
-        if op == "exists":
-            given = ()
-        elif op == "in":
-            given = tuple(chance.sample(values, 3))
-        elif op in filters.language.PATTERNS:
-            given = (chance.choice(["", "a", "b", b"a", b""]),)
-        else:
-            given = (value,)
-        if op in filters.language.ORDERINGS and type(given[0]) is bool:
-            continue
-        found.append(filters.Constraint(chance.choice("abc"), op, given))
-    return found
-
-
-def _copy(value):
-    return (
-        {key: _copy(one) for key, one in value.items()}
-        if isinstance(value, dict)
-        else [_copy(one) for one in value]
-        if isinstance(value, list)
-        else value
-    )
+def test_paid_metrics_exclude_the_warm_up():
+    collector = MetricsCollector(topologies.build(deepcopy(WALK)))
+    for number, t in enumerate((8.0, 9.0, 10.0), 1):
+        event, link = f"0.1.{number}", f"0-1.{number:08x}"
+        sent = [{"type": "EVENT", "messages": 1, "bytes": 10**number}]
+        collector.record(t, 0, "traffic", {"sent": sent, "dropped": [], "datagrams_sent": 1, "datagrams_received": 0})
+        collector.record(t, 0, "published", {"event": event, "client": "app", "attributes": [], "bytes": 0})
+        collector.record(t, 0, "forwarded", {"event": event, "from": None, "to": [link]})
+        collector.record(t, 0, "link_lost", {"link": link, "neighbor": 1, "reason": "silent"})
+        if number < 3:
+            collector.record(t, 1, "delivered", {"event": event, "client": "app", "hops": 1, "recovered": False})
+    metrics, keys = collector.metrics(), ("bytes", "losses", "deliveries", "misrouted_share")
+    assert [metrics[key] for key in keys] == [1110, 3, 2, 1 / 3]
+    assert [metrics[f"paid_{key}"] for key in keys] == [1100, 2, 1, 1 / 2]
+    assert "safety-violation" in [diagnostic.code for diagnostic in collector.diagnostics()]  # nobody subscribed

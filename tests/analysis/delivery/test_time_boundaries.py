@@ -1,4 +1,4 @@
-"""A scenario's round times lie exactly on the edges of windows, subscriptions and bins, whatever floats make of it."""
+"""A scenario's round times lie exactly on the edges of windows, subscriptions and bins, despite rounding."""
 
 from __future__ import annotations
 
@@ -6,8 +6,6 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.io import run as runs
-from roamcast.analysis.sql import over
 from roamcast.emulation import runner
 from roamcast.emulation.studies.backends import Measure
 
@@ -33,13 +31,11 @@ def test_a_subscription_from_the_grace_to_the_deadline_is_enough(at, until, expe
 
 @pytest.mark.extended
 def test_regular_events_fill_the_bins_evenly_up_to_the_end_of_the_window(tmp_path):
-    found = analyse_run(runs.read(runner.run(scenario(), tmp_path / "run")))
-    assert found.parts.bins["expected"].tolist() == [*[1] * 50, 2]
-    time = {name: of["expected"] for name, of in over.numbers(found.run, "time").items()}
-    assert list(time.values()) == [*[10] * 5, 2] and list(time)[-1] == "10.3 to 10.4"
+    result = analyse_run(runner.run(scenario(), tmp_path / "run"))
+    assert result.parts.bins["expected"].tolist() == [*[1] * 50, 2]
 
 
 @pytest.mark.extended
 def test_the_analysis_has_the_same_edges(tmp_path):
     path = runner.run(scenario(at=8.3, until=9.1), tmp_path / "run")
-    assert analyse_run(runs.read(path)).numbers["expected"] == 3
+    assert analyse_run(path).numbers["expected"] == 3

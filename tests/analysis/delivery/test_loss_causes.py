@@ -1,4 +1,4 @@
-"""Where an event ended in the tree, and which reason that is."""
+"""Loss causes in hand-written runs."""
 
 from __future__ import annotations
 
@@ -10,14 +10,13 @@ import pytest
 
 from roamcast.analysis.delivery.loss_causes import DROPS
 from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.io import run as runs
 from tests.analysis.support.rundirs import Log
 
 ROOT = Path(__file__).resolve().parents[3]
 
 
 @pytest.fixture(scope="module")
-def outcomes(tmp_path_factory, study):
+def outcomes(tmp_path_factory):
     """Hosts 0-1-2-3 in a row and 4 beside 1; all links stay. Clients at 3 and 4."""
     log = Log(5, 60.0)
     log.up(*range(5))
@@ -28,31 +27,31 @@ def outcomes(tmp_path_factory, study):
     for host in (3, 4):
         log.subscribe(host, 2.0, "app", [], "00")
 
-    def event(number: int, *to: tuple[int, int], came: tuple[int, ...] = ()) -> str:
+    def event(number: int, *to: tuple[int, int], delivered: tuple[int, ...] = ()) -> str:
         name, t = f"0.1.{number}", 10.0 + number
         log.publish(0, t, name, {})
         log.add(0, t, "forwarded", event=name, to=[links[0, 1]], **{"from": None})
         log.add(1, t, "forwarded", event=name, to=[links[pair] for pair in to], **{"from": links[0, 1]})
-        for host in came:
+        for host in delivered:
             log.deliver(host, t + 0.1, name, 2, t)
         return name
 
-    event(1, (1, 4), came=(4,))  # 1 does not know that 3 wants it
+    event(1, (1, 4), delivered=(4,))  # 1 does not know that 3 wants it
     event(2)  # 1 knows of nobody, and says so
-    third = event(3, (1, 2), (1, 4), came=(4,))
+    third = event(3, (1, 2), (1, 4), delivered=(4,))
     log.add(1, 13.1, "event_dropped", event=third, link=links[1, 2], reason="link_lost")
     log.add(1, 13.2, "event_dropped", event=third, link=links[1, 2], reason="overflow")  # the later one is no cause
-    event(4, (1, 2), (1, 4), came=(4,))  # came to 2, which says nothing of it
+    event(4, (1, 2), (1, 4), delivered=(4,))  # came to 2, which says nothing of it
     fifth = "0.1.5"  # too many hops at 1, which forwards it to nobody
     log.publish(0, 15.0, fifth, {})
     log.add(0, 15.0, "forwarded", event=fifth, to=[links[0, 1]], **{"from": None})
     for pair in ((1, 2), (1, 4)):
         log.add(1, 15.0, "event_dropped", event=fifth, link=links[pair], reason="hops")
-    sixth = event(6, (1, 2), (1, 4), came=(4,))  # came to 3, whose client did not read
+    sixth = event(6, (1, 2), (1, 4), delivered=(4,))  # came to 3, whose client did not read
     log.add(2, 16.1, "forwarded", event=sixth, to=[links[2, 3]], **{"from": links[1, 2]})
     log.add(3, 16.1, "undelivered", client="app", event=sixth)
-    found = study(log.write(tmp_path_factory.mktemp("losses") / "run"))
-    return found.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
+    result = analyse_run(log.write(tmp_path_factory.mktemp("losses") / "run"))
+    return result.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
 @pytest.mark.parametrize(
@@ -67,7 +66,7 @@ def outcomes(tmp_path_factory, study):
         (5, 4, "stale_route", "limit of hops", (1, 4)),
     ],
 )
-def test_where_an_event_ended(outcomes, number, node, reason, detail, hop):
+def test_cause_and_hop(outcomes, number, node, reason, detail, hop):
     row = outcomes.loc[(f"0.1.{number}", node)]
     assert row["reason"] == reason and detail in row["detail"] and (row["near"], row["far"]) == hop
 
@@ -83,7 +82,7 @@ def chain(hosts: int = 3) -> tuple[Log, list[str]]:
 
 
 def reasons(log: Log, path: Path) -> dict[str, str]:
-    pairs = analyse_run(runs.read(log.write(path))).tables.read("outcomes").to_pandas()
+    pairs = analyse_run(log.write(path)).tables.read("outcomes").to_pandas()
     return dict(zip(pairs["event"], pairs["reason"], strict=True))
 
 
@@ -99,7 +98,7 @@ def test_a_host_that_recovered_an_event_for_itself_is_not_blamed_for_keeping_it(
 
 
 @pytest.mark.extended
-def test_an_event_that_still_waits_for_a_link_at_the_end_met_no_stale_route(tmp_path):
+def test_a_backlog_at_the_end_is_not_a_stale_route(tmp_path):
     log, links = chain()
     for number in (1, 2, 3):
         log.publish(0, 20.0 + number, f"0.1.{number}", {})
@@ -120,7 +119,7 @@ def sent(log: Log, links: list[str], number: int, t: float, passed: float | None
 
 
 @pytest.mark.extended
-def test_an_event_behind_older_ones_that_stop_before_its_deadline_may_never_have_arrived(tmp_path):
+def test_the_fate_of_an_event_in_a_stalled_backlog_is_unknown(tmp_path):
     log, links = chain()
     sent(log, links, 1, 26.0, passed=29.9)
     sent(log, links, 2, 28.0)
@@ -169,14 +168,14 @@ def test_a_run_may_end_before_a_channel_gives_up(tmp_path, fault, reason):
 
 
 @pytest.mark.extended
-def test_a_sender_that_crashes_takes_no_event_with_it_that_had_arrived(tmp_path):
+def test_a_crash_loses_only_events_that_had_not_arrived(tmp_path):
     log, links = chain()
     sent(log, links, 1, 20.0)
     sent(log, links, 2, 20.5, passed=20.6)
     sent(log, links, 3, 20.9)
     log.add(-1, 21.0, "host_down", host=0, how="crash")
-    found = reasons(log, tmp_path / "run")
-    assert (found["0.1.1"], found["0.1.3"]) == ("stale_route", "node_down")
+    result = reasons(log, tmp_path / "run")
+    assert (result["0.1.1"], result["0.1.3"]) == ("stale_route", "node_down")
 
 
 @pytest.mark.extended
@@ -190,7 +189,7 @@ def test_a_large_event_is_never_sent_only_once(tmp_path):
 
 
 @pytest.mark.extended
-def test_an_event_that_a_roaming_publisher_did_not_get_to_its_broker_met_no_stale_route(tmp_path):
+def test_a_loss_on_a_moving_publishers_uplink_is_a_handoff(tmp_path):
     """Host 3 is with broker 0 until 21 s, then with 1."""
     log, links = chain(4)
     log.scenario["workload"] = {"roam": [3]}
@@ -228,17 +227,17 @@ def test_a_fault_in_the_instant_of_sending_is_no_loss_of_the_radio(tmp_path, det
     assert reasons(log, tmp_path / "run") == {"0.1.1": broken, "0.1.2": crashed}
 
 
-def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):
+def test_a_slow_client_is_an_overflow_without_a_hop(outcomes):
     row = outcomes.loc[("0.1.6", 3)]
     assert row["reason"] == "overflow" and "read too slowly" in row["detail"] and pd.isna(row["near"])
 
 
-def test_what_was_delivered_has_no_reason(outcomes):
+def test_delivered_pairs_have_no_cause(outcomes):
     assert outcomes["in_time"].sum() == 4 and outcomes[outcomes["in_time"]]["reason"].isna().all()
 
 
 @pytest.mark.extended
-def test_every_word_of_the_node_for_a_drop_has_its_reason():
+def test_every_drop_reason_of_the_node_has_a_cause():
     calls = [
         call
         for path in (ROOT / "node").rglob("*.py")
@@ -249,3 +248,42 @@ def test_every_word_of_the_node_for_a_drop_has_its_reason():
     reasons = [keyword.value for call in records for keyword in call.keywords if keyword.arg == "reason"]
     reasons += [call.args[-1] for call in calls if ast.unparse(call.func) == "self._record_drop"]
     assert {reason.value for reason in reasons if isinstance(reason, ast.Constant)} == set(DROPS)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "missing_log, expected",
+    [
+        (5, ["unmerged", "seeking", "unmerged", "seeking", "unmerged"]),
+        (4, ["unknown", "unknown", "unmerged", "seeking", "unmerged"]),
+    ],
+)
+def test_causes_in_a_split_tree(tmp_path, missing_log, expected):
+    """Hosts 0-1-4 and 2-3 form two trees. Link 1-4 is half-open from 10 to 11 s, and host 1 seeks from 20 to 21 s."""
+    log = Log(7, 40.0)
+    log.up(*range(7))
+    log.contact(0, 3, 0.0)
+    log.link(0, 1, 0.0)
+    log.link(2, 3, 0.0)
+    link = log.link(1, 4, 0.0)
+    log.add(4, 10.0, "link_lost", link=link, neighbor=1, reason="silent")
+    log.add(1, 11.0, "link_lost", link=link, neighbor=4, reason="silent")
+    for host, t, seeking in ((1, 20.0, True), (1, 21.0, False), (6, 0.0, True)):
+        log.add(host, t, "tree_state", leader=0, depth=1, parent=None, seeking=seeking)
+    log.subscribe(3, 0.0, "app", [], "00")
+    for number, t in enumerate((9.0, 10.5, 12.0, 20.0, 22.0), 1):
+        log.publish(0, t, f"0.1.{number}", {})
+    path = log.write(tmp_path / "run")
+    (path / "nodes" / f"{missing_log}.jsonl").unlink()
+    assert analyse_run(path).tables.read("outcomes")["reason"].to_pylist() == expected
+
+
+@pytest.mark.extended
+def test_rejected_events_without_a_record_are_counted(tmp_path):
+    log = Log(2, 30.0)
+    log.up(0, 1)
+    log.add(1, 5.0, "event_rejected", event="0.1.1", giver=0, reason="unsigned")
+    dropped = [{"reason": "unsigned", "datagrams": 7}, {"reason": "replayed", "datagrams": 2}]
+    log.add(1, 6.0, "traffic", sent=[], received=[], dropped=dropped, datagrams_sent=0, datagrams_received=9)
+    notes = analyse_run(log.write(tmp_path / "run")).notes
+    assert any(note.startswith("only 1 of the 7 events that were dropped for their signatures") for note in notes)

@@ -1,25 +1,30 @@
-"""A random network's run, counted again in plain Python from its log files alone."""
+"""A random network's metrics, recomputed in plain Python from its record files."""
 
 from __future__ import annotations
 
 import json
 from collections import defaultdict
 
+import pandas as pd
 import pytest
 
-from roamcast.analysis import analyse
-from tests.analysis.network.test_bound import earliest
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.metrics import aggregate
+from roamcast.analysis.metrics.registry import BY_KEY, FAMILIES
+from roamcast.analysis.report.text import Summary
+from roamcast.node.schema.record_values import message_families
+from tests.analysis.support.intervals import earliest
 from tests.analysis.support.rundirs import network
 
 pytestmark = pytest.mark.extended
 
 
-@pytest.fixture(scope="module", params=[3])
-def seen(request, tmp_path_factory, spark):
+@pytest.fixture(scope="module")
+def analysed(tmp_path_factory):
     log = network(
         8,
         80.0,
-        request.param,
+        3,
         radius=170.0,
         interval=4.0,
         kinds=4,
@@ -36,40 +41,40 @@ def seen(request, tmp_path_factory, spark):
         for line in file.read_text().splitlines():
             record = json.loads(line)
             records[record["kind"]].append(record)
-    return path, records, analyse(path)
+    return path, records, analyse_run(path)
 
 
 def spans(changes, end):
     """[(up, down)] from [(t, rises)]."""
-    found, since = [], None
-    for t, rises in sorted(changes):
-        if rises and since is None:
+    result, since = [], None
+    for t, opens in sorted(changes):
+        if opens and since is None:
             since = t
-        elif not rises and since is not None:
-            found.append((since, t))
+        elif not opens and since is not None:
+            result.append((since, t))
             since = None
-    return found + ([(since, end)] if since is not None else [])
+    return result + ([(since, end)] if since is not None else [])
 
 
-def lives(records, end):
+def uptime(records, end):
     changes = defaultdict(list)
-    for kind, rises in (("host_up", True), ("host_down", False)):
+    for kind, opens in (("host_up", True), ("host_down", False)):
         for r in records[kind]:
-            changes[r["host"]].append((r["t"], rises))
+            changes[r["host"]].append((r["t"], opens))
     return {host: spans(changed, end) for host, changed in changes.items()}
 
 
-def test_delivery_and_bound_are_what_plain_python_counts(seen):
-    path, records, summary = seen
+def test_delivery_and_bound_are_what_plain_python_counts(analysed):
+    path, records, result = analysed
     end, grace, deadline = 80.0, 3.0, 8.0
-    alive = lives(records, end)
+    alive = uptime(records, end)
     wanted = defaultdict(set)  # node -> kinds; the model's clients never leave
     for r in records["subscribed"]:
         wanted[r["node"]].add(r["constraints"][0]["values"][0]["s"])
     directed = defaultdict(list)
-    for kind, rises in (("radio_up", True), ("radio_down", False)):
+    for kind, opens in (("radio_up", True), ("radio_down", False)):
         for r in records[kind]:
-            directed[r["from"], r["to"]].append((r["t"], rises))
+            directed[r["from"], r["to"]].append((r["t"], opens))
     contacts = [
         (i, j, max(up, a, c), min(down, b, d))
         for (i, j), changed in directed.items()
@@ -99,22 +104,37 @@ def test_delivery_and_bound_are_what_plain_python_counts(seen):
                 counts["delivered"] += got.get((event["event"], node), 1e9) <= p + deadline
                 counts["reachable"] += arrival[node] < float("inf")
     assert counts["node_down"] > 0 and 0 < counts["delivered"] < counts["reachable"] < counts["expected"]
-    assert (summary["expected"], summary["delivered"]) == (counts["expected"], counts["delivered"])
-    assert summary["bound"] == pytest.approx(counts["reachable"] / counts["expected"])
-    assert (summary["node_down"], summary["local_expected"]) == (counts["node_down"], counts["local"])
+    assert (result.numbers["expected"], result.numbers["delivered"]) == (counts["expected"], counts["delivered"])
+    assert result.numbers["bound"] == pytest.approx(counts["reachable"] / counts["expected"])
+    assert (result.numbers["node_down"], result.numbers["local_expected"]) == (counts["node_down"], counts["local"])
 
 
-def test_the_model_is_safe_and_its_losses_have_reasons(seen):
-    _, _, summary = seen
-    assert summary.correct
-    lost = {k: v for k, v in summary.numbers[0].items() if k.startswith("lost_") and v}
-    assert sum(lost.values()) == summary["expected"] - summary["delivered"]
+def test_the_model_is_safe_and_its_losses_have_reasons(analysed):
+    _, _, result = analysed
+    assert Summary.of_run(result).correct
+    lost = {k: v for k, v in result.numbers.items() if k.startswith("lost_") and v}
+    assert sum(lost.values()) == result.numbers["expected"] - result.numbers["delivered"]
     assert lost["lost_overflow"] > 0 and lost["lost_partitioned"] > 0
 
 
-def test_overhead_is_the_sum_of_the_traffic_records(seen):
-    _, records, summary = seen
+def test_overhead_is_the_sum_of_the_traffic_records(analysed):
+    _, records, result = analysed
     sent = sum(s["bytes"] for r in records["traffic"] for s in r["sent"])
     remote = sum(r["node"] != int(r["event"].split(".")[0]) for r in records["delivered"])
-    assert summary["bytes"] == sent and summary["deliveries"] == remote
-    assert summary["bytes_per_delivery"] == pytest.approx(sent / remote)
+    assert result.numbers["bytes"] == sent and result.numbers["deliveries"] == remote
+    assert result.numbers["bytes_per_delivery"] == pytest.approx(sent / remote)
+    for family in FAMILIES:
+        rows = [row for r in records["traffic"] for row in r["sent"] if message_families()[row["type"]] == family]
+        assert result.numbers[f"bytes_{family}"] == pytest.approx(sum(row["bytes"] for row in rows) / remote)
+
+
+def test_every_metric_is_present(analysed):
+    assert list(analysed[2].numbers) == list(BY_KEY)
+
+
+def test_the_breakdown_does_not_depend_on_how_outcomes_are_split(analysed):
+    result = analysed[2]
+    outcomes, window = result.tables.read("outcomes"), result.run.window
+    parts = [aggregate.partial_counts(part, window) for part in (outcomes[100:], outcomes[:0], outcomes[:100])]
+    for merged, single in zip(aggregate.merge_counts(parts, window)[:-1], result.parts[:-1], strict=True):
+        pd.testing.assert_frame_equal(merged, single)

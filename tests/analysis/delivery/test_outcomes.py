@@ -1,16 +1,18 @@
-"""A run written by hand, whose every answer is known: what is expected, what came, and why not."""
+"""Outcomes of a hand-written run whose every answer is known."""
 
 from __future__ import annotations
 
+import pandas as pd
 import pytest
 
+from roamcast.analysis.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 
 ALL = [("kind", "=", ["a"])]
 
 
 @pytest.fixture(scope="module")
-def told(tmp_path_factory, study):
+def result(tmp_path_factory):
     """Five hosts in a row 0-1-2-3-4, host 5 alone, host 6 dies. 100 s, deadline 10 s, grace 2 s."""
     log = Log(7, 100.0, grace=2.0, window=[10.0, 90.0])
     log.up(*range(7))
@@ -31,7 +33,7 @@ def told(tmp_path_factory, study):
     log.subscribe(3, 33.0, "late", ALL, "aa")  # after the grace of event 2
     log.add(3, 41.0, "unsubscribed", client="late", hash="aa")  # before the deadline of event 2b
 
-    def walk(event: str, t: float, *hops: tuple[int, str]) -> None:
+    def forward(event: str, t: float, *hops: tuple[int, str]) -> None:
         for host, link in hops:
             log.add(host, t, "forwarded", event=event, to=[link], **{"from": None})
 
@@ -40,38 +42,38 @@ def told(tmp_path_factory, study):
         log.deliver(0, t, f"0.1.{number}", 0, t)
         return f"0.1.{number}"
 
-    whole = [(0, links[0]), (1, links[1]), (2, links[2]), (3, links[3]), (4, links[4])]
+    route = [(0, links[0]), (1, links[1]), (2, links[2]), (3, links[3]), (4, links[4])]
     first = event(1, 20.0)  # comes to 4 and 6; 5 is partitioned
-    walk(first, 20.0, *whole)
+    forward(first, 20.0, *route)
     log.deliver(4, 20.25, first, 4, 20.0)
     log.deliver(6, 20.75, first, 5, 20.0)
     second = event(2, 34.0)  # full queue at 2
-    walk(second, 34.0, (0, links[0]), (1, links[1]))
+    forward(second, 34.0, (0, links[0]), (1, links[1]))
     log.add(2, 34.0, "forwarded", event=second, to=[links[2]], **{"from": links[1]})
     log.add(2, 34.1, "event_dropped", event=second, link=links[2], reason="overflow")
     third = event(3, 45.0)  # 5 could have had it at 48 by carrying; 1 did not know it was wanted
-    walk(third, 45.0, (0, links[0]))
+    forward(third, 45.0, (0, links[0]))
     log.deliver(1, 45.0, third, 1, 45.0, client="spy")  # nobody subscribed here: wrong, and a sign of arrival
     fourth = event(4, 52.0)  # 6 dies before the deadline; 4 gets it twice, late both times
-    walk(fourth, 52.0, *whole[:4])
+    forward(fourth, 52.0, *route[:4])
     log.deliver(4, 63.0, fourth, 4, 52.0)
     log.deliver(4, 63.5, fourth, 4, 52.0)
     fifth = event(5, 62.0)  # link 1-2 breaks at 64 with it
-    walk(fifth, 62.0, *whole[:2])
+    forward(fifth, 62.0, *route[:2])
     log.add(1, 64.0, "event_dropped", event=fifth, link=links[1], reason="link_lost")
     sixth = event(6, 65.0)  # published while the tree is in two
     assert sixth
     seventh = event(7, 85.0)  # sent over the last link, never seen
-    walk(seventh, 85.0, (0, links[0]), (1, again), (2, links[2]), (3, links[3]))
+    forward(seventh, 85.0, (0, links[0]), (1, again), (2, links[2]), (3, links[3]))
     event(8, 95.0)  # outside the window
     log.deliver(4, 30.0, "9.9.9", 1, 30.0)  # never published
     log.add(4, 97.0, "duplicate", event=first, link=links[3])
-    return study(log.write(tmp_path_factory.mktemp("run") / "run"))
+    return analyse_run(log.write(tmp_path_factory.mktemp("run") / "run"))
 
 
 @pytest.fixture(scope="module")
-def outcomes(told):
-    return told.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
+def outcomes(result):
+    return result.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
 def reason(outcomes, number: int, node: int) -> str:
@@ -86,16 +88,16 @@ def test_who_is_expected(outcomes):
     assert outcomes["local"].to_dict() == {(e, n): n == 0 for e, n in pairs}
 
 
-def test_hosts_that_were_down_are_set_apart(outcomes, told):
+def test_hosts_that_were_down_are_set_apart(outcomes, result):
     down = set(outcomes.index[outcomes["node_down"]])
     # 6 is down from 55 to 70: events 3 (45-55 is up to the very end), 4, 5 and 6
     assert down == {("0.1.4", 6), ("0.1.5", 6), ("0.1.6", 6)}
-    assert told.numbers["node_down"] == 3
+    assert result.numbers["node_down"] == 3
     assert outcomes.loc[list(down), "reason"].isna().all()
 
 
-def test_counts_and_latency(told):
-    n = told.numbers
+def test_counts_and_latency(result):
+    n = result.numbers
     assert (n["expected"], n["delivered"]) == (18, 2)  # 4 and 5 seven times each, 6 with events 1, 2, 3, 7
     assert n["latency_median"] == pytest.approx(0.5)
     assert n["hops_mean"] == 4.5
@@ -119,26 +121,40 @@ def test_reasons(outcomes):
     assert outcomes.loc[("0.1.3", 5), "bound"] == 48.0
 
 
-def test_events_are_counted_by_their_kind(outcomes, told):
+def test_events_are_counted_by_their_kind(outcomes, result):
     assert set(outcomes["kind"]) == {"a"}
-    assert told.parts.kinds[["kind", "expected", "delivered"]].to_dict("list") == {
+    assert result.parts.kinds[["kind", "expected", "delivered"]].to_dict("list") == {
         "kind": ["a"],
         "expected": [18],
         "delivered": [2],
     }
 
 
-def test_every_loss_has_a_reason(outcomes, told):
+def test_every_loss_has_a_reason(outcomes, result):
     lost = outcomes[~outcomes["in_time"] & ~outcomes["node_down"]]
     assert lost["reason"].notna().all()
     assert outcomes[outcomes["in_time"]]["reason"].isna().all()
-    n = told.numbers
+    n = result.numbers
     assert sum(v for k, v in n.items() if k.startswith("lost_")) == n["expected"] - n["delivered"]
 
 
-def test_safety(told):
-    found = {v.name: v for v in told.violations}
-    assert found["twice"].deliveries == 1 and "0.1.4" in found["twice"].examples[0]
-    assert found["unpublished"].deliveries == 1 and "9.9.9" in found["unpublished"].examples[0]
-    assert found["unsubscribed"].deliveries == 1 and "spy" in found["unsubscribed"].examples[0]
-    assert told.numbers["duplicates"] == 1
+def test_safety(result):
+    violations = {v.name: v for v in result.violations}
+    assert violations["twice"].deliveries == 1 and "0.1.4" in violations["twice"].examples[0]
+    assert violations["unpublished"].deliveries == 1 and "9.9.9" in violations["unpublished"].examples[0]
+    assert violations["unsubscribed"].deliveries == 1 and "spy" in violations["unsubscribed"].examples[0]
+    assert result.numbers["duplicates"] == 1
+
+
+def test_distance_counts_radio_hops_at_publication(outcomes):
+    assert outcomes.loc["0.1.1", "distance"].dropna().to_dict() == {0: 0, 4: 4, 6: 5}
+    assert pd.isna(outcomes.loc[("0.1.3", 5), "distance"])  # reachable only by carrying
+
+
+def test_since_change_counts_from_the_last_closed_tree_link(outcomes):
+    since_change = outcomes.xs(4, level="node")["since_change"]  # links end at 55 s and 64 s
+    assert since_change.dropna().to_dict() == {"0.1.5": 7.0, "0.1.6": 1.0, "0.1.7": 21.0}
+
+
+def test_speed_is_null_without_a_trace(outcomes):
+    assert outcomes["speed"].isna().all()

@@ -1,5 +1,4 @@
-"""Every pair of a run with churn judged again in plain Python and pandas, from the records and
-docs/concepts/delivery.md alone."""
+"""Recomputes every outcome of a run with churn from its records, using none of the kernels."""
 
 from __future__ import annotations
 
@@ -10,6 +9,7 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
 
 GRACE, DEADLINE = 2.0, 3.0
@@ -39,73 +39,78 @@ CHURN = {
 
 
 @pytest.fixture(scope="module")
-def told(tmp_path_factory, study):
-    """kind -> its records, in the order of the files; the window; and the table `outcomes`."""
+def analysed(tmp_path_factory):
+    """Return the records by kind, the measurement window and the outcomes."""
     path = runner.run(topologies.build(CHURN), tmp_path_factory.mktemp("recount") / "run")
     records = defaultdict(list)
     for file in [path / "world.jsonl", *sorted((path / "nodes").glob("*.jsonl"))]:
         for line in file.read_text().splitlines():
             record = json.loads(line)
             records[record["kind"]].append(record)
-    found = study(path)
-    pairs = found.tables.read("outcomes").to_pandas().set_index(["event", "node", "client"]).sort_index()
-    return records, found.run.window, pairs
+    result = analyse_run(path)
+    pairs = result.tables.read("outcomes").to_pandas().set_index(["event", "node", "client"]).sort_index()
+    return records, result.run.window, pairs
 
 
-def spans(records, rise: str, fall: str, key, end: float) -> dict:
-    """key -> [(up, down)], each rise with the fall that follows it."""
+def spans(records, opening: str, closing: str, key, end: float) -> dict:
+    """Return [(up, down)] by key, pairing each opening record with the next closing one."""
     changes = defaultdict(list)
-    for kind, rises in ((rise, True), (fall, False)):
+    for kind, opens in ((opening, True), (closing, False)):
         for number, record in enumerate(records[kind]):
-            changes[key(record)].append((record["t"], rises, number))
-    found = {}
-    for name, told in changes.items():
-        found[name], since = [], None
-        for t, rises, _ in sorted(told):
-            if rises and since is None:
+            changes[key(record)].append((record["t"], opens, number))
+    result = {}
+    for name, history in changes.items():
+        result[name], since = [], None
+        for t, opens, _ in sorted(history):
+            if opens and since is None:
                 since = t
-            elif not rises and since is not None:
-                found[name].append((since, t))
+            elif not opens and since is not None:
+                result[name].append((since, t))
                 since = None
         if since is not None:
-            found[name].append((since, end))
-    return found
+            result[name].append((since, end))
+    return result
 
 
-def cut(one, other):
-    return [(max(a, c), min(b, d)) for a, b in one for c, d in other if max(a, c) <= min(b, d)]
+def intersect(first, other):
+    return [(max(a, c), min(b, d)) for a, b in first for c, d in other if max(a, c) <= min(b, d)]
 
 
-class Recount:
-    """The words of docs/concepts/delivery.md, one by one."""
+class Oracle:
+    """A literal implementation of docs/concepts/delivery.md."""
 
     def __init__(self, records) -> None:
         self.records, end = records, CHURN["run"]["duration"]
         self.alive = spans(records, "host_up", "host_down", lambda r: r["host"], end)
         self.radio = {
-            pair: cut(cut(own, self.alive[pair[0]]), self.alive[pair[1]])
+            pair: intersect(intersect(own, self.alive[pair[0]]), self.alive[pair[1]])
             for pair, own in spans(records, "radio_up", "radio_down", lambda r: (r["from"], r["to"]), end).items()
         }
         ends = spans(records, "link_gained", "link_lost", lambda r: (r["link"], r["node"], r["neighbor"]), end)
         self.tree = {
-            link: (i, j, cut(self.lived(i, own), self.lived(j, ends.get((link, j, i), []))))
+            link: (i, j, intersect(self.until_stop(i, own), self.until_stop(j, ends.get((link, j, i), []))))
             for (link, i, j), own in ends.items()
             if i < j
         }
-        self.ends = {(link, i, j): self.lived(i, own) for (link, i, j), own in ends.items()}
+        self.ends = {(link, i, j): self.until_stop(i, own) for (link, i, j), own in ends.items()}
         self.gone = {(link, i): own[0][1] for (link, i, _), own in self.ends.items()}  # when an end held it no more
         self.closed = {(record["node"], record["link"]): record["t"] for record in reversed(records["link_lost"])}
-        self.of = defaultdict(lambda: defaultdict(list))
+        self.by_event = defaultdict(lambda: defaultdict(list))
         for kind in ("published", "forwarded", "delivered", "duplicate", "event_dropped", "undelivered"):
             for record in records[kind]:
-                self.of[record["event"]][kind].append(record)
+                self.by_event[record["event"]][kind].append(record)
 
-    def lived(self, host, links):
-        """Links as far as the life went in which they began."""
-        return [(up, min(down, died)) for up, down in links for born, died in self.alive[host] if born <= up <= died]
+    def until_stop(self, host, links):
+        """End each interval with the incarnation in which it began."""
+        return [
+            (up, min(down, stopped))
+            for up, down in links
+            for started, stopped in self.alive[host]
+            if started <= up <= stopped
+        ]
 
     def up(self, host, start, end) -> bool:
-        return any(born <= start and died >= end for born, died in self.alive[host])
+        return any(started <= start and stopped >= end for started, stopped in self.alive[host])
 
     def arrivals(self, source, start, end) -> dict:
         """Earliest arrival at each host, by relaxation until nothing changes."""
@@ -120,16 +125,24 @@ class Recount:
                         at[head], changed = t, True
         return at
 
+    def distances(self, source, t) -> dict:
+        """Return the radio hops from `source` to each host that it reaches at `t`."""
+        links = [pair for pair, own in self.radio.items() if any(up <= t < down for up, down in own)]
+        hops = {source: 0}
+        while added := {head: hops[tail] + 1 for tail, head in links if tail in hops and head not in hops}:
+            hops |= added
+        return hops
+
     def path(self, source, target, t):
-        beside = defaultdict(list)
+        neighbors = defaultdict(list)
         for link, (i, j, own) in self.tree.items():
             if any(up <= t < down for up, down in own):
-                beside[i].append((j, link))
-                beside[j].append((i, link))
+                neighbors[i].append((j, link))
+                neighbors[j].append((i, link))
         before, queue = {source: None}, deque([source])
         while queue:
             near = queue.popleft()
-            for far, link in beside[near]:
+            for far, link in neighbors[near]:
                 if far not in before:
                     before[far] = (near, link)
                     queue.append(far)
@@ -141,26 +154,26 @@ class Recount:
             target = before[target][0]
         return hops
 
-    def way(self, source, target, t):
-        """As `path`, over links whose near ends alone held them where those of both do not lead on."""
-        ways, queue = {source: []}, deque([source])
+    def forwarding_path(self, source, target, t):
+        """Like `path`, but continue over half-open links where necessary."""
+        paths, queue = {source: []}, deque([source])
         while queue:
             both = list(queue)
             for near in both:
                 for far in self.alive:
-                    if far not in ways and (more := self.path(near, far, t)):
-                        ways[far] = ways[near] + more
+                    if far not in paths and (more := self.path(near, far, t)):
+                        paths[far] = paths[near] + more
                         both.append(far)
             queue.clear()
             for near in both:
                 for (link, i, far), own in self.ends.items():
-                    if i == near and far not in ways and any(up <= t < down for up, down in own):
-                        ways[far] = [*ways[near], (near, far, link)]
+                    if i == near and far not in paths and any(up <= t < down for up, down in own):
+                        paths[far] = [*paths[near], (near, far, link)]
                         queue.append(far)
-        return ways.get(target)
+        return paths.get(target)
 
-    def pieces(self, source, target, t) -> str:
-        """The tree that the event met, by its fragments at that moment."""
+    def split_cause(self, source, target, t) -> str:
+        """Return the loss cause for two hosts in different fragments."""
         hosts, half = (
             set(),
             [
@@ -174,7 +187,9 @@ class Recount:
         seek = {
             host
             for host in hosts
-            if [one["seeking"] for one in self.records["tree_state"] if one["node"] == host and one["t"] <= t][-1:]
+            if [state["seeking"] for state in self.records["tree_state"] if state["node"] == host and state["t"] <= t][
+                -1:
+            ]
             == [True]
         }
         return "seeking" if seek or any({near, far} & hosts for near, far in half) else "unmerged"
@@ -182,27 +197,29 @@ class Recount:
     def reason(
         self, event: str, source: int, published: float, node: int, reached: float | None, delivered: float | None
     ) -> str:
-        of, deadline = self.of[event], published + DEADLINE
+        trace, deadline = self.by_event[event], published + DEADLINE
         if reached is None:
             return "partitioned"
         if delivered is not None:
             return "late"
         seen = {}
-        for record in (record for records in of.values() for record in records):
+        for record in (record for records in trace.values() for record in records):
             seen[record["node"]] = min(record["t"], seen.get(record["node"], record["t"]))
-        if not self.up(source, published, deadline) and seen.keys() == {source} and not of["forwarded"]:
+        if not self.up(source, published, deadline) and seen.keys() == {source} and not trace["forwarded"]:
             return "node_down"
         if reached != published:
             return "apart"
-        path = [] if node == source else self.way(source, node, published)
+        path = [] if node == source else self.forwarding_path(source, node, published)
         if path is None:
-            return self.pieces(source, node, published)
-        place = next((at for at, hop in enumerate(path) if hop[1] not in seen), None)
-        if place is None:
+            return self.split_cause(source, node, published)
+        index = next((at for at, hop in enumerate(path) if hop[1] not in seen), None)
+        if index is None:
             return "unknown"
-        near, far, link = path[place]
-        sent = min((r["t"] for r in of["forwarded"] if r["node"] == near and link in r["to"]), default=None)
-        dropped = sorted((r["t"], r["reason"]) for r in of["event_dropped"] if (r["node"], r["link"]) == (near, link))
+        near, far, link = path[index]
+        sent = min((r["t"] for r in trace["forwarded"] if r["node"] == near and link in r["to"]), default=None)
+        dropped = sorted(
+            (r["t"], r["reason"]) for r in trace["event_dropped"] if (r["node"], r["link"]) == (near, link)
+        )
         if dropped:
             t, why = dropped[0]
             if why == "link_lost":
@@ -217,36 +234,41 @@ class Recount:
         assert not self.records["radio_overflow"]
         if not self.up(near, sent, sent + 1):
             return "node_down"
-        old = all(self.tree[hop[2]][2] and self.tree[hop[2]][2][0][0] <= sent - 2.0 for hop in path[place:])
+        old = all(self.tree[hop[2]][2] and self.tree[hop[2]][2][0][0] <= sent - 2.0 for hop in path[index:])
         return "radio" if far == node or old else "unknown"  # events are sent once here
 
 
-def asked(records, end: float) -> dict:
-    """(node, client, hash) -> when the client meant to get that: until it took it back while its host lived."""
+def subscriptions(records, end: float) -> dict:
+    """Return the intervals of subscriptions by (node, client, hash). Only a withdrawal by the client ends one."""
     stops = {(r["host"], r["t"]) for r in records["host_down"]} | {(r["node"], r["t"]) for r in records["node_stopped"]}
-    willed = [r for r in records["unsubscribed"] if (r["node"], r["t"]) not in stops]
+    withdrawals = [r for r in records["unsubscribed"] if (r["node"], r["t"]) not in stops]
     return spans(
-        {"up": records["subscribed"], "down": willed}, "up", "down", lambda r: (r["node"], r["client"], r["hash"]), end
+        {"up": records["subscribed"], "down": withdrawals},
+        "up",
+        "down",
+        lambda r: (r["node"], r["client"], r["hash"]),
+        end,
     )
 
 
 def matching(records, kind: str) -> set:
     """Hashes of the filters that an event of this kind satisfies; all of this run are about `kind` alone."""
-    found = set()
+    result = set()
     for record in records["subscribed"]:
-        [one] = record["constraints"]
-        assert one["name"] == "kind"
-        text = one["values"][0]["s"]
-        if {"=": kind == text, "prefix": kind.startswith(text)}[one["op"]]:
-            found.add(record["hash"])
-    return found
+        [constraint] = record["constraints"]
+        assert constraint["name"] == "kind"
+        text = constraint["values"][0]["s"]
+        if {"=": kind == text, "prefix": kind.startswith(text)}[constraint["op"]]:
+            result.add(record["hash"])
+    return result
 
 
 @pytest.mark.extended
-def test_every_pair_is_what_the_page_says(told):
-    records, window, pairs = told
-    count, end = Recount(records), CHURN["run"]["duration"]
-    wants = asked(records, end)
+def test_every_outcome_equals_the_recomputation(analysed):
+    records, window, pairs = analysed
+    oracle, end = Oracle(records), CHURN["run"]["duration"]
+    wants = subscriptions(records, end)
+    trajectories = topologies.build(CHURN).movement().trajectories
     seen, reasons = set(), defaultdict(int)
     for record in records["published"]:
         event, source, t = record["event"], record["node"], record["t"]
@@ -254,7 +276,8 @@ def test_every_pair_is_what_the_page_says(told):
             continue
         kind = next(a["value"]["s"] for a in record["attributes"] if a["name"] == "kind")
         hashes, until = matching(records, kind), t + DEADLINE
-        arrivals = count.arrivals(source, t, until)
+        arrivals, distances = oracle.arrivals(source, t, until), oracle.distances(source, t)
+        since_change = min((t - down for *_, own in oracle.tree.values() for _, down in own if down <= t), default=None)
         for node, client in {(node, client) for node, client, hash_ in wants if hash_ in hashes}:
             own = sorted(span for hash_ in hashes for span in wants.get((node, client, hash_), ()))
             reached = t - GRACE
@@ -265,8 +288,10 @@ def test_every_pair_is_what_the_page_says(told):
                 continue
             row = pairs.loc[event, node, client]
             seen.add((event, node, client))
-            alive = count.up(node, t - GRACE, until)
-            got = sorted(r["t"] for r in count.of[event]["delivered"] if (r["node"], r["client"]) == (node, client))
+            alive = oracle.up(node, t - GRACE, until)
+            got = sorted(
+                r["t"] for r in oracle.by_event[event]["delivered"] if (r["node"], r["client"]) == (node, client)
+            )
             bound = t if node == source else arrivals.get(node)
             in_time = bool(got) and got[0] <= until
             assert (row["source"], row["published"], row["kind"]) == (source, t, kind)
@@ -276,20 +301,23 @@ def test_every_pair_is_what_the_page_says(told):
                 in_time,
                 len(got),
             )
-            assert row["source_down"] == (not count.up(source, t, until)) and row["connected"] == (bound == t)
-            for column, wanted in (
+            assert row["source_down"] == (not oracle.up(source, t, until)) and row["connected"] == (bound == t)
+            for column, expected in (
                 ("delivered", got[0] if got else None),
                 ("bound", bound),
+                ("distance", distances.get(node)),
+                ("since_change", since_change),
                 ("latency", got[0] - t if in_time else None),
             ):
-                assert pd.isna(row[column]) if wanted is None else row[column] == pytest.approx(wanted, abs=1e-9), (
+                assert pd.isna(row[column]) if expected is None else row[column] == pytest.approx(expected, abs=1e-9), (
                     column
                 )
+            assert row["speed"] == pytest.approx(trajectories[node].speed(t), abs=1e-3)
             if in_time or not alive:
                 assert pd.isna(row["reason"])
             else:
-                wanted = count.reason(event, source, t, node, bound, got[0] if got else None)
-                assert row["reason"] == wanted, (event, node, client, row["detail"])
-                reasons[wanted] += 1
+                expected = oracle.reason(event, source, t, node, bound, got[0] if got else None)
+                assert row["reason"] == expected, (event, node, client, row["detail"])
+                reasons[expected] += 1
     assert seen == set(pairs.index)
     assert len(seen) > 500 and len(reasons) >= 4 and pairs["node_down"].any(), dict(reasons)

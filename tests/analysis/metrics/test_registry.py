@@ -1,4 +1,4 @@
-"""The one table of metrics: each is whole, computed by hand from facts, and the docs say what it says."""
+"""The registry is well-formed, and computes metrics from facts."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.stats.confidence import Estimate
 
 
-def test_every_metric_is_whole():
+def test_metrics_are_well_formed():
     assert max(Counter(metric.key for metric in METRICS).values()) == 1
     assert max(Counter((metric.section, metric.label) for metric in METRICS).values()) == 1
     for metric in METRICS:
@@ -25,20 +25,29 @@ def test_every_metric_is_whole():
     assert [metric.section for metric in METRICS] == sorted((metric.section for metric in METRICS), key=sections.index)
 
 
-def test_numbers_by_hand():
-    found = numbers(facts.Delivered(8, 6, 7.0, 0, np.arange(101) / 100, 12.0, 0), facts.Sent(5, 20, 1000, 200.0))
-    assert (found["ratio"], found["bound"], found["ratio_to_bound"], found["hops_mean"]) == (6 / 8, 7 / 8, 6 / 7, 2.0)
-    assert (found["latency_median"], found["latency_p95"], found["latency_p99"]) == (0.5, 0.95, 0.99)
-    assert (found["messages_per_delivery"], found["bytes_per_delivery"], found["bytes_per_host_second"]) == (4, 200, 5)
-    assert "twice" not in found and "repairs" not in found
+def test_metrics_by_hand():
+    metrics = numbers(facts.Delivered(8, 6, 7.0, 0, np.arange(101) / 100, 12.0, 0), facts.Sent(5, 20, 1000, 200.0))
+    assert (metrics["ratio"], metrics["bound"], metrics["ratio_to_bound"], metrics["hops_mean"]) == (
+        6 / 8,
+        7 / 8,
+        6 / 7,
+        2.0,
+    )
+    assert (metrics["latency_median"], metrics["latency_p95"], metrics["latency_p99"]) == (0.5, 0.95, 0.99)
+    assert (metrics["messages_per_delivery"], metrics["bytes_per_delivery"], metrics["bytes_per_host_second"]) == (
+        4,
+        200,
+        5,
+    )
+    assert "twice" not in metrics and "repairs" not in metrics
     shape = numbers(facts.Shape(np.array([4, 6, 0]), np.array([4, 3, 0])))
     assert shape == {"tree_share": 0.7, "whole_share": pytest.approx(2 / 3)}
 
 
-def test_without_a_whole_there_is_no_share():
-    found = numbers(facts.Delivered(0, 0, 0, 0, None, math.nan, 0), facts.Sent(0, math.nan, math.nan, 0.0))
+def test_a_ratio_with_a_zero_denominator_is_nan():
+    metrics = numbers(facts.Delivered(0, 0, 0, 0, None, math.nan, 0), facts.Sent(0, math.nan, math.nan, 0.0))
     assert all(
-        math.isnan(found[key])
+        math.isnan(metrics[key])
         for key in (
             "ratio",
             "bound",
@@ -50,14 +59,14 @@ def test_without_a_whole_there_is_no_share():
             "bytes_per_host_second",
         )
     )
-    assert found["expected"] == 0
+    assert metrics["expected"] == 0
     unknown = numbers(facts.Delivered(4, 2, math.nan, 0, None, math.nan, 0), unknown=(facts.Roaming,))
     assert unknown["ratio"] == 0.5 and math.isnan(unknown["bound"]) and math.isnan(unknown["roam_moves"])
 
 
-def test_losses_have_a_metric_a_reason():
-    found = numbers(facts.Lost({"radio": 3}))
-    assert found == {f"lost_{reason}": 3 if reason == "radio" else 0 for reason in REASONS}
+def test_each_loss_cause_has_a_metric():
+    metrics = numbers(facts.Lost({"radio": 3}))
+    assert metrics == {f"lost_{reason}": 3 if reason == "radio" else 0 for reason in REASONS}
     assert {reason for reason, _ in DROPS.values()} <= REASONS.keys()
 
 
@@ -70,7 +79,7 @@ def test_names_stand_alone():
 def test_every_form_is_written_for_one_run_and_for_several(form):
     assert format_estimate(Estimate(0.5, 0.0, 1), form) and "±" in format_estimate(Estimate(0.5, 0.25, 3), form)
     assert format_estimate(Estimate(math.nan, 0.0, 0), form) == "-"
-    whole = dict.fromkeys(BY_KEY, 0.0)
-    assert {row[1] for row in Summary("", [whole]).rows()} == {
+    zeros = dict.fromkeys(BY_KEY, 0.0)
+    assert {row[1] for row in Summary("", [zeros]).rows()} == {
         metric.label for metric in METRICS if metric.shown in ("always", "known")
     }

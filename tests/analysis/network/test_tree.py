@@ -1,15 +1,17 @@
-"""A planned exchange is counted as such, and never as a lost link."""
+"""Statistics of the tree: planned link exchanges, and its shape over time."""
 
 from __future__ import annotations
 
 import math
 from pathlib import Path
 
+import numpy as np
+import pandas as pd
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.io import run as runs
+from roamcast.analysis.network.tree import sample_shape
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
 
@@ -35,8 +37,8 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
     for t in (3.9, 4.9, 5.0, 9.75, 29.9):
         log.add(0, t, "exchange_started", new=new, cycle=[0, 1, 2], old=1, attempt=1)
     log.add(2, 8.0, "order_given_up", new=new, reason="timeout", events=2)
-    whole = analyse_run(runs.read(log.write(tmp_path / "run")))
-    assert {key: value for key, value in whole.numbers.items() if key.startswith("exchange")} == pytest.approx(
+    result = analyse_run(log.write(tmp_path / "run"))
+    assert {key: value for key, value in result.numbers.items() if key.startswith("exchange")} == pytest.approx(
         {
             "exchanges": 1,
             "exchange_time": 0.25,
@@ -47,19 +49,19 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
             "exchange_queue_time": 0.5,
         }
     )
-    assert whole.links.lost == {"exchanged": 1, "silent": 1} and whole.links.broken == 1 and whole.outages.empty
-    assert whole.numbers["order_given_up"] == 1
+    assert result.links.lost == {"exchanged": 1, "silent": 1} and result.links.broken == 1 and result.outages.empty
+    assert result.numbers["order_given_up"] == 1
 
 
-def test_a_run_without_exchanges_says_nothing_of_them(tmp_path):
-    assert math.isnan(analyse_run(runs.read(triangle().write(tmp_path / "run"))).numbers["exchanges"])
+def test_exchange_metrics_are_nan_if_the_feature_is_off(tmp_path):
+    assert math.isnan(analyse_run(triangle().write(tmp_path / "run")).numbers["exchanges"])
 
 
 @pytest.mark.extended
-def test_a_run_that_could_have_exchanged_counts_zero_so_that_means_over_seeds_are_right(tmp_path):
+def test_exchange_metrics_are_zero_if_the_feature_is_unused(tmp_path):
     log = triangle()
     log.scenario["node"]["optimize"] = "mst"
-    assert analyse_run(runs.read(log.write(tmp_path / "run"))).numbers["exchanges"] == 0
+    assert analyse_run(log.write(tmp_path / "run")).numbers["exchanges"] == 0
 
 
 def test_check_goes_on_after_a_wrong_file_and_warns_about_a_short_timer(tmp_path):
@@ -70,3 +72,26 @@ def test_check_goes_on_after_a_wrong_file_and_warns_about_a_short_timer(tmp_path
     done = here("check", "a.toml", "b.toml", "c.toml", cwd=tmp_path)
     assert done.returncode == 2 and "a.toml: node.order" in done.stderr and 'secret = "emulated"' in done.stderr
     assert all(said in done.stdout + done.stderr for said in ("b.toml: OK", "exchange_wait: 0.001"))
+
+
+@pytest.mark.parametrize("end", [2400, 24_000, 28_800, 48_000, 86_400])
+def test_samples_of_a_long_run_do_not_alias_with_time_slots(end):
+    slots = pd.DataFrame({"i": 0, "j": 1, "up": np.arange(0, end, 20), "down": np.arange(0, end, 20) + 20})
+    uptime = pd.DataFrame({"node": [0, 1], "up": 0, "down": end})
+    samples = sample_shape(uptime, slots, slots.assign(up=slots["up"] + 1), end, 2)
+    assert (samples["fragments"] == 1).mean() == pytest.approx(0.95, abs=0.01)
+
+
+def test_shape_counts_partitions_fragments_and_cycles():
+    uptime = pd.DataFrame({"node": range(5), "up": 0.0, "down": [2.0, 2.0, 2.0, 2.0, 1.0]})
+    contacts = pd.DataFrame({"i": [0, 1, 0, 2], "j": [1, 2, 2, 3], "up": 0.0, "down": 2.0})
+    links = pd.DataFrame({"i": [0, 0, 1, 0], "j": [1, 1, 2, 2], "up": [0.0, 0.0, 1.0, 1.0], "down": 2.0})
+    assert sample_shape(uptime, contacts, links, 2.0, 5).to_dict("list") == {
+        "t": [0.5, 1.5],
+        "hosts": [5, 4],
+        "partitions": [2, 1],
+        "fragments": [4, 2],
+        "cycles": [0, 1],
+        "radio_pairs": [6, 6],
+        "tree_pairs": [1, 3],
+    }

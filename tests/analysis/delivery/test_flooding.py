@@ -6,13 +6,14 @@ import math
 
 import pytest
 
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log
 
 
 @pytest.fixture(scope="module", params=["limit_reached", "refused"])
-def flooded(request, tmp_path_factory, study):
+def flooded(request, tmp_path_factory):
     """Host 0 floods; it is heard by 1 over a one-way link, 1 by 2 both ways; 3 meets 2 later; 4 is alone."""
     log = Log(5, 60.0, deadline=10.0)
     log.scenario["node"] = {"tree": "none", "strategy": "flood"}
@@ -31,7 +32,7 @@ def flooded(request, tmp_path_factory, study):
     else:  # as older nodes recorded it
         log.add(0, 31.0, "refused", what="event 0.1.4 of 1300 bytes, to be flooded", limit=1150)
     log.deliver(4, 10.5, "0.1.1", 4, 10.0)  # over a link that was not recorded
-    return study(log.write(tmp_path_factory.mktemp("flood") / "run"))
+    return analyse_run(log.write(tmp_path_factory.mktemp("flood") / "run"))
 
 
 @pytest.fixture(scope="module")
@@ -50,12 +51,12 @@ def test_the_bound_goes_over_one_way_links(flooded, outcomes):
     assert set(early["partitions"]) == {4}
 
 
-def test_a_delivery_beyond_the_bound_is_told(flooded):
+def test_a_delivery_beyond_the_bound_gets_a_warning(flooded):
     assert flooded.numbers["beyond_bound"] == 1
     assert any(note.startswith("1 deliveries are beyond the physical bound") for note in flooded.notes)
 
 
-def test_losses_are_the_radios(outcomes):
+def test_loss_causes(outcomes):
     lost = {key: reason for key, reason in outcomes["reason"].items() if reason}
     assert lost == {
         ("0.1.1", 3): "partitioned",
@@ -72,10 +73,14 @@ def test_losses_are_the_radios(outcomes):
 
 
 @pytest.mark.extended
-def test_there_is_no_word_of_a_tree(flooded):
+def test_the_output_has_no_tree_section(flooded):
     assert math.isnan(flooded.numbers["tree_share"]) and math.isnan(flooded.numbers["normalized_cost"])
-    summary = Summary("flood", [flooded.numbers], flooded.notes)
+    summary = Summary.of_run(flooded)
     assert not [row for row in summary.rows() if row[0] == "Tree" or row[1].startswith("normalized cost")]
     assert "beyond the bound" in summary.table()
     report = render(flooded)
     assert "<h2>The tree</h2>" not in report and "<h2>Overhead</h2>" in report
+
+
+def test_duplicates_are_unknown(flooded):
+    assert math.isnan(flooded.numbers["duplicates"])

@@ -1,0 +1,22 @@
+"""The subscription and uptime indexes agree with a check of every instant."""
+
+from __future__ import annotations
+
+import numpy as np
+from hypothesis import given
+
+from roamcast.analysis.delivery.expected import SubscriptionIndex, UptimeIndex
+from tests.analysis.support.intervals import FRAME, SPAN
+
+
+@given(FRAME, SPAN)
+def test_overlapping_intervals_of_several_filters(frame, span):
+    subscriptions, client = frame.assign(client="c", hash=(frame.index % 2).astype(str)), (0, "c")
+    uptime, own = UptimeIndex(frame), frame[frame["node"] == 0]
+    subscribers = SubscriptionIndex(subscriptions, subscriptions, uptime).subscribers(frozenset({"0", "1"}))
+    intervals = list(zip(own["up"], own["down"], strict=True))
+    covered = {t: any(up <= t <= down for up, down in intervals) for t in np.arange(span[0], span[1] + 0.1, 0.5)}
+    stayed_up = any(up <= span[0] and span[1] <= down for up, down in intervals)
+    assert {t: subscribers.is_subscribed(client, t, t) for t in covered} == covered
+    assert uptime.was_up(0, *span) == stayed_up
+    assert dict(subscribers.expected(*span)).get(client) == (not stayed_up if all(covered.values()) else None)

@@ -1,0 +1,63 @@
+"""Misrouted event messages."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis.delivery.event import Event
+from roamcast.analysis.delivery.misrouting import count_messages
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.emulation import runner
+from roamcast.emulation.observe import observe
+
+A, B, C, D, SHORTCUT = "0-1.00000001", "1-2.00000002", "1-3.00000003", "3-4.00000004", "0-2.00000005"
+
+
+@pytest.mark.parametrize(
+    "forwarded, dropped, duplicates, interested, expected",
+    [
+        pytest.param([], [], [], [1], (1, 0), id="one hop"),
+        pytest.param([(1, A, [B, C])], [], [], [2], (3, 1), id="one useless branch"),
+        pytest.param([(1, A, [B, C]), (3, C, [D])], [], [], [0], (4, 4), id="only a local subscriber"),
+        pytest.param([(1, A, [C]), (3, C, [D])], [(3, D)], [], [], (3, 0), id="lost"),
+        pytest.param([(1, None, [A])], [], [], [1], (2, 1), id="sent back"),
+        pytest.param([(1, A, [B, C])], [(0, A)], [], [], (3, 3), id="dropped but arrived"),
+        pytest.param([(1, A, [B]), (0, None, [SHORTCUT])], [], [(2, SHORTCUT)], [2], (3, 1), id="late shortcut"),
+        pytest.param([(1, None, [B])], [], [], [2], (2, 0), id="replayed"),
+        pytest.param([(1, None, [B])], [(0, A)], [], [2], (2, 0), id="replayed without acknowledgement"),
+    ],
+)
+def test_counts_after_the_source_sent_over_link_a(forwarded, dropped, duplicates, interested, expected):
+    records = {
+        "forwarded": [(1.0, *record) for record in [(0, None, [A]), *forwarded]],
+        "event_dropped": [(2.0, *record, "link_lost") for record in dropped],
+        "duplicate": [(2.0, *record) for record in duplicates],
+    }
+    assert count_messages(Event("0.1.1", records), interested) == expected
+
+
+@pytest.mark.extended
+def test_events_buffered_for_a_detached_client_are_not_misrouted(tmp_path):
+    scenario = topologies.build(
+        {
+            "run": {"duration": 12, "warm_up": 5, "grace": 1, "deadline": 1, "capture": False},
+            "mobility": {"model": "static", "positions": [[0, 0], [100, 0], [200, 0]]},
+            "node": {"strategy": "event"},
+            "faults": [{"at": 6, "link": [1, 2], "action": "cut"}],
+            "workload": {
+                "roam": [2],
+                "subscribe": [{"hosts": [2], "filter": "a = 1"}],
+                "publish": [
+                    {"hosts": [0], "at": 7, "every": 1, "until": 9.5, "event": {"a": 1}},
+                    {"hosts": [0], "at": 10, "event": {"a": 2}},
+                ],
+            },
+        }
+    )
+    result = analyse_run(runner.run(scenario, tmp_path / "run"))
+    assert result.misrouted == {"sent": 4, "misrouted": 1} and result.numbers["delivered"] == 0
+    collector = MetricsCollector(scenario)
+    observe(scenario, collector.record)
+    assert collector.metrics()["misrouted_share"] == 0.25

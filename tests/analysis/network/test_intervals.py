@@ -1,0 +1,88 @@
+"""Intervals from records of state changes."""
+
+from __future__ import annotations
+
+import tracemalloc
+
+import pandas as pd
+import pytest
+
+from roamcast.analysis.io.summaries import KEPT
+from roamcast.analysis.network.intervals import build_intervals
+from roamcast.analysis.network.outages import find_outages
+from tests.analysis.support.rundirs import Log
+
+
+def intervals_of(log: Log):
+    rows = {kind: [] for kind in KEPT}
+    for lines in log.lines.values():
+        for line, (_, record) in enumerate(sorted(lines, key=lambda entry: entry[0])):
+            rows[record["kind"]].append(record | {"line": line})
+    tables = {kind: pd.DataFrame(rows[kind], columns=["t", "node", "line", *KEPT[kind]]) for kind in KEPT}
+    return build_intervals(tables, log.scenario["run"]["duration"])
+
+
+def run_hosts(log: Log, epoch: int, up: float, down: float) -> None:
+    for host in range(log.hosts):
+        log.up(host, t=up, epoch=epoch)
+        log.add(-1, down, "host_down", host=host, how="crash")
+
+
+def test_a_tree_link_ends_with_the_incarnations_that_opened_it():
+    log = Log(2, 30.0)
+    run_hosts(log, 1, 0.0, 10.0)
+    run_hosts(log, 2, 12.0, 30.0)
+    log.link(0, 1, 5.0)
+    assert intervals_of(log).tree_links[["up", "down"]].to_numpy().tolist() == [[5.0, 10.0]]
+
+
+@pytest.mark.parametrize(
+    "subscribed, requested",
+    [
+        ([1, 20, 40], [[1, 60]]),
+        ([1, 20.5, 41], [[1, 60]]),  # a program takes a moment to reconnect
+        ([1], [[1, 30]]),
+        ([1, 20], [[1, 50]]),
+        ([1, 45], [[1, 30], [45, 60]]),
+    ],
+)
+def test_a_subscription_lapses_if_an_incarnation_does_not_renew_it(subscribed, requested):
+    log = Log(1, 60.0)
+    for epoch in range(3):
+        run_hosts(log, epoch, 20.0 * epoch, 20.0 * epoch + 10)
+    for t in subscribed:
+        log.subscribe(0, t, "app", [], "00")
+    assert intervals_of(log).requested[["up", "down"]].to_numpy().tolist() == requested
+
+
+def test_a_link_that_is_cut_and_restored_in_one_instant_is_one_outage():
+    log = Log(2, 60.0)
+    log.up(0, 1)
+    log.contact(0, 1, 0.0, 20.0)
+    log.contact(0, 1, 20.0)
+    log.link(0, 1, 1.0)
+    intervals = intervals_of(log)
+    outages = find_outages(intervals.tree_links, intervals.contacts, intervals.uptime, 60.0)
+    assert outages["outcome"].tolist() == ["returned"]
+
+
+@pytest.mark.extended
+def test_memory_is_not_quadratic_in_the_number_of_restarts():
+    restarts = 2000
+    log = Log(2, 10.0 * restarts)
+    for epoch in range(restarts):
+        t = 10.0 * epoch
+        run_hosts(log, epoch, t, t + 9)
+        log.contact(0, 1, t, t + 5)
+        log.link(0, 1, t + 1, t + 6, nonce=epoch)
+        log.subscribe(0, t, "app", [], "00")
+        log.add(0, t + 8, "unsubscribed", client="app", hash="00")
+    tracemalloc.start()
+    try:
+        intervals = intervals_of(log)
+        outages = find_outages(intervals.tree_links, intervals.contacts, intervals.uptime, 10.0 * restarts)
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert len(outages) == len(intervals.contacts) == len(intervals.registered) == restarts
+    assert peak < 8 * restarts**2  # one column of a cross join

@@ -1,0 +1,152 @@
+"""Uptime and expected deliveries when records end early, or the world and the node disagree."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from roamcast.node import schema
+from tests.analysis.support.field_runs import WANTED, field, power_cut, publish, write
+from tests.analysis.support.rundirs import Log, network
+
+
+@pytest.mark.extended
+def test_a_truncated_node_log_gets_a_warning(tmp_path):
+    log = network(3, 40.0, 5, deadline=5.0)
+    path = log.write(tmp_path / "run")
+    content = (path / "nodes" / "1.jsonl").read_bytes()
+    (path / "nodes" / "1.jsonl").write_bytes(content[: len(content) // 2])
+    [warning] = [note for note in analyse_run(path).notes if "end early" in note]
+    assert (
+        warning.startswith("records of hosts that kept running end early (1): host 1's records end at ")
+        and "s of 40.0 s;" in warning
+    )
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("tree", "cut"), [("maodv", 20.0), ("none", 20.0), ("maodv", 0.5)])
+def test_a_truncated_world_log_gets_a_warning(tmp_path, tree, cut):
+    log = network(3, 40.0, 5, deadline=5.0)
+    log.scenario["node"]["tree"] = tree
+    for t in range(1, 41):
+        log.add(-1, float(t), "radio_traffic", **dict.fromkeys(schema.records()["radio_traffic"].fields, 0))
+    path = log.write(tmp_path / "run")
+    assert not [note for note in analyse_run(path).notes if "world's records" in note]
+    lines = (path / "world.jsonl").read_text().splitlines(keepends=True)
+    (path / "world.jsonl").write_text("".join(line for line in lines if json.loads(line)["t"] <= cut))
+    [warning] = [note for note in analyse_run(path).notes if "world's records" in note]
+    last = max(json.loads(line)["t"] for line in (path / "world.jsonl").read_text().splitlines())
+    assert warning.startswith(f"the world's records end at {last:.1f} s of 40.0 s:")
+
+
+def served(log: Log, until: int) -> Log:
+    """Host 0 publishes each second until 40 s, and host 1 gets it until its records end."""
+    log.up(0, 1)
+    log.contact(0, 1, 0.0)
+    log.subscribe(1, 0.1, "app", *WANTED)
+    publish(log, 0, range(1, 41))
+    for k in range(1, until):
+        log.deliver(1, k + 0.005, f"0.100.{k}", 1, float(k))
+    return log
+
+
+@pytest.mark.extended
+def test_a_killed_run_expects_nothing_after_a_hosts_last_record(tmp_path):
+    log = served(Log(2, 90.0, deadline=5.0), 20)
+    log.manifest = {"outcome": "running", "ended": 0.0}
+    result = analyse_run(write(log, tmp_path / "run"))
+    assert result.numbers["expected"] == 14 and result.numbers["ratio"] == 1.0  # until 19.005 - 5 s
+    assert result.numbers["node_down"] == 21 and any("host 1's records end at 19.0 s" in note for note in result.notes)
+
+
+@pytest.mark.extended
+def test_a_complete_run_expects_events_at_a_silent_host(tmp_path):
+    result = analyse_run(write(served(Log(2, 60.0, deadline=5.0), 20), tmp_path / "run"))
+    assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["node_down"]) == (40, 19, 0)
+    assert not any("without a recorded end" in note for note in result.notes)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("how", "down", "stopped", "up", "lives"),
+    [
+        ("stop", 20.0, 20.004, 20.5, [[0.0, 20.004], [20.05, 60.0]]),  # the node takes a moment to obey
+        ("crash", 20.1, None, 20.1001, [[0.0, 20.05], [20.05, 60.0]]),  # the world takes one to write it down
+    ],
+)
+def test_the_nodes_records_correct_the_worlds_times(tmp_path, how, down, stopped, up, lives):
+    log = Log(2, 60.0, world="netns")
+    log.up(0, 1)
+    log.add(-1, down, "host_down", host=1, how=how)
+    log.add(-1, up, "host_up", host=1, epoch=2)
+    log.subscribe(1, 0.0, "app", *WANTED)
+    if stopped:
+        log.add(1, stopped, "node_stopped", epoch=1)
+    log.add(1, 20.05, "node_started", epoch=2, version="test")
+    log.subscribe(1, 20.05, "app", *WANTED)
+    for number, t in enumerate((20.002, 30.0), 1):
+        log.publish(0, t, f"0.1.{number}", {"kind": "walk"})
+        log.deliver(1, t + 0.001, f"0.1.{number}", 1, t)
+    result = analyse_run(log.write(tmp_path / "run"))
+    assert (result.numbers["unsubscribed"], result.numbers["expected"], result.numbers["delivered"]) == (0, 1, 1)
+    assert result.lives[result.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == lives
+
+
+def test_hosts_and_notes_of_the_collection_are_kept(tmp_path):
+    log = field(2, 50.0)
+    log.manifest |= {
+        "left_out": [{"node": 2, "epoch": 100, "why": "x"}],
+        "notes": ["node 2, life 100 is left out: x"],
+        "nodes": [0, 1, 5],
+    }
+    result = analyse_run(write(log, tmp_path / "run"))
+    assert "node 2, life 100 is left out: x" in str(result.notes)
+    assert list(result.run.hosts) == [0, 1, 5] and result.run.silent == (5,)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("interval", [1.0, 30.0])
+def test_a_power_cut_is_detected_at_any_traffic_interval(tmp_path, interval):
+    log = power_cut(None, "")
+    log.scenario["node"]["traffic_interval"] = interval
+    notes = str(analyse_run(write(log, tmp_path / "run")).notes)
+    assert "host 1's records end at 19.0 s" in notes
+    assert ("overhead may be too low" in notes) == (interval > 1)
+
+
+def test_clocks_without_an_error_bound_are_named_separately(tmp_path):
+    log = field(4, 50.0)
+    log.manifest["clocks"][2] |= {"by": "one way", "wrong": 1.0}
+    log.manifest["clocks"][3] |= {"by": "wall clock", "wrong": None}
+    notes = str(analyse_run(write(log, tmp_path / "run")).notes)
+    assert "agree to 2.0 ms" in notes and "2 were aligned by one-way" in notes and "3 could not be aligned" in notes
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("world", "node", "up"),
+    [
+        ("up down", "started", False),
+        ("up down", "started stopped", False),
+        ("", "started stopped", False),
+        ("", "started", False),  # a power cut
+        ("up down up", "started stopped started", True),
+        ("up down up", "started started", True),
+        ("", "started stopped started", True),
+        ("", "started started", True),
+    ],
+)
+def test_the_last_start_or_stop_of_an_instant_counts(tmp_path, world, node, up):
+    log = Log(2, 60.0) if world else field(2, 60.0)
+    log.up(0)
+    for epoch, word in enumerate(world.split(), 1):
+        log.add(-1, 20.0, f"host_{word}", host=1, **({"epoch": epoch} if word == "up" else {"how": "crash"}))
+    for epoch, word in enumerate(node.split(), 1):
+        log.add(1, 20.0, f"node_{word}", epoch=epoch, **({"version": "test"} if word == "started" else {}))
+    if up:
+        log.add(1, 60.0, "node_stopped", epoch=len(node.split()))
+    result = analyse_run(write(log, tmp_path / "run"))
+    assert not result.ingest.malformed
+    assert result.lives[result.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == [[20.0, 60.0 if up else 20.0]]
