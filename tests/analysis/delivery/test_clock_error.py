@@ -108,7 +108,7 @@ def test_latencies_are_withheld_or_accurate(tmp_path):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("spoiled", [{"by": "wall clock", "wrong": None}, {"by": "one way", "wrong": 0.001}])
+@pytest.mark.parametrize("unbounded", [{"by": "wall clock", "wrong": None}, {"by": "one way", "wrong": 0.001}])
 def test_an_unbounded_clock_error_withholds_all_latencies_of_its_node(tmp_path, unbounded):
     collect([write_logs(tmp_path / "cards")], tmp_path / "run", NodeConfig())
     path = tmp_path / "run" / "manifest.json"

@@ -54,7 +54,7 @@ def by_definition(required: str, steps: list[Step]) -> dict[tuple[float, str], s
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("asked", ["fifo", "causal"])
+@pytest.mark.parametrize("required", ["fifo", "causal"])
 def test_every_violation_is_named_and_no_other(required):
     total = 0
     for seed in range(150):

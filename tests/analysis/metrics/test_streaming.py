@@ -58,7 +58,7 @@ NARROW = {"run": {"duration": 30, "warm_up": 5, "deadline": 2, "capture": False,
 
 @pytest.mark.extended
 @pytest.mark.parametrize(
-    "given",
+    "tables",
     [
         WALK | {"node": {"reconcile": "informed"}},
         CHURN,

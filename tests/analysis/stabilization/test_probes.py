@@ -9,7 +9,7 @@ from roamcast.node.filters import parse
 
 
 @pytest.mark.parametrize(
-    "whole, first, second, same",
+    "cover, first, second, same",
     [
         ("x > 1", "x > 1 and x < 5", "x >= 5", True),
         ("x > 1", "x > 1 and x < 5", "x > 5", False),
