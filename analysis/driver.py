@@ -14,6 +14,7 @@ from roamcast.analysis import stages
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io import ingest, splits, warehouse
 from roamcast.analysis.io.filesystem import PathLike, write_atomic
+from roamcast.analysis.io.provenance import provenance
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.schema import arrow_schema, column_name
 from roamcast.analysis.io.warehouse import RunTables
@@ -80,6 +81,7 @@ def commit_result(
         inputs=inputs,
         setting=setting,
         scenario=run.scenario,
+        provenance=provenance(run),
         version=run.manifest.get("roamcast"),
         commit=run.manifest.get("commit"),
         summary=summary,

@@ -50,11 +50,6 @@ def add_verbosity(parser: argparse.ArgumentParser) -> None:
     group.add_argument("-v", "--verbose", action="store_true", help="also print the duration of each stage")
 
 
-def add_master(parser: argparse.ArgumentParser, purpose: str = "") -> None:
-    """Add --master. `purpose`, such as " for the analysis", goes into its help."""
-    parser.add_argument("--master", metavar="URL", help=f"Spark master{purpose} (default: embedded)")
-
-
 def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] = {}) -> dict[str, object]:
     """Parse each KEY=VALUE of --set, and add them to the values `given` by other options. Raises UserError."""
     from roamcast.node.schema.secret import PLACEHOLDER

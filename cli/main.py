@@ -22,7 +22,19 @@ from roamcast.cli.errors import FAILED, INTERRUPTED, USAGE_ERROR, UserError
 
 DESCRIPTION = "Emulate publish-subscribe on mobile ad hoc networks, from simulation to real radios."
 GROUPS = {  # the sections of the help
-    "Run and compare": ("run", "check", "sweep", "ingest", "analyse", "compare", "plot", "serve", "runs"),
+    "Run and compare": (
+        "run",
+        "check",
+        "sweep",
+        "ingest",
+        "analyse",
+        "compare",
+        "plot",
+        "sql",
+        "notebook",
+        "serve",
+        "runs",
+    ),
     "Prepare movement": ("trace",),
     "Inspect and debug": ("replay", "dissect", "frames", "capture", "exec"),
     "On real hosts": ("key", "node", "radio", "pub", "sub", "collect"),

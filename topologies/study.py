@@ -48,10 +48,11 @@ RESERVED = {  # keys that a setting cannot have, with the reason
     **dict.fromkeys(("run.seed", "run.name"), "all settings run the same seeds, under the study's name"),
     **dict.fromkeys(
         ("run.journal", "run.capture", "run.capture_most"),
-        "it changes no number, and a sweep keeps no captures and no journals",
+        "it changes no number, and --keep decides what a sweep records",
     ),
 }
 TABLES = ("grid", "settings", "seeds", "stop")  # a file with one of these is a study
+Layers = Sequence[tuple[Path, dict[str, Any]]]  # a scenario's file and its bases
 
 
 class Stop(Section):
@@ -110,8 +111,11 @@ def is_study(path: Path) -> bool:
 
 def load(path: str | Path) -> Study:
     """Read a study and check all its settings. Raises ScenarioError with every problem found, one line each."""
-    path = Path(path)
-    tables = loader.read(path)
+    return build(Path(path), loader.read(Path(path)))
+
+
+def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Study:
+    """Return the study of `tables`, as `load` does. If given, `base` replaces the files of the base scenario."""
     if not any(name in tables for name in TABLES):
         raise ScenarioError(
             [f"{path}: found no seeds, no grid and no settings; give a study (docs/how-to/sweeps.md), not a scenario"]
@@ -130,7 +134,7 @@ def load(path: str | Path) -> Study:
     return Study(
         path,
         tuple(dict.fromkeys(key for _, values in settings for key in values)),
-        tuple(_build_settings(path, file.base, settings, seeds[0])),
+        tuple(_build_settings(path, base or loader.read_bases(path, file.base), settings, seeds[0])),
         seeds,
         file.stop,
     )
@@ -280,10 +284,9 @@ def _label_text(value: object) -> str:
 
 
 def _build_settings(
-    path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]]], seed: int
+    path: Path, layers: Layers, settings: Sequence[tuple[str, dict[str, Any]]], seed: int
 ) -> Iterator[Setting]:
     """Yield each setting with its scenario. Raises ScenarioError, also for two equivalent settings."""
-    layers = loader.read_bases(path, base)
     known: dict[str, str] = {}
     for label, values in settings:
         scenario = extend(path, layers, values | {"run.seed": seed}, str(path))

@@ -67,6 +67,7 @@ class Chart:
         x: The name of the column on the x axis.
         against: The baseline if the means are differences, otherwise None.
         missing: Labels of the points for which no run has a value.
+        averaged: The scenario keys whose values were averaged within each point.
     """
 
     metric: Metric
@@ -75,6 +76,7 @@ class Chart:
     xlabel: str
     against: str | None
     missing: list[str]
+    averaged: Sequence[str] = ()
 
 
 class _NotebookFigure(Figure):

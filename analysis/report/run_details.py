@@ -6,10 +6,11 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from roamcast.analysis.io.catalog import flatten
+from roamcast.analysis.io.provenance import moves_by_seed
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.report.page import MISSING
 from roamcast.analysis.report.text import run_labels, world_label
-from roamcast.analysis.stats.groups import flat, moves_by_seed
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 
 MAX_SCENARIO_KEYS = 500
@@ -50,7 +51,7 @@ def provenance(run: Run) -> dict[str, str]:
 
 def scenario_sections(run: Run) -> tuple[dict[str, dict[str, str]], int]:
     """Return the resolved scenario as text by section and key, and the number of omitted keys."""
-    items = list(flat(run.scenario).items())
+    items = list(flatten(run.scenario).items())
     sections: dict[str, dict[str, str]] = {}
     for key, value in items[:MAX_SCENARIO_KEYS]:
         section = key.partition(".")[0].partition("[")[0]

@@ -46,6 +46,7 @@ EMBEDDED = {
     "spark.driver.bindAddress": "127.0.0.1",
     "spark.driver.memory": "2g",
     "spark.sql.shuffle.partitions": str(max(4, os.cpu_count() or 1)),
+    "spark.sql.sources.parallelPartitionDiscovery.threshold": "100000",  # no job just to list local files
     "spark.sql.adaptive.enabled": "false",
     "spark.sql.codegen.wholeStage": "false",
     "spark.shuffle.compress": "false",

@@ -1,1 +1,5 @@
-"""SQL views over the warehouse."""
+"""SQL views over the tables of many runs. Each NAME.sql defines a view, and its first line describes the view."""
+
+from pathlib import Path
+
+VIEWS = {path.stem: path.read_text(encoding="utf-8") for path in sorted(Path(__file__).parent.glob("*.sql"))}

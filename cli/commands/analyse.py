@@ -1,16 +1,20 @@
-"""`roamcast analyse`: compute the metrics, tables and report of recorded runs."""
+"""`roamcast analyse`: compute the metrics, tables and reports of recorded runs."""
 
 from __future__ import annotations
 
 import argparse
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.cli.arguments import add_master, add_verbosity
-from roamcast.cli.console import hint, info, warn
-from roamcast.cli.errors import INVALID, UserError
+from roamcast.cli import spark_options
+from roamcast.cli.arguments import add_verbosity
+from roamcast.cli.console import hint, print_error, warn
+from roamcast.cli.errors import FAILED, INVALID, UserError
+from roamcast.cli.results import analysis_errors
 
 if TYPE_CHECKING:
+    from roamcast.analysis import Results
     from roamcast.analysis.report.text import Summary
 
 HELP = "analyse recorded runs, print the results and write reports"
@@ -18,9 +22,12 @@ MAX_WARNINGS = 10
 
 
 class Arguments(argparse.Namespace):
-    runs: list[Path]
+    runs: list[str]
+    warehouse: str | None
+    reports: bool | None
     out: Path | None
     master: str | None
+    remote: str | None
     full: bool
     quiet: bool
     verbose: bool
@@ -28,85 +35,107 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "exit codes: 0 done; 2 nothing to analyse; 3 analysed, but a run was not valid, and the table says why"
+        "exit codes: 0 done; 1 some runs are damaged, and the others were analysed; 2 nothing was analysed; "
+        "3 a run is not valid"
     )
     parser.add_argument(
         "runs",
-        type=Path,
         nargs="+",
         metavar="RUN",
-        help="run directory; give several of one scenario to get means with confidence intervals",
+        help="a run directory or a folder of them; may have wildcards or start with s3://; unchanged runs are skipped",
+    )
+    parser.add_argument(
+        "--warehouse", metavar="DIR", help="write the tables of all runs to this folder or URI (default: RUN/tables)"
+    )
+    parser.add_argument(
+        "--reports",
+        action=argparse.BooleanOptionalAction,
+        help="write an HTML report for each run (default: for at most ten runs)",
     )
     parser.add_argument(
         "--out",
         type=Path,
         metavar="FILE",
-        help="also write every number's mean, half-width, n and value per seed, "
-        "as .json or .csv, or one report of all runs, as .html",
+        help="also write each metric's mean, interval and values as .json or .csv, or a combined report as .html",
     )
     add_full(parser)
-    add_master(parser)
+    spark_options.add_arguments(parser)
     add_verbosity(parser)
 
 
 def add_full(parser: argparse.ArgumentParser) -> None:
-    """Add --full, for commands that call `print_summary`."""
+    """Add --full, for commands that call `print_results` or `print_summary`."""
     parser.add_argument("--full", action="store_true", help="print all metrics and notes, not just the main ones")
 
 
 def run(args: Arguments) -> int:
-    return analyse(args.runs, args.master, args.full, args.out)
-
-
-def analyse(paths: list[Path], master: str | None, full: bool, out: Path | None = None) -> int:
-    """Analyse run directories, print the results, and write `out` if given. Return 0 or INVALID."""
     from roamcast import analysis
     from roamcast.analysis.io import means
-    from roamcast.node import __version__
 
-    try:
-        if out is not None:
-            means.check_name(out, (*means.FORMATS, means.PAGE))
-        summary = analysis.analyse(paths, master, info, __version__)
-        if out is not None and out.suffix == means.PAGE:
-            from roamcast.analysis.report import several
+    with analysis_errors():
+        if args.out is not None:
+            if not args.out.suffix:
+                raise UserError(f"--out {args.out}: give a .json, .csv or .html file; for tables, use --warehouse")
+            means.check_name(args.out)
+        if args.master or args.remote:
+            spark_options.check(args)
+        results = analysis.analyse(
+            args.runs, args.warehouse, reports=args.reports, master=args.master, remote=args.remote
+        )
+        code = print_results(results, args.full)
+        if args.warehouse is not None:
+            print(f"Tables: {args.warehouse}")
+        if args.out is not None:
+            _export(results, args.out)
+    return code
 
-            several.write_runs(summary, out)
-        elif out is not None:
-            means.write(summary, out)
-    except analysis.AnalysisError as error:
-        raise UserError(str(error)) from None
+
+def print_results(results: Results, full: bool) -> int:
+    """Print the metrics of each setting, the warnings and the failed runs. Return the exit code."""
+    settings = results.settings()
     print()
-    print_summary(summary, full)
-    first, *others = summary.reports
-    print(f"Report: {first}" + (" (each run has one)" if others else ""))
-    if out is not None and out.suffix == means.PAGE:
-        print(f"Combined report: {out}")
-    return INVALID if summary.invalid else 0
+    if len(settings) == 1 or full:
+        for label, runs in settings.items():
+            if label:
+                print(f"Setting: {label}")
+            print_summary(runs.summary(), full)
+    else:
+        print(f"{len(results)} runs in {len(settings)} settings: means with 95% confidence intervals")
+        print(results.overview().to_string(index=False), end="\n\n", flush=True)
+        _print_warnings([item for item in results.warnings if item.code != "excluded-runs"], full)
+    if reports := [run.report for run in results.runs if run.report]:
+        print(f"Report: {reports[0]}" + (f" (and {len(reports) - 1} more)" if reports[1:] else ""))
+    for failure in results.failed:
+        print_error(f"failed: {failure}")
+    return FAILED if results.failed else INVALID if any(run.invalid_because for run in results.runs) else 0
 
 
 def print_summary(summary: Summary, full: bool) -> None:
     """Print the table on stdout, and the warnings on stderr."""
     print(summary.table(brief=not full, with_warnings=False), end="\n\n", flush=True)
-    warnings = summary.warnings
+    _print_warnings(summary.warnings, full)
+
+
+def _print_warnings(warnings: Sequence[object], full: bool) -> None:
     if not full and len(warnings) > MAX_WARNINGS:
-        warnings[MAX_WARNINGS:] = [f"and {len(warnings) - MAX_WARNINGS} more, which --full lists"]
+        warnings = [*warnings[:MAX_WARNINGS], f"and {len(warnings) - MAX_WARNINGS} more, which --full lists"]
     for warning in warnings:
         warn(warning)
     if not full:
         hint("Add --full for all metrics.")
 
 
-def check_analysis(master: str | None) -> None:
-    """Raise UserError if Spark could not start. Commands check this before a long run."""
-    from roamcast.analysis import AnalysisError
-    from roamcast.analysis.spark import requirements
+def _export(results: Results, path: Path) -> None:
+    from roamcast.analysis.io import means
 
-    try:
-        requirements.check()
-        if master is not None:
-            from roamcast.analysis.spark.session import check_master
+    settings = results.settings()
+    if path.suffix != ".html":
+        means.write({label: runs.summary() for label, runs in settings.items()}, path)
+        return
+    if len(settings) > 1:
+        results.compare().save(path)
+    else:
+        from roamcast.analysis.report import several
 
-            check_master(master)
-    except AnalysisError as error:
-        raise UserError(str(error)) from None
+        several.write_runs(results.summary(), results.runs, path)
+    print(f"Combined report: {path}")

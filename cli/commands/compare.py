@@ -1,66 +1,56 @@
-"""`roamcast compare`: compare runs of one scenario, and test their differences for significance."""
+"""`roamcast compare`: test the differences between settings for significance."""
 
 from __future__ import annotations
 
 import argparse
 from pathlib import Path
 
-from roamcast.cli.console import info, print_report
-from roamcast.cli.errors import INVALID, UserError
+from roamcast.cli.console import print_report
+from roamcast.cli.errors import INVALID
+from roamcast.cli.results import SelectionArguments, add_selection, analysis_errors, load
 
-HELP = "compare runs of one scenario and separate real differences from noise"
+HELP = "compare settings and separate real differences from noise"
 
 
-class Arguments(argparse.Namespace):
-    runs: list[Path]
-    right: list[Path]
+class Arguments(SelectionArguments):
+    by: list[str]
+    right: list[str]
     out: Path | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = "exit codes: 0 done; 2 the runs cannot be compared; 3 a run is not valid"
-    parser.add_argument(
-        "runs",
-        type=Path,
-        nargs="+",
-        metavar="RUN",
-        help="run directories of one scenario, or a study's folder; two runs are compared directly; more are grouped "
-        "by world and node settings, and each group is compared with the first",
+    grouping = parser.add_mutually_exclusive_group()
+    grouping.add_argument(
+        "--by",
+        action="append",
+        default=[],
+        metavar="KEY",
+        help="compare the values of this scenario key, while the other keys stay equal; may be repeated "
+        "(default: compare every setting with the first)",
     )
-    parser.add_argument(
+    grouping.add_argument(
         "--with",
         dest="right",
-        type=Path,
         nargs="+",
         default=[],
-        metavar="RUN",
+        metavar="PATH",
         help="runs for the right-hand side, if both sides have the same settings",
     )
     parser.add_argument(
-        "--out",
-        type=Path,
-        metavar="FILE",
-        help="also write the numbers, as .json or .csv, or one report of all runs, as .html",
+        "--out", type=Path, metavar="FILE", help="also write the numbers as .json or .csv, or a report as .html"
     )
+    add_selection(parser)
 
 
 def run(args: Arguments) -> int:
-    from roamcast.analysis import AnalysisError
     from roamcast.analysis.io import means
-    from roamcast.analysis.stats import compare
-    from roamcast.node import __version__
 
-    try:
+    with analysis_errors():
         if args.out is not None:
-            means.check_name(args.out, (*means.FORMATS, means.PAGE))
-        comparisons = compare.compare(args.runs, args.right, info, __version__)
-        print_report("\n\n".join(map(compare.table, comparisons)))
-        if args.out is not None and args.out.suffix == means.PAGE:
-            from roamcast.analysis.report import several
-
-            several.write_sides(comparisons, args.out)
-        elif args.out is not None:
-            compare.write(comparisons, args.out)
-    except AnalysisError as error:
-        raise UserError(str(error)) from None
-    return 0 if all(comparison.valid for comparison in comparisons) else INVALID
+            means.check_name(args.out)
+        report = load(args, args.paths).compare(args.by, other=load(args, args.right) if args.right else None)
+        print_report(str(report))
+        if args.out is not None:
+            report.save(args.out)
+    return 0 if report.valid else INVALID

@@ -17,12 +17,13 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcast.cli import progress, scenarios
-from roamcast.cli.arguments import add_master, add_verbosity, integer
+from roamcast.cli import progress, scenarios, spark_options
+from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.commands._batch import batch_help, run_batch
-from roamcast.cli.commands.analyse import add_full, analyse, check_analysis, print_summary
+from roamcast.cli.commands.analyse import add_full, print_results, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
 from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError
+from roamcast.cli.results import analysis_errors
 
 if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
@@ -54,6 +55,7 @@ class Arguments(argparse.Namespace):
     cli: bool
     no_analysis: bool
     master: str | None
+    remote: str | None
     quiet: bool
     verbose: bool
 
@@ -133,7 +135,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     display.add_argument("--watch", action="store_true", help="show a live line per host (in every world but sim)")
     display.add_argument("--cli", action="store_true", help="open Mininet-WiFi's prompt during the run (world mininet)")
     parser.add_argument("--no-analysis", action="store_true", help="record only; `roamcast analyse` does the rest")
-    add_master(parser, " for the analysis")
+    spark_options.add_arguments(parser)
     add_verbosity(parser)
 
 
@@ -151,7 +153,7 @@ def run(args: Arguments) -> int:
         _refuse_with("--measure", args, "out", "seeds", "journal")
         return _measure(args)
     if not args.no_analysis:
-        check_analysis(args.master)
+        spark_options.check(args)
     return _run_once(args) if args.seeds is None else _run_seeds(args, args.seeds)
 
 
@@ -198,13 +200,14 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
 
 def _measure(args: Arguments) -> int:
     from roamcast.analysis.report.text import Summary
+    from roamcast.diagnostics import Diagnostic
     from roamcast.emulation.studies.backends import Measure, warnings
 
     scenario = _load(args, args.seed)
     result = Measure().run(scenario, warnings(scenario))
     numbers = {key: math.nan if value is None else value for key, value in result["numbers"].items()}
     title = f"{scenario.run.name}: {len(scenario.names)} hosts, {scenario.run.duration:g} s, seed {scenario.run.seed}"
-    summary = Summary(title, [numbers], result["notes"])
+    summary = Summary(title, [numbers], list(map(Diagnostic.from_dict, result["diagnostics"])))
     if args.json:
         print(json.dumps(result), flush=True)
         for warning in summary.warnings:
@@ -216,7 +219,6 @@ def _measure(args: Arguments) -> int:
 
 def _run_seeds(args: Arguments, text: str) -> int:
     """Record one run per seed, in parallel, and print their means."""
-    from roamcast.analysis import AnalysisError
     from roamcast.emulation.studies import seeds as replications
     from roamcast.topologies.study import parse_seeds
 
@@ -227,24 +229,22 @@ def _run_seeds(args: Arguments, text: str) -> int:
     if len(seeds) > replications.MAX_SEEDS:
         raise UserError(
             f"--seeds: found {len(seeds):,} runs; each needs a run directory, so give at most "
-            f"{replications.MAX_SEEDS:,}, or use `roamcast sweep`, which keeps only metrics"
+            f"{replications.MAX_SEEDS:,}, or use `roamcast sweep`, which keeps only tables"
         )
     scenario = _load(args, seeds[0])
-    try:
-        with progress.for_runs(raw(sys.stderr)) as report:
-            paths, failures = replications.run(scenario, seeds, args.out, report, args.jobs, args.master)
-    except AnalysisError as error:
-        raise UserError(str(error)) from None
+    with analysis_errors(), progress.for_runs(raw(sys.stderr)) as report:
+        paths, failures = replications.run(scenario, seeds, args.out, report, args.jobs, args.master, args.remote)
     for seed, reason in failures.items():
         print_error(f"failed: seed {seed}: {reason}")
     print(f"Recorded {len(paths)} runs in {paths[0].parent}" if paths else "No run was recorded")
-    code = analyse(paths, args.master, args.full) if paths and not args.no_analysis else 0
+    code = _analyse(args, paths) if paths and not args.no_analysis else 0
     return FAILED if failures else code
 
 
 def _run_once(args: Arguments) -> int:
-    from roamcast import analysis
-    from roamcast.analysis.quality.notes import of_fidelity, warnings
+    from roamcast import api
+    from roamcast.analysis.quality.run_files import check_fidelity
+    from roamcast.diagnostics import warnings
     from roamcast.emulation import rundir
     from roamcast.emulation.realtime import virtual
 
@@ -253,7 +253,7 @@ def _run_once(args: Arguments) -> int:
     if virtual.discards(out):
         raise UserError(f"{out}: would be lost when the guest ends; use the current folder, or `guest run --share DIR`")
     if not args.no_analysis and scenario.run.world == "sim":  # Spark's startup would disturb a real-time run
-        analysis.prepare(args.master)
+        api.start_spark(args.master, args.remote)
     path = _record(args, scenario, out)
     manifest: Manifest = json.loads((path / "manifest.json").read_text())
     outcome, fidelity = manifest["outcome"], manifest["fidelity"]
@@ -265,29 +265,38 @@ def _run_once(args: Arguments) -> int:
     if outcome == "disk_full" and shutil.disk_usage(path).free < MIN_FREE_BYTES:
         print(f"There is no space for a report: free some space, then: roamcast analyse {path}")
     elif args.no_analysis:
-        for warning in warnings(of_fidelity(fidelity)):
+        for warning in warnings(check_fidelity(fidelity)):
             warn(warning)
     else:
-        analyse([path], args.master, args.full)
+        _analyse(args, [path])
     if outcome == "complete":
         return INVALID if fidelity.get("valid") is False else 0
     return INTERRUPTED if outcome == "interrupted" else FAILED
 
 
+def _analyse(args: Arguments, paths: list[Path]) -> int:
+    from roamcast import analysis
+
+    info("Analysing (Spark) ...")
+    with analysis_errors():
+        return print_results(analysis.analyse(paths, master=args.master, remote=args.remote), args.full)
+
+
 def _record(args: Arguments, scenario: Scenario, out: Path) -> Path:
-    from roamcast import mobility
-    from roamcast.emulation import runner
+    from roamcast import api, mobility
     from roamcast.emulation.rundir import RunDirError
     from roamcast.emulation.worlds.base import WorldError
 
-    world = None
-    if scenario.run.world != "sim":  # this import needs Linux
-        from roamcast.emulation.guest.world import choose
-
-        world = choose(scenario.run.world, args.virtual_time)
     try:
         with _display(args, scenario, out) as report:
-            return runner.run(scenario, out, report, info, world)
+            return api.record(
+                scenario,
+                out,
+                allow_commands=args.allow_commands,
+                virtual_time=args.virtual_time,
+                progress=report,
+                notify=info,
+            )
     except (RunDirError, mobility.TraceError, WorldError) as error:
         raise UserError(str(error)) from None
     except OSError as error:

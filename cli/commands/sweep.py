@@ -6,12 +6,14 @@ import argparse
 import math
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
-from roamcast.cli.arguments import add_master, add_verbosity, integer
+from roamcast.cli import spark_options
+from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.console import escape, hint, info, raw, warn
 from roamcast.cli.errors import FAILED, UserError
 from roamcast.cli.progress import for_runs
+from roamcast.cli.results import analysis_errors
 
 if TYPE_CHECKING:
     from roamcast.emulation.studies.study import Outcome
@@ -26,7 +28,9 @@ class Arguments(argparse.Namespace):
     study: Path
     out: Path | None
     jobs: int | None
+    keep: Literal["tables", "records", "captures"]
     master: str | None
+    remote: str | None
     quiet: bool
     verbose: bool
 
@@ -42,7 +46,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--out",
         type=Path,
         metavar="DIR",
-        help="folder for the table and one file per run; existing runs are not repeated (default: studies/NAME)",
+        help="folder for the results; existing runs are not repeated (default: studies/NAME)",
     )
     parser.add_argument(
         "-j",
@@ -51,7 +55,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="N",
         help="number of parallel runs (default: one per processor)",
     )
-    add_master(parser)
+    parser.add_argument(
+        "--keep",
+        choices=("tables", "records", "captures"),
+        default="tables",
+        help="keep the derived tables (default), also each run directory with its records, or also its captures",
+    )
+    spark_options.add_arguments(parser)
     add_verbosity(parser)
     parser.epilog = (
         "exit codes: 0 done; 1 some runs failed or violated safety, and the table names them; 2 nothing "
@@ -61,27 +71,22 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return 0, or 1 if some runs failed or violated safety. Raises UserError if nothing could be started."""
-    from roamcast.analysis import AnalysisError
-    from roamcast.cli.commands.analyse import check_analysis
-    from roamcast.emulation.studies.study import sweep
+    from roamcast import api
 
     study = _load(args.study)
-    check_analysis(args.master)
+    spark_options.check(args)
     info(f"{study.name}: {_describe_size(study)} ...")
-    out = args.out or Path("studies") / study.name
-    try:
-        with for_runs(raw(sys.stderr)) as progress:
-            outcome = sweep(study, out, progress, args.jobs, args.master)
-    except AnalysisError as error:
-        raise UserError(str(error)) from None
-    return _print_outcome(study, outcome, out)
+    with analysis_errors(), for_runs(raw(sys.stderr)) as progress:
+        results = api.sweep(
+            study, args.out, keep=args.keep, jobs=args.jobs, progress=progress, master=args.master, remote=args.remote
+        )
+    return _print_outcome(study, results.outcome, results.folder)
 
 
 def _load(path: Path) -> Study:
     """Load and validate a study, and print its warnings. Raises UserError."""
     from roamcast import topologies
-    from roamcast.emulation.studies.study import StudyError, check
-    from roamcast.emulation.workload.validation import WorkloadError
+    from roamcast.emulation.studies.study import check
     from roamcast.topologies import study
 
     try:
@@ -90,10 +95,8 @@ def _load(path: Path) -> Study:
             info(escape(summary))
         for warning in check(loaded):
             warn(warning)
-    except (topologies.ScenarioError, StudyError) as error:
+    except topologies.ScenarioError as error:
         raise UserError(str(error)) from None
-    except WorkloadError as error:
-        raise UserError(f"{path}: {error}") from None
     return loaded
 
 

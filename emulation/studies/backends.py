@@ -1,7 +1,7 @@
-"""Backends execute one run, and keep its metrics instead of a run directory.
+"""Backends execute one run in a Spark worker, and return its metrics.
 
-MEASURE counts the main metrics during the simulation (analysis/metrics/streaming.py). ANALYSE records the run in a temporary folder
-and computes every metric. The evaluations add their own backends.
+MEASURE counts the main metrics during the simulation. ANALYSE records the run, and computes every metric and table.
+The evaluations add their own backends.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 
 from roamcast import topologies
 from roamcast.analysis.metrics.streaming import MetricsCollector
-from roamcast.analysis.quality import notes
+from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.engine import Params, Result
@@ -106,10 +106,13 @@ def require_sim(world: str) -> None:
         raise MeasureError(f'run.world: found "{world}"; measure takes "sim"')
 
 
-def warnings(scenario: Scenario) -> list[str]:
+def warnings(scenario: Scenario) -> list[Diagnostic]:
     """Return the scenario's warnings, including those about keys that need a run directory."""
     unused = [f"run.{key}" for key in ("journal", "capture_most") if getattr(scenario.run, key)]
-    return [*map(str, runner.warnings(scenario)), *(f"{key}: has no effect without a run directory" for key in unused)]
+    return [
+        *runner.warnings(scenario),
+        *(Diagnostic("unused-key", key, "has no effect without a run directory") for key in unused),
+    ]
 
 
 class Measure:
@@ -122,11 +125,11 @@ class Measure:
         about = {"units": units} if (units := scenario.trace_summary()) else {}
         return {"parameters": values} | about | self.run(scenario, warnings(scenario))
 
-    def run(self, scenario: Scenario, scenario_warnings: Sequence[str] = ()) -> dict[str, Any]:
+    def run(self, scenario: Scenario, scenario_warnings: Sequence[Diagnostic] = ()) -> dict[str, Any]:
         """Simulate a scenario and return its result.
 
         `numbers` holds the metrics (None for NaN), `records` the counts by kind, `involved` the number of brokers per
-        link lost after the warm-up, `cpu` the time in s, and `notes` all warnings.
+        link lost after the warm-up, `cpu` the time in s, and `diagnostics` the warnings (`notes` as text).
         """
         start = time.process_time()
         collector = MetricsCollector(scenario)
@@ -134,13 +137,15 @@ class Measure:
         observe(scenario, collector.record, involvement)
         metrics = collector.metrics()
         numbers = {key: None if math.isnan(value) else value for key, value in metrics.items()}
+        diagnostics = [*scenario_warnings, *collector.diagnostics()]
         return {
             "numbers": numbers,
             "records": dict(sorted(collector.counts.items())),
             "link_messages": numbers["messages"],
             "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
             "cpu": round(time.process_time() - start, 3),
-            "notes": [*scenario_warnings, *notes.as_notes(collector.diagnostics())],
+            "notes": list(map(str, diagnostics)),
+            "diagnostics": [item.to_dict() for item in diagnostics],
         }
 
 
@@ -161,25 +166,31 @@ def tables_of(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
-    """Run the tables in params["scenario"]. Return every metric as `numbers` (None for NaN), and `notes`."""
-    from roamcast.analysis.driver import analyse_run
-    from roamcast.analysis.io import run
-    from roamcast.analysis.metrics import registry as metrics
-    from roamcast.analysis.stats import groups
+    """Record and analyse params["scenario"]. Return the metrics as `numbers` (None for NaN), and warnings as `notes`.
 
-    scenario = topologies.build(params["scenario"])
-    with _scratch_folder() as folder:
-        path = runner.run(scenario, folder / "run")
+    With params["folder"], the run directory and all tables are written to that study. Otherwise `files` returns the
+    derived tables by their path in a warehouse, so that the worker needs no shared disk.
+    """
+    from roamcast.analysis.driver import analyse_run
+    from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
+    from roamcast.analysis.io.warehouse import Warehouse
+
+    scenario, run_id, folder = topologies.build(params["scenario"]), params["run_id"], params["folder"]
+    with _scratch_folder() as scratch:
+        path = Path(folder, RUN_DIRECTORIES, run_id) if folder else scratch / "run"
+        tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
+        tables.clear()
+        shutil.rmtree(path, ignore_errors=True)  # of an earlier attempt
+        runner.run(scenario, path)
         if (reason := failure_reason(path)) is not None:
             raise OSError(reason)
-        analysis = analyse_run(run.read(path))
-        numbers = analysis.numbers | metrics.numbers(groups.families_sent(analysis.run, analysis.deliveries["remote"]))
-    return {
-        "numbers": {
-            metric.key: None if math.isnan(value := numbers[metric.key]) else value for metric in metrics.METRICS
-        },
-        "notes": notes.warnings(analysis.notes),
-    }
+        result = analyse_run(path, tables, setting=params["setting"], keep_records=bool(folder))
+        files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
+        return {
+            "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
+            "notes": [str(item) for item in result.diagnostics if item.level == "warning"],
+            "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
+        }
 
 
 def failure_reason(path: Path) -> str | None:

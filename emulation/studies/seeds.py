@@ -5,7 +5,7 @@ from __future__ import annotations
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcast import topologies
 from roamcast.analysis.errors import AnalysisError
@@ -14,6 +14,9 @@ from roamcast.emulation.studies import engine
 from roamcast.emulation.studies.backends import failure_reason
 from roamcast.emulation.studies.store import Inputs
 from roamcast.topologies import Scenario
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
 
 MAX_SEEDS = 1000
 
@@ -25,6 +28,8 @@ def run(
     progress: engine.Progress,
     jobs: int | None = None,
     master: str | None = None,
+    remote: str | None = None,
+    spark: SparkSession | None = None,
 ) -> tuple[list[Path], dict[int, str]]:
     """Record each seed in `out`/sSEED, or in the default run directory.
 
@@ -56,6 +61,8 @@ def run(
         on_result,
         jobs,
         master,
+        remote,
+        spark,
     )
     return [recorded[seed] for seed in seeds if seed in recorded], dict(sorted(failed.items()))
 

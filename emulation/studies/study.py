@@ -1,7 +1,8 @@
 """Execution of a study (topologies/study.py): its runs, its stopping rule and its table.
 
-The output folder holds `study` (the name), results/ (one file per run) and the table (analysis/io/study_table.py). A run is
-identified by the content of its scenario and input files. Results from the same code are reused.
+The output folder holds `study` (the name), results/ (one file per run), the warehouse tables/, the table of metrics
+(analysis/io/study_table.py) and, on request, the run directories in runs/. A run is identified by the content of its
+scenario and input files. Results from the same code are reused.
 """
 
 from __future__ import annotations
@@ -14,20 +15,23 @@ import tomllib
 from collections.abc import Iterator, Sequence
 from functools import cache
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from roamcast.analysis.api import Results
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import study_table as table
+from roamcast.analysis.io import catalog, filesystem, study_table
+from roamcast.analysis.io.warehouse import COMMITS, Warehouse
 from roamcast.analysis.metrics.registry import BY_KEY
 from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, engine, store
 from roamcast.emulation.studies.engine import Progress
 from roamcast.emulation.studies.store import Inputs, files_in, locked_folder
+from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.detect import files_of
 from roamcast.node.schema import config
-from roamcast.topologies.errors import describe_key, one_line, show
+from roamcast.topologies.errors import ScenarioError, describe_key, one_line, show
 from roamcast.topologies.keys import split_key
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.aliases import PAIRS
@@ -35,22 +39,26 @@ from roamcast.topologies.study import Setting, Stop, Study
 from roamcast.util.atomic_write import check_destination
 from roamcast.util.stages import stage
 
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+KEEP = ("tables", "records", "captures")  # each includes the earlier ones
 OTHER_CODE = "other code made this run: its worker has another checkout, or the code changed during the sweep"
-
-
-class StudyError(Exception):
-    """The study cannot be run."""
 
 
 class PlannedRun(NamedTuple):
     setting: Setting
     seed: int
     key: str  # of the result file
-    params: dict[str, Any]
+    scenario: dict[str, Any]
+
+    @property
+    def run_id(self) -> str:
+        return f"s{self.seed}-{self.key[:12]}"
 
 
 class Outcome(NamedTuple):
-    table: table.Table
+    table: study_table.Table
     done: int  # newly executed runs
     reused: int
     other_code: int  # of `done`, runs whose stored result came from another version
@@ -58,20 +66,29 @@ class Outcome(NamedTuple):
     widest: float  # the largest half-width of the stopping rule's confidence intervals; NaN without a rule
 
 
+class SweepResults(Results):
+    """The results of a sweep, with its `folder` and its `outcome`."""
+
+    def __init__(
+        self, folder: Path, outcome: Outcome, spark: SparkSession | None, master: str | None, remote: str | None
+    ) -> None:
+        super().__init__(*catalog.read_study(folder), spark, master, remote)
+        self.folder, self.outcome = folder, outcome
+
+
 def check(study: Study) -> list[str]:
-    """Validate the study beyond its schema, and return its warnings. Raises StudyError, WorkloadError or TraceError."""
+    """Validate the study beyond its schema, and return its warnings. Raises ScenarioError or TraceError."""
     for setting in study.settings:
-        if setting.scenario.run.world != "sim":
-            raise StudyError(
-                f'{study.path}: run.world: found "{setting.scenario.run.world}"; a sweep only simulates, so give "sim"'
-            )
-        runner.check(setting.scenario)
+        if (world := setting.scenario.run.world) != "sim":
+            raise ScenarioError.at(study.path, "run.world", show(world), 'a sweep only simulates, so give "sim"')
+        try:
+            runner.check(setting.scenario)
+        except WorkloadError as error:
+            raise ScenarioError([f"{study.path}: {line}" for line in str(error).splitlines()]) from None
     if study.stop is not None and study.stop.metric not in BY_KEY:
         matches = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
-        raise StudyError(
-            f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is not a metric; "
-            + (f'did you mean "{matches[0]}"?' if matches else "docs/concepts/delivery.md lists them by their keys")
-        )
+        hint = f'did you mean "{matches[0]}"?' if matches else "docs/reference/metrics.md lists them by their keys"
+        raise ScenarioError.at(study.path, "stop.metric", f"{show(study.stop.metric)}, which is not a metric", hint)
     return list(_setting_warnings(study))
 
 
@@ -79,7 +96,7 @@ def _setting_warnings(study: Study) -> Iterator[str]:
     """Yield each warning once, and name a setting unless the warning applies to all."""
     labels: dict[str, list[str]] = {}
     for setting in study.settings:
-        for warning in dict.fromkeys(backends.warnings(setting.scenario)):
+        for warning in dict.fromkeys(map(str, backends.warnings(setting.scenario))):
             labels.setdefault(warning, []).append(setting.label)
     for warning, (first, *others) in labels.items():
         more = f" and {len(others)} more of {len(study.settings)}" if others else ""
@@ -92,9 +109,15 @@ def sweep(
     progress: Progress = lambda done, of, failed: None,
     jobs: int | None = None,
     master: str | None = None,
+    remote: str | None = None,
+    spark: SparkSession | None = None,
+    keep: str = "tables",
 ) -> Outcome:
     """Execute the missing runs and write the table to `out`. Raises AnalysisError; finished runs are always kept."""
-    names = (table.NAME, "runs.csv", "columns.csv")
+    if keep not in KEEP:
+        raise AnalysisError(f"keep: found {show(keep)}; give one of {', '.join(KEEP)}")
+    _digest.cache_clear()  # in a notebook, a trace may have changed since the previous sweep
+    names = (study_table.NAME, "runs.csv", "columns.csv")
     try:
         if not (out / "study").exists():
             for path in (out / name for name in names if (out / name).is_file()):
@@ -102,19 +125,19 @@ def sweep(
         with locked_folder(out, "study", study.name, "table") as folder:
             for name in names:
                 check_destination(out / name)
-            return _Sweep(study, out, folder, progress, jobs, master).outcome()
+            return _Sweep(study, out, folder, progress, keep, (jobs, master, remote, spark)).outcome()
     except OSError as error:
         raise AnalysisError(
             f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
         ) from None
 
 
-def ineffective_keys(results_table: table.Table) -> Iterator[str]:
+def ineffective_keys(table: study_table.Table) -> Iterator[str]:
     """Yield a warning for each set of keys whose values gave identical metrics with every seed."""
-    runs: dict[str, list[table.Row]] = {}
-    for row in results_table.rows:
+    runs: dict[str, list[study_table.Row]] = {}
+    for row in table.rows:
         runs.setdefault(row.setting, []).append(row)
-    earlier: dict[str, list[table.Row]] = {}  # by numbers: a row of each setting
+    earlier: dict[str, list[study_table.Row]] = {}  # by numbers: a row of each setting
     pairs: dict[str, list[tuple[str, str]]] = {}  # by keys
     for rows in (rows for rows in runs.values() if not any(row.failed for row in rows)):
         current, same = rows[0], earlier.setdefault(json.dumps([row.numbers for row in rows], sort_keys=True), [])
@@ -130,10 +153,11 @@ def ineffective_keys(results_table: table.Table) -> Iterator[str]:
 
 class _Sweep:
     def __init__(
-        self, study: Study, out: Path, folder: Path, progress: Progress, jobs: int | None, master: str | None
+        self, study: Study, out: Path, folder: Path, progress: Progress, keep: str, engine_options: tuple[Any, ...]
     ) -> None:
         self._study, self._out, self._folder, self._progress = study, out, folder, progress
-        self._jobs, self._master = jobs, master
+        self._keep, self._engine_options = keep, engine_options
+        self._warehouse = Warehouse(out / study_table.WAREHOUSE)
         self._code = backends.ANALYSE.code
         self._results: dict[str, dict[str, Any]] = {}
         self._done = self._reused = self._other_code = 0
@@ -158,15 +182,15 @@ class _Sweep:
                 break
             count = min(len(seeds), _next_seed_count(count, widest / stop.half_width))
         with stage("write the table"):
-            results_table = self._table(planned)
-            table.write(self._out, results_table)
-        return Outcome(results_table, self._done, self._reused, self._other_code, count, widest)
+            table = self._table(planned)
+            study_table.write(self._out, table)
+        return Outcome(table, self._done, self._reused, self._other_code, count, widest)
 
     def _plan(self, seeds: Sequence[int]) -> Iterator[PlannedRun]:
         for setting, tables in zip(self._study.settings, self._tables, strict=True):
             for seed in seeds:
                 scenario = tables | {"run": tables["run"] | {"seed": seed}}
-                yield PlannedRun(setting, seed, _key(scenario), {"scenario": scenario})
+                yield PlannedRun(setting, seed, _key(scenario), scenario)
 
     def _check_same_study(self) -> None:
         stored = {path.stem for path in self._folder.glob("*.json")}
@@ -181,9 +205,9 @@ class _Sweep:
         pending = []
         for run in planned:
             stored = self._read(run.key)
-            if stored is None or "failed" in stored or stored.get("code") != self._code:
-                self._other_code += stored is not None and "failed" not in stored
-                pending.append(run.params | {"key": run.key})
+            if stored is None or "failed" in stored or stored.get("code") != self._code or not self._has_files(run):
+                self._other_code += stored is not None and "failed" not in stored and stored.get("code") != self._code
+                pending.append(self._params(run))
             else:
                 self._results[run.key] = stored
                 self._reused += 1
@@ -196,6 +220,8 @@ class _Sweep:
                 raise AnalysisError(f"{path}: changed during the sweep; earlier runs are kept, so start it again")
             if result.get("code", self._code) != self._code:
                 result = result | {"notes": [OTHER_CODE, *result.get("notes", ())]}
+            if "failed" not in result:
+                self._store_tables(params["run_id"], result.pop("files", {}))
             store.write(self._folder / f"{key}.json", result | {"key": key, "parameters": params["scenario"]})
             self._results[key] = result
             ended, failed = ended + 1, failed + ("failed" in result)
@@ -203,8 +229,38 @@ class _Sweep:
 
         if pending:
             self._progress(0, len(pending), 0)
-            engine.run_all(backends.ANALYSE.execute, pending, save, self._jobs, self._master)
+            engine.run_all(backends.ANALYSE.execute, pending, save, *self._engine_options)
         self._done += ended
+
+    def _params(self, run: PlannedRun) -> dict[str, Any]:
+        output = {"name": self._study.name, "capture": self._keep == "captures"}
+        return {
+            "scenario": run.scenario | {"run": run.scenario["run"] | output},
+            "key": run.key,
+            "run_id": run.run_id,
+            "setting": run.setting.label,
+            "folder": None if self._keep == "tables" else str(self._out.resolve()),
+        }
+
+    def _has_files(self, run: PlannedRun) -> bool:
+        """Return whether the run's tables are committed, and its records and captures exist if they are wanted."""
+        marker = self._warehouse.partition(run.run_id).marker()
+        if marker is None or self._keep == "tables":
+            return marker is not None
+        wanted = (
+            self._out / study_table.RUN_DIRECTORIES / run.run_id / ("nodes" if self._keep == "records" else "captures")
+        )
+        return Path(marker["path"]).name == run.run_id and any(wanted.glob("*"))
+
+    def _store_tables(self, run_id: str, files: dict[str, bytes]) -> None:
+        """Write the files that a worker returned, with the commit marker last."""
+        tables = self._warehouse.partition(run_id)
+        if self._keep == "tables":
+            tables.clear()
+            for name in sorted(files, key=lambda name: name.startswith(COMMITS)):
+                filesystem.write_atomic(self._warehouse.root / name, files[name])
+        elif tables.marker() is None:
+            raise AnalysisError(f"{self._out}: to keep {self._keep}, share this folder with the workers")
 
     def _read(self, key: str) -> dict[str, Any] | None:
         try:
@@ -212,8 +268,10 @@ class _Sweep:
         except (FileNotFoundError, store.CorruptResult):
             return None
 
-    def _table(self, planned: Sequence[PlannedRun]) -> table.Table:
-        keys = [table.Column(key, (known := describe_key(key, Scenario))[0], "", known[1]) for key in self._study.keys]
+    def _table(self, planned: Sequence[PlannedRun]) -> study_table.Table:
+        keys = [
+            study_table.Column(key, (known := describe_key(key, Scenario))[0], "", known[1]) for key in self._study.keys
+        ]
         values = {
             setting.label: _values(tables, self._study.keys)
             for setting, tables in zip(self._study.settings, self._tables, strict=True)
@@ -222,8 +280,10 @@ class _Sweep:
         for run in planned:
             label, result = run.setting.label, self._results[run.key]
             failure, warnings = one_line(result.get("failed", "")), "\n".join(map(one_line, result.get("notes", ())))
-            rows.append(table.Row(label, values[label], run.seed, _numbers(result), failure, warnings))
-        return table.Table(keys, rows)
+            rows.append(
+                study_table.Row(label, values[label], run.seed, _numbers(result), failure, warnings, run.run_id)
+            )
+        return study_table.Table(keys, rows)
 
 
 def _tables(scenario: Scenario) -> dict[str, Any]:

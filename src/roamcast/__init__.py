@@ -1,18 +1,23 @@
-"""The public API: `from roamcast import Client`. Everything else is internal and may change.
+"""The public API. Everything else is internal and may change.
 
-    with Client("/run/roamcast/control.sock") as client:
+Experiments need the `lab` extra:
+
+    results = roamcast.sweep(roamcast.Scenario("park-churn"), grid={"churn.uptime": [30, 120]}, seeds="1-5")
+    results.delivery(by="churn.uptime")
+
+`Client` connects to a node on this host and needs only the standard library:
+
+    with roamcast.Client("/run/roamcast/control.sock") as client:
         client.subscribe('kind = "temp" and value > 30')
-        client.publish({"kind": "temp", "value": 31})
         for event in client:
             print(event.id, event.attributes)
 
-Client connects to a node on this host and needs only the standard library. RoamingClient runs its own device and has
-the same dependencies as a node, so it is loaded on demand.
-`from roamcast.mininet import attach` is for Mininet-WiFi scripts (docs/how-to/mininet.md).
+All other names are imported on first use. `roamcast.mininet.attach` is for Mininet-WiFi scripts.
 """
 
 from __future__ import annotations
 
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -25,20 +30,43 @@ if (_checkout / "node/broker.py").is_file() and not Path(__file__).with_name("no
 from roamcast.node import __version__
 from roamcast.node.client import Client, ClientError, Received
 
-__all__ = ["Client", "ClientError", "NodeConfig", "Received", "RoamingClient", "__version__"]
+__all__ = [
+    "AnalysisError",
+    "Client",
+    "ClientError",
+    "NodeConfig",
+    "Received",
+    "Results",
+    "RoamingClient",
+    "Scenario",
+    "ScenarioError",
+    "__version__",
+    "analyse",
+    "load",
+    "record",
+    "run",
+    "sweep",
+]
 
 if TYPE_CHECKING:
+    from roamcast.analysis import AnalysisError, Results, analyse, load
+    from roamcast.api import Scenario, record, run, sweep
     from roamcast.node.config import NodeConfig
     from roamcast.node.roaming.client import RoamingClient
+    from roamcast.topologies import ScenarioError
 else:
+    _MODULES = {
+        **dict.fromkeys(("AnalysisError", "Results", "analyse", "load"), "analysis"),
+        **dict.fromkeys(("Scenario", "record", "run", "sweep"), "api"),
+        "NodeConfig": "node.config",
+        "RoamingClient": "node.roaming.client",
+        "ScenarioError": "topologies",
+    }
 
     def __getattr__(name):
-        if name == "RoamingClient":
-            from roamcast.node.roaming.client import RoamingClient
+        if name not in _MODULES:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(import_module(f"roamcast.{_MODULES[name]}"), name)
 
-            return RoamingClient
-        if name == "NodeConfig":
-            from roamcast.node.config import NodeConfig
-
-            return NodeConfig
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    def __dir__():
+        return __all__

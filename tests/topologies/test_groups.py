@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis.io.provenance import moves_by_seed
 from roamcast.analysis.io.run import read
 from roamcast.analysis.report import run_details
-from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
 
 RUN = "run = { duration = 20, capture = false }\n"
@@ -85,7 +85,7 @@ def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
     records = [{file.name: file.read_bytes() for file in run.rglob("*.jsonl")} for run in (first, second)]
     assert records[0] and records[0] == records[1]
     run = read(first)
-    assert groups.moves_by_seed(run)
+    assert moves_by_seed(run)
     assert "1 fixed, 2 cars (random_waypoint) · radio unit_disk, range 150 m (2 with 300 m)" in run_details.headline(
         run
     )

@@ -74,7 +74,7 @@ def test_rwp50_ped_is_bonnmotions_trace():
 
 def test_the_churn_study_runs_its_grid_for_each_protocol():
     settings = {setting.label: setting.scenario for setting in study.load(FOLDER / "studies/churn.toml").settings}
-    assert len(settings) == 6 * 4
+    assert len(settings) == 7 * 4
     path, flooding = settings["path: uptime=30"], settings["flooding: uptime=30"]
     assert (path.node.reconcile, flooding.node.strategy, flooding.churn.uptime) == ("path", "flood", 30)
     assert path.all_faults() == flooding.all_faults()

@@ -14,12 +14,8 @@ from pathlib import Path
 import tomli_w
 
 from roamcast import mobility
-from roamcast.analysis.io import fingerprints
-from roamcast.analysis.io import run as runs
 from roamcast.analysis.quality.records import WORLDS_WITH_MEDIUM
-from roamcast.analysis.stats import groups
 from roamcast.node import schema
-from roamcast.util.checksums import with_checksum
 
 
 class Log:
@@ -282,14 +278,3 @@ def _event(
                     queue.append((far, link, hops + 1, arrives))
             elif rng.random() < 0.5:
                 log.add(host, at, "event_dropped", event=event, link=link, reason="overflow")
-
-
-def summarize(path: Path, summary: dict | None = None) -> None:
-    """Write a summary, by default the one that is there, as if an analysis had made it of the run as it is now."""
-    summary = json.loads((path / "summary.json").read_text()) if summary is None else summary
-    run = runs.read(path)
-    digests = {"scenario_sha256": run.digest, "inputs_sha256": groups.inputs(run), "captures": groups.captures(run)}
-    (path / "summary.json").write_text(json.dumps(with_checksum(summary | digests)))
-    files = {log.name: fingerprints.sign(log) for log in run.logs if log.is_file()}
-    run.tables.mkdir(exist_ok=True)
-    (run.tables / "ingested.json").write_text(json.dumps(with_checksum({"records": {"files": files}})))

@@ -54,8 +54,8 @@ def park(tmp_path):
 
 
 def test_numbers_alone_keep_no_journal(park):
-    assert backends.warnings(topologies.load(park, {"run.journal": True})) == [
-        "run.journal: has no effect without a run directory"
+    assert list(map(str, backends.warnings(topologies.load(park, {"run.journal": True})))) == [
+        "run.journal: has no effect without a run directory [unused-key]"
     ]
 
 
@@ -73,7 +73,7 @@ def test_a_note_of_a_study_says_for_which_settings_it_holds(park):
 def test_a_sweep_says_that_it_keeps_no_journal(park):
     park.write_text("run = { duration = 60, journal = true }\nmobility.positions = [[0, 0], [90, 5]]")
     notes = sweep.check(of_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
-    assert "run.journal: has no effect without a run directory" in notes
+    assert "run.journal: has no effect without a run directory [unused-key]" in notes
 
 
 @pytest.mark.parametrize("values", [{"node.secret": "hush hush"}, {"node": {"secret": "hush hush"}}])

@@ -58,7 +58,7 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
 
     # the numbers are those of a run with a run directory, analysed by Spark
     scenario = topologies.load(tmp_path / "base.toml", {"node.reconcile": "path", "run.seed": 2, "run.capture": False})
-    known = analyse(runner.run(scenario, tmp_path / "run"))
+    known = analyse(runner.run(scenario, tmp_path / "run")).summary()
     assert len(known) > 60 and {key: value for key, value in known.items() if value == value} == {
         key: value for key, value in rows[1].numbers.items() if value == value and key in known
     }
@@ -210,7 +210,7 @@ def test_a_warning_names_a_setting_unless_it_applies_to_all(tmp_path):
 
 def test_a_sweep_warns_that_it_keeps_no_journal(tmp_path):
     [warning] = study.check(write_study(tmp_path, base=BASE.replace("[run]", "[run]\njournal = true")))
-    assert warning == "run.journal: has no effect without a run directory"
+    assert warning == "run.journal: has no effect without a run directory [unused-key]"
 
 
 @pytest.mark.extended

@@ -1,0 +1,324 @@
+"""The public interface of the analysis. Spark, pandas and Matplotlib are imported by the methods that need them."""
+
+from __future__ import annotations
+
+import html
+import math
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from roamcast import diagnostics
+from roamcast.analysis.errors import AnalysisError, file_errors
+from roamcast.analysis.io import catalog, records
+from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.filesystem import AnyPath, PathLike
+from roamcast.analysis.io.schema import TABLES, column_name
+from roamcast.analysis.io.warehouse import Warehouse, is_warehouse, read_table
+from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.report.text import Summary, format_estimate
+from roamcast.analysis.stats import compare, groups
+from roamcast.analysis.stats.confidence import estimate
+from roamcast.diagnostics import Diagnostic
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.figure import Figure
+    from pyspark.sql import DataFrame, SparkSession
+
+    from roamcast.analysis.report.comparison import ComparisonReport
+    from roamcast.analysis.report.figures import Chart
+    from roamcast.analysis.sql.views import Views
+
+MAX_DEFAULT_REPORTS = 10  # a report costs more than its run's analysis
+OVERVIEW_METRICS = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery")
+Keys = str | Sequence[str]
+T = TypeVar("T")
+
+
+def analyse(
+    paths: PathLike | Iterable[PathLike],
+    out: PathLike | None = None,
+    *,
+    reports: bool | None = None,
+    spark: SparkSession | None = None,
+    master: str | None = None,
+    remote: str | None = None,
+) -> Results:
+    """Analyse the runs that are new or changed, and return the results of all.
+
+    Args:
+        paths: Run directories, folders of them, studies or warehouses. Wildcards and `s3://` URIs are allowed.
+        out: A warehouse for the tables. By default, each run keeps its own in `tables/`.
+        reports: Whether each run gets an HTML report. By default, it does if there are at most ten runs.
+        spark: Your own session, which is never stopped or reconfigured. By default, Spark runs embedded.
+        master: The URL of a Spark master, such as `spark://host:7077`.
+        remote: The URL of a Spark Connect server, such as `sc://host:15002`.
+
+    Raises:
+        AnalysisError: A path does not exist, Spark failed, or no run is usable. If only some runs are damaged,
+            `Results.failed` names them.
+    """
+    sources: dict[AnyPath, list[RunSummary]] = {}
+    directories, failed = [], []
+    patterns = paths if isinstance(paths, Iterable) and not isinstance(paths, str) else [paths]
+    for path in dict.fromkeys(catalog.find(patterns)):
+        with file_errors(path):
+            if not catalog.is_study(path) and not is_warehouse(path):
+                sources[path] = []
+                directories.append(path)
+            elif out is not None:
+                raise AnalysisError(f"{path}: already has its tables; only run directories can be added to a warehouse")
+            elif catalog.is_study(path):
+                sources[path], failures = catalog.read_study(path)
+                failed += failures
+            else:
+                sources[path] = list(filter(None, map(catalog.read_run, Warehouse(path).partitions())))
+    if directories:
+        from roamcast.analysis.spark.pipeline import analyse_runs
+
+        reports = len(directories) <= MAX_DEFAULT_REPORTS if reports is None else reports
+        warehouse = None if out is None else Warehouse(out)
+        statuses = analyse_runs(partial(_session, spark, master, remote), directories, warehouse, reports=reports)
+        for path, status in zip(directories, statuses, strict=True):
+            if status.tables and (run := catalog.read_run(status.tables)):
+                sources[path] = [replace(run, path=path, report=status.report)]
+            else:
+                failed.append(status.error)
+    runs = {run.run_id: run for source in sources.values() for run in source}
+    if not runs:
+        raise AnalysisError("\n".join(failed[:10]) or "found no run; give run directories, a study or a warehouse")
+    return Results(list(runs.values()), failed, spark, master, remote)
+
+
+def load(
+    paths: PathLike | Iterable[PathLike],
+    *,
+    spark: SparkSession | None = None,
+    master: str | None = None,
+    remote: str | None = None,
+) -> Results:
+    """Open studies, warehouses or run directories. See `analyse` for the arguments and errors.
+
+    Spark starts only if a run directory has no up-to-date analysis, or later for a query.
+    """
+    return analyse(paths, reports=False, spark=spark, master=master, remote=remote)
+
+
+class Results:
+    """A set of analysed runs. In a notebook or with `print`, it shows the main metrics of each setting.
+
+    A *key* is a scenario key, written as `churn.uptime`, `churn_uptime` or just `uptime`. Studies also have the keys
+    `setting` and `label`. Times are in seconds, and shares run from 0 to 1. All methods raise `AnalysisError`.
+
+    Attributes:
+        runs: For each run, its `run_id`, `seed`, `keys`, `metrics`, `path` and `report`.
+        failed: One line for each run that failed or could not be analysed.
+    """
+
+    def __init__(
+        self,
+        runs: Sequence[RunSummary],
+        failed: Sequence[str] = (),
+        spark: SparkSession | None = None,
+        master: str | None = None,
+        remote: str | None = None,
+    ) -> None:
+        self.runs, self.failed = list(runs), list(failed)
+        self._deployment = (spark, master, remote)
+        self._views: Views | None = None
+        self._bins: dict[str, pd.DataFrame] = {}
+
+    def __len__(self) -> int:
+        return len(self.runs)
+
+    def __repr__(self) -> str:
+        return "\n".join([self.overview().to_string(index=False), *(item.format() for item in self.warnings)])
+
+    def _repr_html_(self) -> str:
+        warnings = "".join(f"<p>{html.escape(item.format())}</p>" for item in self.warnings)
+        return f"{self.overview().to_html(index=False)}{warnings}"
+
+    @property
+    def spark(self) -> SparkSession:
+        """The session that runs the queries. It starts on first use."""
+        return _session(*self._deployment)
+
+    @property
+    def warnings(self) -> list[Diagnostic]:
+        """The warnings about these runs, condensed. The table `warnings` has each run's full list."""
+        warnings = groups.check_validity(self.runs) + diagnostics.warnings(groups.check_runs(self.runs))
+        if self.failed:
+            more = f" (and {len(self.failed) - 1} more)" if self.failed[1:] else ""
+            warnings.insert(0, Diagnostic("excluded-runs", "", f"failed and left out: {self.failed[0]}{more}"))
+        return warnings
+
+    def where(self, values: Mapping[str, Any] = {}, /, **keys: Any) -> Results:
+        """Return the runs with the given values, as in `where(churn_uptime=60)`. A set means any of its members."""
+        runs = self.runs
+        for name, value in {**values, **keys}.items():
+            [key] = groups.resolve_keys(self.runs, name)
+            wanted = sorted(map(groups.format_value, value if isinstance(value, set) else [value]))
+            present = [groups.format_value(run.value(key)) for run in runs]
+            if not (runs := [run for run, text in zip(runs, present, strict=True) if text in wanted]):
+                choices = "; ".join(list(dict.fromkeys(present))[:12])
+                raise AnalysisError(f"{key}: no run has the value {' or '.join(wanted)}; give one of {choices}")
+        return Results(runs, self.failed, *self._deployment)
+
+    def settings(self) -> dict[str, Results]:
+        """Return the runs of each setting, by label. The runs of a setting differ only in their seed."""
+        return {group.label: Results(group.runs, (), *self._deployment) for group in self._groups()}
+
+    def metrics(self) -> pd.DataFrame:
+        """Return the table `runs`: a row per run, with its seed, scenario keys and metrics. This needs no Spark."""
+        return catalog.runs_table(self.runs).to_pandas()
+
+    def to_pandas(self, name: str, columns: Sequence[str] | None = None) -> pd.DataFrame:
+        """Read a table or view into memory. Only views need Spark."""
+        if name == "runs":
+            frame = self.metrics()
+        elif name in TABLES or name in records.schemas():
+            frame = read_table(catalog.partitions(self.runs, name), name, columns).to_pandas()
+        else:
+            return self._query(lambda views: views.table(name).select(*(columns or "*")).toPandas())
+        if unknown := [column for column in columns or () if column not in frame]:
+            raise AnalysisError(f"{name}: has no column {unknown[0]}")
+        return frame[list(columns)] if columns else frame
+
+    def table(self, name: str) -> DataFrame:
+        """Return a table, a view or the records of one kind as a Spark DataFrame, with the column `run_id`."""
+        return self._query(lambda views: views.table(name))
+
+    def sql(self, query: str) -> DataFrame:
+        """Return the result of a Spark SQL query over the tables and views. Use `.toPandas()` or `.show()` on it."""
+        return self._query(lambda views: views.sql(query))
+
+    def delivery(self, by: Keys = (), metrics: Keys = ("ratio", "ratio_all")) -> pd.DataFrame:
+        """Return the delivery ratios, with a row for each combination of the keys `by` (default: each setting).
+
+        Each metric has a mean over seeds, and a 95 % interval from `METRIC_low` to `METRIC_high`. If a row covers
+        several settings, the runs of each seed are averaged first, and the column `runs` exceeds `seeds`.
+        """
+        import pandas as pd
+
+        keys, rows = groups.resolve_keys(self.runs, by) or groups.factors(self.runs), []
+        for group in groups.group_runs(self.runs, keys):
+            row = {column_name(key): group.runs[0].value(key) for key in keys}
+            row |= {"runs": len(group.runs), "seeds": len(group.seeds)}
+            for metric in [metrics] if isinstance(metrics, str) else metrics:
+                if metric not in BY_KEY:
+                    raise AnalysisError(f"{metric}: unknown metric; give one such as ratio or latency_median")
+                mean = estimate(group.values(metric).values())
+                low, high = mean.interval(BY_KEY[metric].form) if mean.runs > 1 else (math.nan, math.nan)
+                row |= {metric: mean.mean, f"{metric}_low": low, f"{metric}_high": high}
+            rows.append(row)
+        return pd.DataFrame(rows)
+
+    def overview(self) -> pd.DataFrame:
+        """Return the main metrics of each setting as text, with units and 95 % intervals."""
+        import pandas as pd
+
+        return pd.DataFrame(
+            {"setting": group.label or group.runs[0].name, "runs": len(group.runs)}
+            | {key: format_estimate(estimate(group.values(key).values()), BY_KEY[key].form) for key in OVERVIEW_METRICS}
+            for group in self._groups()
+        )
+
+    def summary(self) -> Summary:
+        """Return a mapping from each metric to its mean over seeds. The runs must have one setting."""
+        if keys := groups.factors(self.runs):
+            raise AnalysisError(
+                f"the runs differ in {', '.join(keys)}; choose a setting with where(), or use delivery()"
+            )
+        [group], first = self._groups(), self.runs[0]
+        values = {metric: group.values(metric) for metric in first.metrics}
+        numbers = [{metric: values[metric].get(seed, math.nan) for metric in values} for seed in group.seeds]
+        title, invalid, notes = first.title, list(first.invalid_because), groups.check_runs(self.runs)
+        if len(self) > 1:
+            seeds = ", ".join(map(str, group.seeds))
+            title = f"{first.name}: mean of {len(self)} runs (seeds {seeds}) with 95% confidence intervals"
+            invalid = [f"{run}: {reason}" for run in self.runs for reason in run.invalid_because]
+        if len(group.seeds) < len(self):
+            notes.append(Diagnostic("mixed-runs", "run.seed", "runs with the same seed are averaged into one sample"))
+        return Summary(title, numbers, notes, [run.report for run in self.runs if run.report], group.seeds, invalid)
+
+    def compare(self, by: Keys = (), *, other: Results | None = None) -> ComparisonReport:
+        """Test the differences between settings, paired by seed where possible.
+
+        Args:
+            by: Compare each value of these keys with the first, separately for each combination of the other keys.
+                By default, every setting is compared with the first.
+            other: Compare these runs with `other` instead, as before and after a change of the code.
+        """
+        from roamcast.analysis.report.comparison import ComparisonReport
+
+        if other is None:
+            pairs, warnings = compare.pair_by(self.runs, groups.resolve_keys(self.runs, by))
+            return ComparisonReport(compare.compare(pairs), warnings + self.warnings)
+        both = Results(self.runs + other.runs, self.failed + other.failed)
+        return ComparisonReport(compare.compare([compare.pair_sides(self.runs, other.runs)]), both.warnings)
+
+    def plot(
+        self,
+        metric: str = "ratio",
+        *,
+        x: str | None = None,
+        by: Keys = (),
+        over: str | None = None,
+        against: str | None = None,
+    ) -> Figure:
+        """Return a Matplotlib figure of a metric's means over seeds, with 95 % intervals.
+
+        Args:
+            metric: The metric on the y axis.
+            x: A key, or a measured metric such as `host_churn`. By default, the numeric key with the most values.
+            by: The keys that make the lines; any remaining keys are averaged. By default, all other keys that vary.
+            over: Instead of `x`, bin each run's deliveries by `time`, `speed`, `distance` or `change`. Needs Spark.
+            against: The label of a line, or a value of `x`. The figure then shows paired differences from it.
+        """
+        from roamcast.analysis.report import figures
+
+        return figures.draw(self.chart(metric, x=x, by=by, over=over, against=against))
+
+    def chart(
+        self,
+        metric: str = "ratio",
+        *,
+        x: str | None = None,
+        by: Keys = (),
+        over: str | None = None,
+        against: str | None = None,
+    ) -> Chart:
+        """Return the data that `plot` draws. Its attribute `points` is a pandas DataFrame."""
+        from roamcast.analysis.sql.bins import AXIS_LABELS
+        from roamcast.analysis.stats import axes
+
+        keys = groups.resolve_keys(self.runs, by)
+        if over is None:
+            return axes.chart_runs(self.runs, metric, x, keys, against)
+        if over not in AXIS_LABELS or x is not None:
+            raise AnalysisError(f"over: give one of {', '.join(AXIS_LABELS)}, and no x")
+        if over not in self._bins:
+            query = f"SELECT * FROM delivery_bins WHERE dimension = '{over}'"
+            self._bins[over] = self._query(lambda views: views.sql(query).toPandas())
+        return axes.chart_bins(self.runs, self._bins[over], metric, over, keys, against)
+
+    def _groups(self) -> list[groups.RunGroup]:
+        return groups.group_runs(self.runs, groups.factors(self.runs))
+
+    def _query(self, action: Callable[[Views], T]) -> T:
+        from roamcast.analysis.spark.session import running_jobs
+        from roamcast.analysis.sql.views import Views
+
+        spark = self.spark
+        if self._views is None or self._views.spark is not spark:
+            self._views = Views(spark, self.runs)
+        with running_jobs(spark):
+            return action(self._views)
+
+
+def _session(spark: SparkSession | None, master: str | None, remote: str | None) -> SparkSession:
+    from roamcast.analysis.spark.session import get_session
+
+    return get_session(spark, master, remote)

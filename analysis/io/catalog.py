@@ -1,0 +1,144 @@
+"""Find run directories, and read the summaries of analysed runs from warehouses and studies."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import pyarrow as pa
+
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io import study_table
+from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
+from roamcast.analysis.io.schema import TABLES
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, is_warehouse, read_table
+from roamcast.diagnostics import Diagnostic
+
+
+@dataclass(frozen=True)
+class RunSummary:
+    """The settings and metrics of one analysed run."""
+
+    run_id: str
+    name: str  # of the scenario
+    seed: int
+    keys: Mapping[str, Any] = field(repr=False)  # the resolved scenario and its provenance, by dotted key
+    metrics: Mapping[str, float] = field(repr=False)  # NaN where the run has no value
+    setting: str = ""  # the label within a study
+    title: str = ""
+    version: str = ""  # of the Roamcast that recorded the run
+    diagnostics: Sequence[Diagnostic] = ()
+    invalid_because: Sequence[str] = ()
+    tables: RunTables | None = None  # None if only a study's runs.parquet is available
+    path: AnyPath | None = None  # the run directory, unless a sweep discarded it
+    report: AnyPath | None = None
+
+    def __str__(self) -> str:
+        return self.path.name if self.path and not self.setting else f"{self.setting or self.name}, seed {self.seed}"
+
+    def value(self, key: str) -> Any:
+        """Return the value of a dotted key, or None. `label` is `setting` without the values of the study's grid."""
+        if key in ("setting", "label"):
+            return self.setting if key == "setting" else self.setting.partition(": ")[0]
+        return self.keys.get(key)
+
+
+def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
+    """Expand wildcards, and replace each folder of run directories with these. Raises AnalysisError."""
+    paths = [path for pattern in patterns for path in expand(pattern)]
+    for path in paths:
+        if not path.is_dir():
+            if len(paths) > 1 and path.exists():  # `runs/*` also matches the figures there
+                continue
+            raise AnalysisError(f"{path}: no such folder; give run directories, a study or a warehouse")
+        if _is_run(path) or is_study(path) or is_warehouse(path):
+            yield path
+        else:  # without any run inside, the analysis reports what the folder lacks
+            children: list[AnyPath] = [child for child in path.iterdir() if _is_run(child)]
+            yield from sorted(children, key=lambda child: (len(child.name), child.name)) or [path]
+
+
+def _is_run(path: AnyPath) -> bool:
+    return (path / "scenario.toml").exists() or (path / "manifest.json").exists()
+
+
+def is_study(path: AnyPath) -> bool:
+    """Return whether the folder is the output of a sweep."""
+    return (path / study_table.NAME).is_file() or (path / "study").is_file()
+
+
+def read_run(tables: RunTables) -> RunSummary | None:
+    """Return a run's summary from its commit marker, or None if the run is not committed."""
+    if (marker := tables.marker()) is None:
+        return None
+    summary = marker["summary"]
+    return RunSummary(
+        run_id=tables.run_id,
+        name=summary["scenario"],
+        seed=summary["seed"],
+        # A run that was cut short measured another window than its scenario asks for.
+        keys=flatten(marker["scenario"]) | {"run.window": summary["window"]} | marker.get("provenance", {}),
+        metrics={key: math.nan if value is None else value for key, value in summary["numbers"].items()},
+        setting=marker["setting"],
+        title=summary["title"],
+        version=f"{marker['version'] or 'unknown'} {(marker['commit'] or '')[:8]}".strip(),
+        diagnostics=tuple(map(Diagnostic.from_dict, summary["diagnostics"])),
+        invalid_because=tuple(summary["invalid_because"]),
+        tables=tables,
+        path=as_path(marker["path"]),
+    )
+
+
+def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
+    """Return the runs of a study in its order, and one line for each failed run. Raises AnalysisError."""
+    warehouse, runs, failed = Warehouse(folder / study_table.WAREHOUSE), [], []
+    for row in study_table.read(folder).rows:
+        description = f"{row.setting}, seed {row.seed}"
+        if row.failed:
+            failed.append(f"{description}: {row.failed}")
+        elif row.run_id and (run := read_run(warehouse.partition(row.run_id))):
+            # The study's keys come first. Its table stores lists as text.
+            scalars = {key: value for key, value in row.values.items() if not isinstance(run.keys.get(key), list)}
+            is_kept = run.path is not None and run.path.name == row.run_id
+            path = folder / study_table.RUN_DIRECTORIES / row.run_id if is_kept else None
+            runs.append(replace(run, setting=row.setting, keys={**row.values, **run.keys, **scalars}, path=path))
+        else:
+            run = RunSummary(f"{folder}: {description}", folder.name, row.seed, row.values, row.numbers, row.setting)
+            warnings = [Diagnostic("recording-problem", "", line) for line in row.notes.splitlines()]
+            runs.append(replace(run, diagnostics=warnings))
+    return runs, failed
+
+
+def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:
+    """Return the partition of each run, in order to read `table`. Raises AnalysisError if a run did not keep it."""
+    for run in runs:
+        if run.tables is None:
+            raise AnalysisError(f"{run.run_id}: has metrics but no tables; repeat `roamcast sweep` to create them")
+        if run.path is None and table not in TABLES:
+            raise AnalysisError(f"{table}: the study kept no records; repeat the sweep with --keep records")
+    return [run.tables for run in runs if run.tables]
+
+
+def runs_table(runs: Sequence[RunSummary]) -> pa.Table:
+    """Return the table `runs` with the column `label`. Paths and settings are updated, since users rename both."""
+    table = read_table(partitions(runs, "runs"), "runs")
+    if len(table) != len(runs):
+        raise AnalysisError("files of the table `runs` are missing; delete the tables and analyse the runs again")
+    paths = [str(run.path) if run.path else None for run in runs]
+    for name, values in (("path", paths), ("setting", [run.setting for run in runs])):
+        table = table.set_column(table.column_names.index(name), name, pa.array(values, pa.string()))
+    labels = pa.array([run.value("label") for run in runs], pa.string())
+    return table.add_column(table.column_names.index("setting") + 1, "label", labels)
+
+
+def flatten(table: object, prefix: str = "") -> dict[str, Any]:
+    """Return nested tables by dotted key. A table in a list has its index in brackets, as in `faults[0].at`."""
+    if isinstance(table, dict) and (table or not prefix):
+        children = {f"{prefix}.{name}" if prefix else name: child for name, child in table.items()}
+    elif isinstance(table, list) and table and isinstance(table[0], dict):
+        children = {f"{prefix}[{index}]": child for index, child in enumerate(table)}
+    else:
+        return {prefix: table}
+    return {key: value for name, child in children.items() for key, value in flatten(child, name).items()}

@@ -1,0 +1,49 @@
+"""The inputs of a run that its scenario.toml does not identify.
+
+A run directory holds copies of its trace and other input files under fixed names. Their digests tell whether two runs
+are samples of the same setting.
+"""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+from contextlib import suppress
+from typing import Any
+
+from roamcast.analysis.io.run import Run
+from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
+from roamcast.mobility.models import MODELS
+from roamcast.topologies.schema.obstacles import FOOTPRINTS
+from roamcast.topologies.schema.worlds import TOPOLOGY
+
+DIGEST_LENGTH = 12
+
+
+def provenance(run: Run) -> dict[str, Any]:
+    """Return dotted keys that complete the run's scenario. Their values are the same for every seed."""
+    keys: dict[str, Any] = {}
+    if trace := run.manifest.get("trace"):
+        keys["mobility.trace"] = trace
+    if guest := (run.manifest.get("fidelity") or {}).get("virtual_time"):
+        keys["run.virtual_time"] = guest
+    for plugin in run.manifest.get("parts", ()):
+        keys[plugin["key"]] = plugin["name"]
+        keys |= {f"mobility.parameters.{name}": value for name, value in plugin.get("parameters", {}).items()}
+        keys[f"sha256.{plugin['name']}"] = plugin.get("code", plugin["sha256"])[:DIGEST_LENGTH]
+    files = {"publications": "publications.csv", "obstacles": FOOTPRINTS, "script": TOPOLOGY}
+    if "trace" in run.scenario.get("mobility", {}) and not moves_by_seed(run):
+        files |= {"movement": MOVEMENTS, "contacts": CONTACTS}
+    for key, name in files.items():
+        with suppress(OSError, EOFError), (run.path / name).open("rb") as file:
+            content: Any = gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file
+            keys[f"sha256.{key}"] = hashlib.file_digest(content, "sha256").hexdigest()[:DIGEST_LENGTH]
+    return keys
+
+
+def moves_by_seed(run: Run) -> bool:
+    """Return whether the run's movement comes from a model that depends on the seed."""
+    tables = (run.scenario.get("mobility", {}), *run.per_host("mobility").values())
+    models = [MODELS.get(str(table.get("model"))) for table in tables]
+    is_plugin = any(plugin["key"] == "mobility.name" for plugin in run.manifest.get("parts", ()))
+    return is_plugin or any(model and model.seeded for model in models)

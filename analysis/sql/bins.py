@@ -1,0 +1,51 @@
+"""The bins of the view `delivery_bins`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from itertools import pairwise
+
+import pyarrow as pa
+
+from roamcast.analysis.network.roaming import SPEEDS
+
+AXIS_LABELS = {
+    "time": "time of publication (s)",
+    "speed": "subscriber's speed at publication (m/s)",
+    "distance": "radio hops at publication",
+    "change": "time since the last reconfiguration (s)",
+}
+MAX_TIME_BINS = 12  # so that each has enough pairs for an interval
+TIME_WIDTHS = (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 86400)  # s
+CHANGE_EDGES = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s
+MAX_HOPS = 8
+_Bin = tuple[str, float | None, float | None]  # label, inclusive lower edge, upper edge; no edges for null values
+
+
+def bins_table(start: float, end: float) -> pa.Table:
+    """Return the columns `dimension`, `bin`, `low` and `high`, for events published from `start` to `end` (s)."""
+    min_width = (end - start) / MAX_TIME_BINS
+    width = next((width for width in TIME_WIDTHS if width >= min_width), min_width)
+    count = max(1, math.ceil((end - start) / width - 1e-9))
+    hops: list[_Bin] = [(str(hops), hops, hops + 1) for hops in range(1, MAX_HOPS)]
+    dimensions: dict[str, list[_Bin]] = {
+        "time": _between([*(round(start + index * width, 9) for index in range(count)), end]),
+        "speed": [*_between(SPEEDS), ("not known", None, None)],
+        "distance": [*hops, *_between([MAX_HOPS, math.inf]), ("apart", None, None)],
+        "change": [*_between(CHANGE_EDGES), ("none before", None, None)],
+    }
+    rows = [(dimension, *row) for dimension, bins in dimensions.items() for row in bins]
+    return pa.table(list(map(list, zip(*rows, strict=True))), names=["dimension", "bin", "low", "high"])
+
+
+def _between(edges: Sequence[float]) -> list[_Bin]:
+    """Return the bins between consecutive edges. The last bin includes its upper edge."""
+    return [
+        (
+            f"{low:g} and more" if math.isinf(high) else f"{low:g} to {high:g}",
+            low,
+            high if high < edges[-1] else math.inf,
+        )
+        for low, high in pairwise(edges)
+    ]

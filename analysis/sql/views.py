@@ -1,0 +1,108 @@
+"""The tables and views of a set of runs as Spark DataFrames, and SQL queries over them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack, suppress
+
+import pyarrow as pa
+from pyspark.errors import AnalysisException
+from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql.pandas.types import from_arrow_schema
+
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io import catalog, records
+from roamcast.analysis.io.filesystem import RemotePath, to_spark
+from roamcast.analysis.io.schema import TABLES, arrow_schema
+from roamcast.analysis.io.warehouse import read_batches
+from roamcast.analysis.spark.session import is_connect, parallelism
+from roamcast.analysis.sql import VIEWS
+
+CAPTURE_VIEWS = ("frames", "airtime")
+NAMES = (*TABLES, *VIEWS, "bins", *CAPTURE_VIEWS)  # besides the kinds of records
+_COMMENT_OR_STRING = re.compile(r"--[^\n]*|/\*.*?\*/|'[^']*'", re.DOTALL)
+
+
+class Views:
+    """Builds each DataFrame when it is first needed, because that lists the files of every run."""
+
+    def __init__(self, spark: SparkSession, runs: Sequence[catalog.RunSummary]) -> None:
+        self.spark = spark
+        self._runs = runs
+        self._frames: dict[str, DataFrame] = {}
+
+    def table(self, name: str) -> DataFrame:
+        """Return a table, a view or the records of one kind. Raises AnalysisError."""
+        if name not in self._frames:
+            self._frames[name] = self._build(name)
+        return self._frames[name]
+
+    def sql(self, query: str) -> DataFrame:
+        """Return the result of a query, which stays bound to these runs. Raises AnalysisError or Spark's errors."""
+        query, known = query.strip().rstrip(";"), [*NAMES, *records.schemas()]
+        code = _COMMENT_OR_STRING.sub(" ", query).replace("`", "").lower().strip()
+        if code.split() == ["show", "tables"]:
+            return self.spark.createDataFrame(pa.table({"name": known}))
+        names = re.findall(r"\b(?:from|join|desc|describe|table)(?=[\s(]+(\w+))", code)
+        frames = {name: self.table(name) for name in names if name in known}
+        for name in re.findall(r",\s*(\w+)", code.partition("from")[2]):  # a joined table, or merely a column
+            with suppress(AnalysisError):
+                frames[name] = self.table(name)
+        if not is_connect(self.spark) or not frames or code.startswith(("desc", "explain")):
+            try:
+                with ExitStack() as stack:
+                    for name, frame in frames.items():
+                        frame.createTempView(name)
+                        stack.callback(self.spark.catalog.dropTempView, name)
+                    return self.spark.sql(query)
+            except AnalysisException as error:
+                if error.getCondition() != "TEMP_TABLE_OR_VIEW_ALREADY_EXISTS":
+                    raise
+        # Either the caller has a view of the same name, or Spark Connect would look up the views again at each action.
+        # A WITH clause avoids both problems, but shifts the positions in error messages.
+        definitions = ", ".join(f"`{name}` AS (SELECT * FROM {{{name}}})" for name in frames)
+        escaped = query.replace("{", "{{").replace("}", "}}")
+        result = self.spark.sql(f"WITH {definitions} ({escaped}\n)", None, **frames)
+        _ = result.schema  # makes Spark Connect validate the query now
+        return result
+
+    def _build(self, name: str) -> DataFrame:
+        if name in VIEWS:
+            return self.sql(VIEWS[name])
+        if name == "runs":
+            return self.spark.createDataFrame(catalog.runs_table(self._runs))
+        if name == "bins":
+            from roamcast.analysis.sql.bins import bins_table
+
+            edges = [edge for run in self._runs for edge in run.keys["run.window"]]
+            return self.spark.createDataFrame(bins_table(min(edges), max(edges)))
+        if name in CAPTURE_VIEWS:
+            from roamcast.analysis.captures import tables
+
+            if not (folders := {run.run_id: str(run.path.resolve()) for run in self._runs if run.path}):
+                raise AnalysisError(f"{name}: these runs have no captures; repeat the sweep with --keep captures")
+            return tables.view(self.spark, name, folders)
+        if name in TABLES or name in records.schemas():
+            return self._read_parquet(name)
+        raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
+
+    def _read_parquet(self, name: str) -> DataFrame:
+        schema = arrow_schema(name).insert(0, pa.field("run_id", pa.string()))
+        files = [
+            (tables.run_id, path) for tables in catalog.partitions(self._runs, name) for path in tables.files(name)
+        ]
+        if not files:
+            return self.spark.createDataFrame(schema.empty_table())
+        if not any(isinstance(path, RemotePath) for _, path in files):
+            # The files hold run_id themselves. This option turns off partition discovery, which needs a single root.
+            reader = self.spark.read.schema(from_arrow_schema(schema)).option("recursiveFileLookup", True)
+            return reader.parquet(*(to_spark(path) for _, path in files))
+
+        def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:  # PySpark ships no S3 connector
+            for run_id, path in (files[index] for batch in batches for index in batch["id"].to_pylist()):
+                for rows in read_batches(path, schema.names):
+                    yield from rows.add_column(0, "run_id", pa.repeat(run_id, len(rows))).cast(schema).to_batches()
+
+        indices = self.spark.range(len(files), numPartitions=min(len(files), parallelism(self.spark)))
+        return indices.mapInArrow(read, from_arrow_schema(schema))

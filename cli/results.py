@@ -1,0 +1,73 @@
+"""The arguments that select analysed runs, for `compare`, `plot` and `sql`."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING
+
+from roamcast.cli import spark_options
+from roamcast.cli.arguments import add_verbosity
+from roamcast.cli.errors import UserError
+
+if TYPE_CHECKING:
+    from roamcast.analysis import Results
+
+
+class SelectionArguments(argparse.Namespace):
+    paths: list[str]
+    where: list[str]
+    master: str | None
+    remote: str | None
+    quiet: bool
+    verbose: bool
+
+
+def add_selection(parser: argparse.ArgumentParser) -> None:
+    """Add the paths, --where, and the options of Spark and of verbosity."""
+    parser.add_argument(
+        "paths",
+        nargs="+",
+        metavar="PATH",
+        help="a study, a warehouse, a run directory or a folder of them; may have wildcards or start with s3://",
+    )
+    parser.add_argument(
+        "--where",
+        action="append",
+        default=[],
+        metavar="KEY=VALUE",
+        help="use only the runs with this value, such as churn.uptime=60; repeat a key to allow several values",
+    )
+    spark_options.add_arguments(parser)
+    add_verbosity(parser)
+
+
+def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
+    """Return the selected runs. Raises UserError or AnalysisError."""
+    from roamcast import analysis
+    from roamcast.analysis.stats.groups import format_value
+    from roamcast.topologies.keys import parse_value
+
+    wanted: dict[str, set[str]] = {}
+    for condition in args.where:
+        key, equals, value = condition.partition("=")
+        if not equals:
+            raise UserError(f'--where: found "{condition}"; give KEY=VALUE, such as churn.uptime=60')
+        with suppress(ValueError):  # a label needs no quotes
+            value = format_value(parse_value(value))
+        wanted.setdefault(key, set()).add(value)
+    if args.master or args.remote:
+        spark_options.check(args)
+    return analysis.load(paths, master=args.master, remote=args.remote).where(wanted)
+
+
+@contextmanager
+def analysis_errors() -> Iterator[None]:
+    """Raise an AnalysisError as a UserError."""
+    from roamcast.analysis.errors import AnalysisError
+
+    try:
+        yield
+    except AnalysisError as error:
+        raise UserError(str(error)) from None

@@ -1,0 +1,229 @@
+"""Run scenarios and studies from Python. `roamcast.analysis.api` has the results."""
+
+from __future__ import annotations
+
+import copy
+import os
+import sys
+import threading
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
+
+from roamcast import analysis, topologies
+from roamcast.emulation import runner
+from roamcast.emulation.workload.validation import WorkloadError
+from roamcast.topologies import ScenarioError, inheritance, loader
+from roamcast.topologies import study as studies
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+    from roamcast.analysis import Results
+    from roamcast.emulation.studies.engine import Progress
+    from roamcast.emulation.studies.study import SweepResults
+    from roamcast.emulation.worlds.base import Notify, Report
+
+FilePath = str | os.PathLike[str]
+
+
+class Scenario:
+    """A validated, immutable scenario. Its sections are attributes, as in `scenario.run.duration`.
+
+        Scenario("park-12", churn={"uptime": 60, "downtime": 10})
+        Scenario("my.toml", {"node.reconcile": "path"})
+        Scenario(run={"duration": 60}, hosts={"count": 10}, mobility={"area": [300, 300]})
+
+    Args:
+        base: A TOML file, or the name of a shipped scenario.
+        values: Values by dotted key, which override those of `base`. Paths are relative to the current folder.
+        **sections: The same, as one dict per section.
+
+    Raises:
+        ScenarioError: With one line per problem.
+    """
+
+    def __init__(self, base: FilePath | None = None, values: Mapping[str, Any] = {}, /, **sections: Any) -> None:
+        self._path = Path(Path(base or "scenario").name)
+        self._layers = [] if base is None else list(loader.read_layers(_locate(base)))
+        self._override({**values, **sections})
+
+    def replace(self, values: Mapping[str, Any] = {}, /, **sections: Any) -> Scenario:
+        """Return a copy with other values. Defaults that depend on them, such as `run.window`, follow."""
+        scenario = copy.copy(self)
+        scenario._override({**values, **sections})
+        return scenario
+
+    def to_toml(self) -> str:
+        """Return the scenario with all its defaults, as a file for `roamcast run`."""
+        return self._resolved.to_toml()
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in topologies.Scenario.model_fields:
+            raise AttributeError(f"a scenario has no section {name!r}")
+        return getattr(self._resolved, name)
+
+    def __repr__(self) -> str:
+        return f"<Scenario {self.run.name}: {len(self._resolved.names)} hosts, {self.run.duration:g} s>"
+
+    def _override(self, values: Mapping[str, Any]) -> None:
+        values = _plain(values)
+        self._resolved = loader.extend(self._path, self._layers, values)
+        try:
+            runner.check(self._resolved)
+        except WorkloadError as error:
+            raise ScenarioError(str(error).splitlines()) from None
+        layer = inheritance.override_layer(values, inheritance.merge_layers(self._layers), "override")
+        self._layers = [(self._path, layer), *self._layers]
+
+
+def run(
+    scenario: Scenario | FilePath,
+    out: FilePath | None = None,
+    *,
+    seeds: str | Iterable[int] | None = None,
+    allow_commands: bool = False,
+    spark: SparkSession | None = None,
+    master: str | None = None,
+    remote: str | None = None,
+) -> Results:
+    """Record a scenario and analyse it. See `analyse` for `spark`, `master` and `remote`.
+
+    Args:
+        scenario: A scenario, or its file.
+        out: The run directory to create, or with `seeds` their parent. By default, a new folder in `runs/`.
+        seeds: Simulate these seeds in parallel, such as `range(1, 11)` or `"1-10"`.
+        allow_commands: Run the scenario's host commands and topology script with your privileges.
+    """
+    resolved = _resolve(scenario)
+    if seeds is None:
+        if resolved.run.world == "sim" and spark is None:
+            start_spark(master, remote)
+        path = record(resolved, out, allow_commands=allow_commands)
+        return analysis.analyse(path, spark=spark, master=master, remote=remote)
+    from roamcast.emulation.studies import seeds as replications
+
+    if resolved.run.world != "sim":
+        raise ScenarioError([f'run.world: found "{resolved.run.world}"; parallel seeds need "sim"'])
+    numbers, folder = studies.parse_seeds(_seeds_text(seeds)), None if out is None else Path(out)
+    paths, failures = replications.run(resolved, numbers, folder, _print_progress, None, master, remote, spark)
+    failed = [f"seed {seed}: {reason}" for seed, reason in failures.items()]
+    if not paths:
+        raise analysis.AnalysisError(f"every run failed; {failed[0]}")
+    results = analysis.analyse(paths, spark=spark, master=master, remote=remote)
+    results.failed += failed
+    return results
+
+
+def record(
+    scenario: Scenario | topologies.Scenario | FilePath,
+    out: FilePath | None = None,
+    *,
+    allow_commands: bool = False,
+    virtual_time: bool = False,
+    progress: Report | None = None,
+    notify: Notify = lambda message: None,
+) -> Path:
+    """Run a scenario without analysing it, and return its run directory. This is the first half of `run`.
+
+    `virtual_time` runs a real-time world in a guest kernel. `progress` is called for each second of the run, and
+    `notify` with status messages. A run that fails after its start keeps its records.
+    """
+    resolved, world = _resolve(scenario), None
+    if not allow_commands and (resolved.topology or resolved.hosts.commands(len(resolved.names))):
+        raise ScenarioError(["the scenario starts programs; read them, and pass allow_commands=True if you trust them"])
+    if resolved.run.world != "sim":  # this import needs Linux
+        from roamcast.emulation.guest.world import choose
+
+        world = choose(resolved.run.world, virtual_time)
+    return runner.run(resolved, None if out is None else Path(out), progress, notify, world)
+
+
+def sweep(
+    study: Scenario | studies.Study | FilePath,
+    out: FilePath | None = None,
+    *,
+    grid: Mapping[str, Iterable[Any]] | None = None,
+    settings: Sequence[Mapping[str, Any]] | None = None,
+    seeds: str | Iterable[int] | None = None,
+    keep: Literal["tables", "records", "captures"] = "tables",
+    jobs: int | None = None,
+    progress: Progress | None = None,
+    spark: SparkSession | None = None,
+    master: str | None = None,
+    remote: str | None = None,
+) -> SweepResults:
+    """Simulate and analyse every setting with every seed, and return the `Results`. Finished runs are reused.
+
+    See `analyse` for `spark`, `master` and `remote`.
+
+    Args:
+        study: A study's file, or a scenario. `grid`, `settings` and `seeds` replace those of the file.
+        out: The study's folder. By default, `studies/NAME`.
+        grid: The values of each dotted key. Every combination is a setting.
+        settings: One dict of values per setting, with an optional `label`. Each runs the whole grid.
+        seeds: Such as `range(1, 11)` or `"1-10"`.
+        keep: Besides the derived tables, keep the run directories with their `records`, or also with `captures`.
+        jobs: The number of parallel runs. By default, one per processor.
+        progress: Called with the numbers of finished, planned and failed runs. By default, they go to stderr.
+
+    Raises:
+        ScenarioError: A setting is invalid. Nothing was started.
+        AnalysisError: Spark failed, or `out` cannot be used. Runs that fail are listed in `Results.failed` instead.
+    """
+    from roamcast.emulation.studies import study as sweeps
+
+    if not isinstance(study, studies.Study):
+        given = {"grid": grid, "settings": settings, "seeds": None if seeds is None else _seeds_text(seeds)}
+        tables = _plain({key: value for key, value in given.items() if value is not None})
+        if not isinstance(study, Scenario) and studies.is_study(path := _locate(study)):
+            study = studies.build(path, loader.read(path) | tables)
+        else:
+            base = study if isinstance(study, Scenario) else Scenario(study)
+            study = studies.build(base._path, tables | {"base": base._path.name}, base._layers)
+        sweeps.check(study)
+    folder = Path("studies", study.name) if out is None else Path(out)
+    outcome = sweeps.sweep(study, folder, progress or _print_progress, jobs, master, remote, spark, keep)
+    return sweeps.SweepResults(folder, outcome, spark, master, remote)
+
+
+def start_spark(master: str | None, remote: str | None) -> None:
+    """Import and start Spark in the background, during a simulation. The analysis reports any failure."""
+
+    def start() -> None:
+        from roamcast.analysis.spark.session import start_session
+
+        start_session(None, master, remote)
+
+    threading.Thread(target=start, daemon=True).start()
+
+
+def _resolve(scenario: Scenario | topologies.Scenario | FilePath) -> topologies.Scenario:
+    if isinstance(scenario, topologies.Scenario):
+        return scenario
+    return (scenario if isinstance(scenario, Scenario) else Scenario(scenario))._resolved
+
+
+def _locate(name: FilePath) -> Path:
+    shipped = Path(topologies.__file__).parent / f"{os.fspath(name)}.toml"
+    return shipped if shipped.is_file() and not Path(name).is_file() else Path(name)
+
+
+def _plain(value: Any) -> Any:
+    """Convert paths, tuples, ranges and NumPy values to the types that TOML has."""
+    if isinstance(value, Mapping):
+        return {str(key): _plain(item) for key, item in value.items()}
+    if isinstance(value, str | os.PathLike):
+        return os.fspath(value)
+    if hasattr(value, "tolist"):
+        return value.tolist()
+    return list(map(_plain, value)) if isinstance(value, Iterable) else value
+
+
+def _seeds_text(seeds: str | Iterable[int]) -> str:
+    return seeds if isinstance(seeds, str) else ",".join(map(str, seeds))
+
+
+def _print_progress(finished: int, planned: int, failed: int) -> None:
+    text = f"{finished} of {planned} runs" + (f", {failed} failed" if failed else "")
+    print(f"\r{text}", end="\n" if finished == planned else "", file=sys.stderr, flush=True)

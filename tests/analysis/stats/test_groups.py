@@ -1,0 +1,68 @@
+"""Grouping runs into settings, and means over their seeds."""
+
+import pytest
+
+from roamcast.analysis import AnalysisError, Results, load
+from roamcast.analysis.io.catalog import flatten
+from roamcast.diagnostics import Diagnostic
+from tests.analysis.support.summaries import samples, write_grid
+
+
+@pytest.mark.parametrize(
+    "first, second, labels",
+    [
+        ({"run.capture": True}, {"run.capture": False, "run.name": "other"}, [""]),
+        (
+            {"node.lease": 30, "node.strategy": "event"},
+            {"node.lease": 5, "node.strategy": "leased"},
+            ["event", "leased"],
+        ),
+        ({"mobility.speed": [1.0, 2.0]}, {"mobility.speed": [5.0, 9.0]}, ["speed=[1, 2]", "speed=[5, 9]"]),
+        (flatten({"faults": []}), flatten({"faults": [{"at": 3}]}), ["no faults", "faults"]),
+        ({"workload.log": "a" * 99}, {"workload.log": "b" * 99}, ["setting 1", "setting 2"]),
+    ],
+)
+def test_labels(first, second, labels):
+    assert list(Results(samples([1], first) + samples([1], second)).settings()) == labels
+
+
+def test_a_summary_never_mixes_settings():
+    with pytest.raises(AnalysisError, match="the runs differ in radio.range"):
+        Results(samples([1]) + samples([1], {"radio.range": 200.0})).summary()
+
+
+def test_a_repeated_seed_is_one_sample():
+    summary = Results(samples([0.5, 1.0]) + samples([0.7])).summary()
+    assert summary.estimate("ratio") == pytest.approx((0.8, 12.7062 * 0.2, 2), rel=1e-4)
+    assert "same seed" in summary.warnings[0]
+
+
+def test_delivery_averages_within_a_seed_before_the_interval(tmp_path):
+    write_grid(tmp_path)
+    row = load(tmp_path).delivery(by="churn.uptime").iloc[0]
+    assert (row.churn_uptime, row.runs, row.seeds) == (20, 6, 3)
+    assert (row.ratio, row.ratio_high) == pytest.approx((0.55, 0.55 + 4.30265 * 0.015 / 3**0.5))
+    assert len(load(tmp_path).delivery()) == 6
+
+
+def test_where_selects_by_value_and_explains_a_miss(tmp_path):
+    write_grid(tmp_path)
+    results = load(tmp_path)
+    assert len(results.where({"churn.uptime": {20, 30}}, label="new")) == 6
+    with pytest.raises(AnalysisError, match="no run has the value 5; give one of 20; 30; 60"):
+        results.where(uptime=5)
+    with pytest.raises(AnalysisError, match="did you mean churn.uptime"):
+        results.where(churn_uptim=5)
+
+
+def test_warnings_of_many_runs_are_condensed():
+    shared = Diagnostic("unused-key", "node.lease", "unused")
+    runs = [
+        samples(
+            [1], first_seed=n, diagnostics=[shared, Diagnostic("congestion", "", f"{n} drops")], version=f"0.{n % 2}"
+        )[0]
+        for n in range(100)
+    ]
+    first, second, *_, more, versions = warnings = Results(runs).warnings
+    assert len(warnings) == 6 and first == shared and second.key == "park, seed 0"
+    assert "97 more" in more.message and "different versions" in versions.message
