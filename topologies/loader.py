@@ -199,7 +199,7 @@ def read_bases(path: Path, base: object) -> list[tuple[Path, Tables]]:
             raise ScenarioError.at(child, BASE, f"more than {MAX_BASES} levels of bases", "give fewer")
         tables = read(current)
         base = tables.pop(BASE, None)
-        _make_paths_absolute(tables, current)
+        make_paths_absolute(tables, current)
         layers.append((current, tables))
         visited.append(current.resolve())
         child = current
@@ -223,7 +223,8 @@ def _resolve_base(child: Path, base: object) -> Path:
     )
 
 
-def _make_paths_absolute(tables: Tables, path: Path) -> None:
+def make_paths_absolute(tables: Tables, path: Path) -> None:
+    """Resolve the paths in `tables`, which are relative to the file `path`, in place."""
     for *sections, key in map(split_key, PATH_KEYS):
         table: object = tables
         for section in sections:

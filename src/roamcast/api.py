@@ -45,7 +45,9 @@ class Scenario:
 
     def __init__(self, base: FilePath | None = None, values: Mapping[str, Any] = {}, /, **sections: Any) -> None:
         self._path = Path(Path(base or "scenario").name)
-        self._layers = [] if base is None else list(loader.read_layers(_locate(base)))
+        self._layers = [] if base is None else loader.read_layers(_locate(base))
+        for path, tables in self._layers:
+            loader.make_paths_absolute(tables, path)
         self._override({**values, **sections})
 
     def replace(self, values: Mapping[str, Any] = {}, /, **sections: Any) -> Scenario:

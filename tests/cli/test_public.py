@@ -29,7 +29,7 @@ def test_the_public_names_are_those_of_the_node(tmp_path):
 def test_a_client_is_there_without_the_libraries_of_a_node(tmp_path):
     program = (
         "import sys; from roamcast import Client, ClientError, Received; "
-        "print({'trio', 'cbor2', 'tomllib'} & set(sys.modules))"
+        "print({'trio', 'cbor2', 'tomllib', 'roamcast.api', 'roamcast.analysis'} & set(sys.modules))"
     )
     done = subprocess.run(
         [sys.executable, "-P", "-c", program], cwd=tmp_path, env=ENVIRONMENT, capture_output=True, text=True

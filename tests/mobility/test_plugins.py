@@ -14,10 +14,9 @@ from pathlib import Path
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.analysis import AnalysisError
+from roamcast.analysis.io.provenance import provenance
 from roamcast.analysis.io.run import read
-from roamcast.analysis.stats import groups
-from roamcast.analysis.stats.seeds import samples
+from roamcast.analysis.io.warehouse import input_fingerprint
 from roamcast.emulation import runner
 from roamcast.emulation.studies import study
 from roamcast.mobility import plugins
@@ -244,9 +243,9 @@ def test_the_cache_keys_cover_the_modules_of_a_metric(site, monkeypatch):
     folder = site(PACKAGE | {"mine.py": "import my_helper\nMETRICS = []\n"})
     run = read(runner.run(topologies.load(folder / "circle.toml", SHORT), folder / "run"))
     monkeypatch.setenv("ROAMCAST_METRICS", str(folder / "mine.py"))
-    key, inputs = key_of(folder), groups.inputs(run)
+    key, inputs = key_of(folder), input_fingerprint(run)
     site({"my_helper.py": "A = 1\n"})
-    assert key_of(folder) != key and groups.inputs(run) != inputs
+    assert key_of(folder) != key and input_fingerprint(run) != inputs
 
 
 def test_runs_with_different_plugin_code_are_not_pooled(site):
@@ -255,9 +254,8 @@ def test_runs_with_different_plugin_code_are_not_pooled(site):
         folder = site(PACKAGE | {"my_helper.py": f"A = {seed}\n"})
         scenario = topologies.load(folder / "circle.toml", SHORT | {"run.seed": seed})
         runs.append(read(runner.run(scenario, folder / f"s{seed}")))
-    assert groups.unlike_parts(runs)
-    with pytest.raises(AnalysisError, match="mobility.name: found circle"):
-        samples(runs)
+    first, second = map(provenance, runs)
+    assert [key for key in first if first[key] != second[key]] == ["sha256.circle"]
 
 
 def playing(folder: Path, monkeypatch, trace: Path, tail: str = "") -> topologies.Scenario:

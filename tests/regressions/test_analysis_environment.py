@@ -10,7 +10,6 @@ import pytest
 
 from roamcast.analysis import analyse
 from roamcast.analysis.report.text import Summary
-from roamcast.analysis.stats import compare
 from tests.analysis.support.rundirs import network
 from tests.support.command import ENVIRONMENT, ROOT
 from tests.support.mounts import own_mounts
@@ -30,12 +29,12 @@ def test_case_16_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch)
     log = network(3, 15.0, 4, deadline=5.0)
     monkeypatch.chdir(tmp_path)
     log.write(Path("plain"))
-    wanted = known(analyse("plain"))
+    wanted = known(analyse("plain").summary())
     assert wanted["messages"] == 3 * 15 * 8
     for name in ["[*]{,}? %41#\\:\n\t'\"~$;&x=1né漢", "2024-05-01T10:30:00", "_under", ".dot", "-dash"]:
         path = log.write(Path(name))
-        assert known(analyse(path)) == wanted and (path / "report.html").is_file(), name
-    [found] = compare.compare(["plain"], [path])
+        assert known(analyse(path).summary()) == wanted and (path / "report.html").is_file(), name
+    [found] = analyse("plain").compare(other=analyse(path)).comparisons
     assert {row.difference.mean for row in found.rows if row.difference.mean == row.difference.mean} == {0.0}
 
 

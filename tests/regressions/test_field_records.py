@@ -20,7 +20,7 @@ from tests.support.field_logs import WALK, node_records
 )
 def test_case_01_a_host_is_down_after_a_power_cut(tmp_path, back, client, expected, down):
     path = write(power_cut(back, client), tmp_path / "run")
-    summary = analyse(path)
+    summary = analyse(path).summary()
     assert (summary["expected"], summary["delivered"], summary["ratio"], summary["node_down"]) == (
         expected,
         expected,
@@ -71,7 +71,7 @@ def test_case_03_hosts_are_those_with_records(tmp_path):
     path = write(log, tmp_path / "run")
     for node in set(range(104)) - set(ids):
         (path / "nodes" / f"{node}.jsonl").unlink()
-    summary = analyse(path)
+    summary = analyse(path).summary()
     assert ": 3 hosts, 40 s" in summary.title and summary["bytes_per_host_second"] == 120.0
     assert summary["ratio"] == 0.5 and not any("no records" in note for note in summary.notes)
     page = (path / "report.html").read_text()

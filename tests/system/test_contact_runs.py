@@ -6,17 +6,14 @@ import io
 import tomllib
 from pathlib import Path
 
-import pandas as pd
 import pytest
 from pyarrow import csv
 
 from roamcast import mobility, topologies
-from roamcast.analysis import AnalysisError
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as analysed
+from roamcast.analysis.io.provenance import provenance
 from roamcast.analysis.report import html
-from roamcast.analysis.sql import over
-from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends
 from roamcast.mobility import Trajectory
@@ -57,12 +54,12 @@ def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_
 
     found = analyse_run(analysed.read(met))
     assert len(found.moves) and found.moves["speed"].isna().all()
-    numbers = backends.run_and_analyse({"scenario": tomllib.loads(meeting.to_toml())})["numbers"]
+    params = {"scenario": tomllib.loads(meeting.to_toml()), "run_id": "a", "setting": "", "folder": None}
+    numbers = backends.run_and_analyse(params)["numbers"]
     assert numbers["delivered"] == found.numbers["delivered"] > 0
     page = html.render(found)
     assert "no positions, so there is no map" in page and '<canvas id="map"' not in page and "range 150 m" not in page
-    with pytest.raises(AnalysisError, match="a contact trace has no speeds"):
-        over._speed(found.run, pd.DataFrame())
+    assert not found.tables.read("outcomes")["speed"].drop_null()
 
 
 def test_any_part_of_a_trace_can_be_run_again_and_is_told_from_other_parts(tmp_path):
@@ -72,8 +69,7 @@ def test_any_part_of_a_trace_can_be_run_again_and_is_told_from_other_parts(tmp_p
         paths.append(path := runner.run(scenario, tmp_path / str(start)))
         assert [row["t"] for row in runs.of_kind(path, "radio_up", "radio_down")] == changes
         assert runs.contents(runs.run(path / "scenario.toml", tmp_path / f"again-{start}")) == runs.contents(path)
-    with pytest.raises(AnalysisError, match="the contacts differ"):
-        groups.must_replay_alike(list(map(analysed.read, paths)), "")
+    assert len({provenance(analysed.read(path))["sha256.contacts"] for path in paths}) == 3
 
 
 @pytest.mark.parametrize(

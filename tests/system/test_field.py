@@ -176,7 +176,7 @@ def assert_aligned(result, cards: list[Path]) -> None:
 def assert_analysed(run: Path) -> None:
     from roamcast.analysis import analyse
 
-    summary = analyse(run)
+    summary = analyse(run).summary()
     numbers = summary.numbers[0]
     assert numbers["expected"] == 0 or numbers["ratio"] > 0.9  # 8 s are less than the deadline's 10
     assert summary.correct and numbers["deliveries"] > 100

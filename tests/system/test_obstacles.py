@@ -9,10 +9,9 @@ import numpy as np
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import run as analysis_run
+from roamcast.analysis.io.provenance import provenance
 from roamcast.analysis.report.map import background
-from roamcast.analysis.stats import groups
 from roamcast.emulation import runner
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.studies import study
@@ -112,8 +111,7 @@ def test_a_run_directory_runs_again_and_draws_its_map_without_the_original_file(
     assert set(lines["0.0004° E"][:, 0]) == {445} and set(lines["0.0002° S"][:, 1]) == {-221}
     (second / "footprints").write_text("{")
     assert "the map shows no footprints" in background(analysis_run.read(second), [0, 0, 700, 400])[1][0]
-    with pytest.raises(AnalysisError, match="the obstacles differ"):
-        groups.sides([first], [second], [])
+    assert len({provenance(analysis_run.read(path))["sha256.obstacles"] for path in (first, second)}) == 2
 
 
 def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(example, tmp_path):

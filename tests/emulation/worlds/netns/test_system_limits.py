@@ -242,5 +242,5 @@ def test_a_disk_that_fills(tmp_path):
     assert {record["node"] for record in runs.of_kind(kept, "neighbor_up")} == {0, 1, 2}
     assert (
         f"the run ended after {manifest['ended']:g} s of 120 s; later events do not count"
-        in analysis.analyse(kept).notes
+        in analysis.analyse(kept).summary().notes
     )
