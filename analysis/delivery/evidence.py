@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
 
+from roamcast.analysis.delivery.congestion import Congestion, find_congestion
 from roamcast.analysis.delivery.event import REFUSALS, Event
 from roamcast.analysis.network import roaming, uptime
 from roamcast.analysis.network.forest import Forest, Hop, TreeStates
@@ -82,6 +83,7 @@ class Evidence(NamedTuple):
     withheld: Mapping[LinkEnd, tuple[float, float]]  # when a reconciler withheld subscriptions from the new link
     log_ends: Mapping[int, float]  # by host that outlived its records; -inf if it has none
     radio_overflows: Mapping[int, list[float]]  # by host: when the world reported a full transmit queue
+    congestion: Congestion
     uses_tables: bool  # whether events follow routing tables, and are not flooded
     rejections: Mapping[tuple[int, int], Rejections]  # by (receiver, sender)
     progress: Mapping[LinkEnd, LinkProgress]  # by incoming link
@@ -104,6 +106,7 @@ def collect_evidence(
         withheld=_withheld(tables),
         log_ends={} if run.treeless else log_ends,  # without beacons, a host may have nothing to record
         radio_overflows={} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict(),
+        congestion=find_congestion(records, uptime.traffic_interval(run)),
         uses_tables=not floods(run.scenario.get("node", {})),
         rejections={
             hosts: Rejections(frozenset(rows["event"]), sorted(rows["t"]))

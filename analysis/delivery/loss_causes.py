@@ -12,6 +12,7 @@ from bisect import bisect_left
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
 from roamcast.analysis.delivery.reasons import REASONS
 from roamcast.analysis.stabilization.routing import TableHop
@@ -26,6 +27,7 @@ Cause = tuple[str, str]  # the columns `reason` and `detail` of the outcomes
 
 # Causes by the reason in `event_dropped`.
 DROPS = {
+    "congestion": ("congestion", "a node dropped it from an overloaded send queue"),
     "overflow": ("overflow", "a queue on the way was full"),
     "link_lost": ("link_broke", "a link broke while it carried the event"),
     "hops": ("stale_route", "it reached the limit of hops"),
@@ -37,7 +39,11 @@ EVICTIONS = {
     "expired": "the client was away for longer than client_age",
 }
 WEAK_REASONS = ("stale_route", "radio", "unknown")  # a fault or a client's move explains these better
+QUEUEING_REASONS = ("overflow", "radio", "late", "unknown")  # can result from a backlog in a node
+TIMEOUT_REASONS = ("link_broke", "seeking", "unmerged", "stale_route")  # can also result from delayed control messages
 
+SLOW_CLIENT = "overflow", "the client read too slowly, and its node had no room for the event"
+TOO_LARGE = "overflow", "the event is too large for a broadcast"
 CLIENT_MOVED = "handoff", "the client moved before the deadline"
 BROKER_KEPT = "handoff", "its broker did not deliver it"
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
@@ -47,7 +53,6 @@ NO_CONTACT = "link_broke", "sent over a link whose radio was gone"
 
 PROPAGATION_TIME = 2.0  # s within which a new link carries its subscriptions, or is closed
 MAX_RETRY_TIME = 1.0  # s by which retransmissions can delay an event before its channel gives up
-RADIO_REPORT_INTERVAL = 1.0  # s between the world's records about its radio
 REJECTION_INTERVAL = 1.0  # s between `event_rejected` records while their rate is limited
 MIN_AIRTIME = 1e-6  # s; the resolution of records
 # A longer payload (bytes) travels in fragments, which are retransmitted even if events are not.
@@ -86,7 +91,8 @@ class LossClassifier:
         elif cause is None:
             cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
             cause = self._moved(host, remaining, cause) or cause
-        reason, detail = self._corrupted(client, remaining, cause) or cause
+        cause = self._corrupted(client, remaining, cause) or cause
+        reason, detail = self._congested(host, bound, remaining[:1] or path or [], cause) or cause
         return (reason, detail, remaining[0].near, remaining[0].far) if remaining else (reason, detail, None, None)
 
     # Rules for all protocols
@@ -99,7 +105,7 @@ class LossClassifier:
             how = "by a replay, a recovery or a handoff" if recovered else "in its publisher's order"
             return "late", f"delivered after the deadline, {how}"
         if client in self._trace.slow_clients:
-            return "overflow", "the client read too slowly, and its node had no room for the event"
+            return SLOW_CLIENT
         if source_down and self._only_at_source and not self._trace.queued and not self._config.treeless:
             return "node_down", "the publisher's host went down before anything took the event over"
         return None
@@ -145,12 +151,42 @@ class LossClassifier:
         at = seen.get(hops[0].node, min(seen.values()))
         return ("corrupted", REASONS["corrupted"]) if missing.blocks(self._filters, hops, at) else None
 
+    def _congested(self, host: int, bound: float | None, hops: list[Hop], cause: Cause) -> Cause | None:
+        """Override a `cause` that is a symptom of congestion, unless movement or a crash explains it.
+
+        `hops` is the hop at which the event ended, or the whole path of a late event, or empty if there was no path.
+        """
+        (reason, detail), trace, start = cause, self._trace, self._event.published
+        if reason not in QUEUEING_REASONS + TIMEOUT_REASONS or cause in (SLOW_CLIENT, TOO_LARGE):
+            return None
+        if self._config.radio_known and bound != start:
+            return None
+        drops = [trace.dropped[near, link] for near, _, link in hops if (near, link) in trace.dropped]
+        if drops:
+            end = min(min(drops)[0], self._deadline)
+        elif reason == "late" or (hops and self._config.retransmits and reason in QUEUEING_REASONS):
+            end = self._deadline  # the event was still in transit
+        else:
+            end = trace.seen.get(hops[0].near, start) if hops else start
+        if any(self._out_of_range(near, far, end) or not self._was_up(far, start, end) for near, far, _ in hops):
+            return None
+        if any(dropped_for == "congestion" for _, dropped_for in drops):
+            return DROPS["congestion"]
+        hosts = {node for hop in hops for node in hop[:2]} or {self._event.source, host}
+        radios, nodes = self._evidence.congestion
+        if radios.overlap(hosts, start, end):
+            return "congestion", f"the channel was full: {detail}"
+        # A node's queue also grows behind a dead link, so it is no evidence about the tree.
+        if reason in QUEUEING_REASONS and nodes.overlap((hop.near for hop in hops), start, end):
+            return "congestion", f"a node had a backlog: {detail}"
+        return None
+
     # Flooding
 
     def _in_flood(self) -> Cause:
         source, published = self._event.source, self._event.published
         if self._trace.refused:
-            return "overflow", "the event is too large for a broadcast"
+            return TOO_LARGE
         if self._only_at_source and self._radio_overflowed(source, published):
             return "overflow", "the publisher's radio had a full queue"
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
@@ -209,8 +245,12 @@ class LossClassifier:
         near, far, link = remaining[0]
         queued = self._trace.queued.get((near, link))
         dropped, reason = self._trace.dropped.get((near, link), (math.nan, ""))
-        if reason == "link_lost" and not self._was_up(far, dropped if queued is None else queued, dropped):
+        if reason in ("link_lost", "congestion") and not self._was_up(
+            far, dropped if queued is None else queued, dropped
+        ):
             return NEXT_HOST_DOWN
+        if reason == "congestion" and self._out_of_range(near, far, dropped):
+            return NO_CONTACT
         if reason in DROPS:
             return DROPS[reason]
         if self._records_missing({near, far}, self._deadline):

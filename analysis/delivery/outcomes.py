@@ -23,7 +23,7 @@ from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.network.roaming import AssociationIndex
 from roamcast.analysis.network.timeline import round_time
-from roamcast.analysis.quality.unrecorded import Numbered
+from roamcast.analysis.quality.unrecorded import SequenceCounts
 
 if TYPE_CHECKING:
     from roamcast.mobility import Trajectory
@@ -46,7 +46,7 @@ class EventTotals:
 
     counts: Counter[str] = field(default_factory=Counter)
     safety: SafetyLog = field(default_factory=SafetyLog)
-    sequences: dict[tuple[int, int], Numbered] = field(default_factory=dict)  # by source and epoch
+    sequences: dict[tuple[int, int], SequenceCounts] = field(default_factory=dict)  # by source and epoch
     # By row of `roaming.attachments`: the first delivery (s, or inf) and the number of duplicates.
     attachments: dict[int, tuple[float, int]] = field(default_factory=dict)
     error_times: set[float] = field(default_factory=set)  # s: unwanted deliveries, and publications lost to corruption
@@ -65,7 +65,7 @@ class EventTotals:
                 total.add_arrivals(row, first, duplicates)
         return total
 
-    def add_sequence(self, incarnation: tuple[int, int], sequence: Numbered) -> None:
+    def add_sequence(self, incarnation: tuple[int, int], sequence: SequenceCounts) -> None:
         previous = self.sequences.get(incarnation)
         self.sequences[incarnation] = sequence if previous is None else previous.plus(sequence)
 
@@ -190,7 +190,7 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
 
     if not REFUSALS.issuperset(event.kinds):
         beyond = event.sequence > state.publications.last.get(event.incarnation, 0)
-        sequence = Numbered(
+        sequence = SequenceCounts(
             event.sequence, min(publications, 1), int(bool(event.deliveries) and not publications), int(beyond)
         )
         totals.add_sequence((event.source, event.epoch), sequence)

@@ -9,6 +9,7 @@ REASONS = {
     "unmerged": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
     "corrupted": "an injected fault had removed its route from a table on the way",
+    "congestion": "the channel was overloaded, so queues dropped or delayed the event, or working links timed out",
     "overflow": "a queue on the way was full, or the client read too slowly",
     "radio": "sent over a link and not received",
     "node_down": "the host holding the event went down, or the next host on its route was down",

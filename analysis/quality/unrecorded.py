@@ -1,11 +1,7 @@
-"""Publications that are known to have been made and are in no record: their numbers are missing.
+"""Publications whose records were lost, as in a power cut. They show as gaps in the sequence numbers.
 
-A life numbers its events from one, without a gap. What is missing below the highest number that any record names was
-published, and its record lost: with the last records before a power cut, on a full disk, with a file. No pair of such
-an event can be expected, since what it said is not known, so the delivery ratio leaves them out; how many there are is
-told. What was published after the highest number and came to nobody leaves no sign at all.
-
-A number above all that the publisher recorded may be forged. One that is far too high is not believed.
+Each incarnation of a node numbers its events from one. The delivery ratio leaves out unrecorded events, because their
+attributes are unknown. Events after the highest number in any record cannot be detected.
 """
 
 from __future__ import annotations
@@ -15,31 +11,33 @@ from typing import NamedTuple
 
 import pandas as pd
 
-SPARSEST = 1000  # numbers past a life's own records that one event seen there vouches for
+MAX_PLAUSIBLE_GAP = 1000  # numbers per event seen after the publisher's last record; a larger jump is spurious
 
 
-class Numbered(NamedTuple):
-    """What records tell of the events of one life."""
+class SequenceCounts(NamedTuple):
+    """The events of one incarnation."""
 
-    highest: int = 0  # number that any names
-    published: int = 0  # events whose publication is on record
-    delivered: int = 0  # others that came to some client
-    beyond: int = 0  # events with a higher number than any publication on record
+    highest: int = 0  # sequence number in any record
+    published: int = 0  # events with a publication record
+    delivered: int = 0  # events without one that reached a client
+    beyond: int = 0  # events numbered above the last publication record
 
-    def plus(self, other: Numbered) -> Numbered:
-        return Numbered(max(self.highest, other.highest), *(a + b for a, b in zip(self[1:], other[1:], strict=True)))
+    def plus(self, other: SequenceCounts) -> SequenceCounts:
+        """Combine the counts of two disjoint sets of events."""
+        sums = (a + b for a, b in zip(self[1:], other[1:], strict=True))
+        return SequenceCounts(max(self.highest, other.highest), *sums)
 
 
-def unrecorded(lives: Mapping[tuple[int, int], Numbered], own: Mapping[str, int]) -> pd.DataFrame:
-    """A row a life that lacks any: `source`, `epoch`, `missing`; how many of them were `delivered` to some client, and
-    are known by `hearsay`; and the highest number if it is `doubted`, else 0.
+def unrecorded(sequences: Mapping[tuple[int, int], SequenceCounts], last_recorded: Mapping[str, int]) -> pd.DataFrame:
+    """Return `source`, `epoch`, `missing` and `delivered` for each incarnation with unrecorded publications.
 
-    lives: by (source, epoch). own: "source.epoch" -> the highest number of a publication on record."""
+    `sequences` is keyed by (source, epoch). `last_recorded` maps "source.epoch" to the last recorded number.
+    """
     rows = []
-    for (source, epoch), life in sorted(lives.items()):
-        last = own.get(f"{source}.{epoch}", 0)
-        doubted = life.highest - last > SPARSEST * life.beyond
-        hearsay = life.beyond if doubted else life.highest - last
-        if (missing := last - life.published + hearsay) > 0:
-            rows.append((source, epoch, missing, life.delivered, hearsay, life.highest * doubted))
-    return pd.DataFrame(rows, columns=["source", "epoch", "missing", "delivered", "hearsay", "doubted"])
+    for (source, epoch), counts in sorted(sequences.items()):
+        last = last_recorded.get(f"{source}.{epoch}", 0)
+        is_plausible = counts.highest - last <= MAX_PLAUSIBLE_GAP * counts.beyond
+        total = counts.highest if is_plausible else last + counts.beyond
+        if total > counts.published:
+            rows.append((source, epoch, total - counts.published, counts.delivered))
+    return pd.DataFrame(rows, columns=["source", "epoch", "missing", "delivered"])

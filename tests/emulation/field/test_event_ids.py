@@ -123,18 +123,12 @@ def test_an_event_with_the_id_of_another_is_reported_and_does_not_pass_for_it(tm
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(
-    ("event", "missing", "doubted"), [("1.100.63", 3, False), ("1.100.4000000000", 1, True), ("1.7.5000", 1, True)]
-)
-def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing, doubted):
+@pytest.mark.parametrize(("event", "missing"), [("1.100.63", 3), ("1.100.4000000000", 1), ("1.7.5000", 1)])
+def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing):
     notes(tmp_path, n0=with_delivery(63.5, event, 63.0), n1=node_records(1, 0)[:-1])
     result = analyse_run(runs.read(tmp_path / "run"))
     output = "\n".join(result.notes)
-    assert (
-        result.numbers["unrecorded"] == missing
-        and f"{missing} are inferred from numbers that only other hosts" in output
-    )
-    assert (f"and may be forged ({event})" in output) == doubted
+    assert result.numbers["unrecorded"] == missing and f"{missing} publications are not on record" in output
 
 
 def on_the_way(folder, claimed) -> tuple[str, list[dict], RunResult]:

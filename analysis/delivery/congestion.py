@@ -1,0 +1,56 @@
+"""The periods in which each host was congested, as evidence for the loss cause `congestion`."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, NamedTuple
+
+import pandas as pd
+
+if TYPE_CHECKING:
+    from roamcast.analysis.io.ingest import Ingest
+
+RADIO_REPORT_INTERVAL = 1.0  # s between the world's records about its radio
+# Retries to a neighbor that has left also make frames wait, so a wait counts only while the channel is this busy.
+MIN_LOAD = 0.7
+MIN_NODE_DELAY = 0.5  # s in a node's send queue
+
+
+class Periods:
+    """Periods of `length` seconds that end at the times `t` of the given records, by `host`."""
+
+    def __init__(self, records: list[pd.DataFrame], length: float) -> None:
+        self._length = length
+        self._ends: dict[int, list[float]] = {}
+        for host, t in sorted(row for rows in records for row in zip(rows["host"], rows["t"], strict=True)):
+            self._ends.setdefault(host, []).append(t)
+
+    def overlap(self, hosts: Iterable[int], start: float, end: float) -> bool:
+        """Return whether one of the hosts has a period between `start` and `end` (s)."""
+        for host in hosts:
+            ends = self._ends.get(host, [])
+            index = bisect_left(ends, start)
+            if index < len(ends) and ends[index] - self._length <= end:
+                return True
+        return False
+
+
+class Congestion(NamedTuple):
+    """Both are empty for runs of versions without load records, so that their outcomes stay the same."""
+
+    radios: Periods  # the transmit queue overflowed, or frames waited for a busy channel
+    nodes: Periods  # events waited long in the node's send queues, or were dropped there
+
+
+def find_congestion(records: Ingest, traffic_interval: float) -> Congestion:
+    """Index the congested periods of a run whose nodes report every `traffic_interval` seconds."""
+    load, overflows, queueing = records.tables["radio_load"], records.sums["radio_overflow"], records.sums["queueing"]
+    busy = load[load["load_max"] >= MIN_LOAD].rename(columns={"congested": "host"})
+    radios, nodes = [busy.explode("host").dropna(subset="host")], []
+    if len(load) and len(overflows):
+        radios.append(overflows)
+    if len(queueing):
+        backlogged = (queueing["max_delay"] >= MIN_NODE_DELAY) | (queueing["dropped"] > 0)
+        nodes.append(queueing[backlogged].rename(columns={"node": "host"}))
+    return Congestion(Periods(radios, RADIO_REPORT_INTERVAL), Periods(nodes, traffic_interval))

@@ -1,0 +1,71 @@
+"""Congestion as a loss cause."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from tests.analysis.support.rundirs import Log
+
+# The fate of the event, the evidence, and the expected cause. Each case has its own pair of hosts and its own time.
+CASES = [
+    ("link_lost", "busy", "congestion"),
+    ("link_lost", "radio_overflow", "congestion"),
+    ("link_lost", "busy moved", "link_broke"),
+    ("link_lost", "idle", "link_broke"),
+    ("link_lost", "elsewhere", "link_broke"),
+    ("link_lost", "afterwards", "link_broke"),
+    ("link_lost", "queueing", "link_broke"),
+    ("congestion", "", "congestion"),
+    ("congestion", "moved", "link_broke"),
+    ("congestion late", "", "congestion"),
+    ("overflow", "queueing", "congestion"),
+    ("overflow", "", "overflow"),
+    ("in_transit", "afterwards", "congestion"),
+    ("in_transit", "", "radio"),
+    ("late", "queueing", "congestion"),
+    ("late", "", "late"),
+    ("split", "busy", "congestion"),
+    ("split", "afterwards", "unmerged"),
+]
+
+
+def classify(path, cases) -> list[str]:
+    log = Log(2 * len(cases), 10.0 * len(cases) + 10, deadline=5.0)
+    log.up(*range(log.hosts))
+    for index, (fate, evidence, _) in enumerate(cases):
+        near, far, t, event = 2 * index, 2 * index + 1, 10.0 * index + 5.5, f"{2 * index}.1.1"
+        log.contact(near, far, 0.0, t + 0.1 if "moved" in evidence else None)
+        log.subscribe(far, 0.0, "app", [("case", "=", [index])], f"{index:016x}")
+        log.publish(near, t, event, {"case": index})
+        if fate != "split":
+            link = log.link(near, far, 1.0, t + 1 if fate == "link_lost" else None)
+            log.add(near, t, "forwarded", event=event, to=[link], **{"from": None})
+        if (reason := fate.split()[0]) in ("link_lost", "congestion", "overflow"):
+            log.add(near, t + 1, "event_dropped", event=event, link=link, reason=reason)
+        if "late" in fate:
+            log.deliver(far, t + 6, event, 1, t)
+        reports = {
+            "busy": (0.5, 1.0, near),
+            "idle": (0.5, 0.1, near),
+            "elsewhere": (0.5, 1.0, 0),
+            "afterwards": (3.5, 1.0, near),
+        }
+        if report := reports.get(evidence.partition(" ")[0]):
+            delay, load, host = report
+            waits = {"wait_mean": 0.1, "wait_max": 0.2, "queued_max": 9}
+            log.add(-1, t + delay, "radio_load", load_mean=load, load_max=load, congested=[host], **waits)
+        elif evidence == "radio_overflow":
+            log.add(-1, t + 0.5, "radio_overflow", host=near, frames=3)
+        elif evidence == "queueing":
+            log.add(near, t + 0.5, "queueing", events=5, mean_delay=1.0, max_delay=2.0, queued=3, dropped=0)
+    return analyse_run(log.write(path / "run")).tables.read("outcomes").sort_by("published")["reason"].to_pylist()
+
+
+def test_causes(tmp_path):
+    assert [(*case[:2], cause) for case, cause in zip(CASES, classify(tmp_path, CASES), strict=True)] == CASES
+
+
+@pytest.mark.extended
+def test_runs_without_load_records_keep_their_causes(tmp_path):
+    assert classify(tmp_path, [("link_lost", "radio_overflow", "")]) == ["link_broke"]
