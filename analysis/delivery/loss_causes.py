@@ -172,7 +172,9 @@ class LossClassifier:
             return None
         if any(dropped_for == "congestion" for _, dropped_for in drops):
             return DROPS["congestion"]
-        hosts = {node for hop in hops for node in hop[:2]} or {self._event.source, host}
+        hosts = {node for hop in hops for node in hop[:2]} or self._evidence.forest.fragments(
+            self._event.source, host, start
+        )
         radios, nodes = self._evidence.congestion
         if radios.overlap(hosts, start, end):
             return "congestion", f"the channel was full: {detail}"

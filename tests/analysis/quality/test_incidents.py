@@ -1,20 +1,21 @@
-"""What went wrong in a run stands in the report and below the table; how it ended is a banner."""
+"""Warnings about recorded incidents."""
 
 from __future__ import annotations
 
-import re
+from html import unescape
 
 import pytest
 
-from roamcast.analysis import analyse
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.report import html
+from roamcast.analysis.report.text import Summary
+from roamcast.diagnostics import Diagnostic
 from tests.analysis.support.rundirs import Log
-
-pytestmark = pytest.mark.extended
 
 
 @pytest.fixture(scope="module")
-def troubled(tmp_path_factory, spark):
-    log = Log(4, 30.0, deadline=5.0)
+def result(tmp_path_factory):
+    log = Log(4, 30.0, deadline=5.0, ignore_warnings=["nothing-expected", "missing-records"])
     log.up(*range(4))
     for t in (3.0, 4.0, 5.0):
         log.add(0, t, "identity_conflict", other=2, epochs=[1, 7])
@@ -45,90 +46,44 @@ def troubled(tmp_path_factory, spark):
     log.add(2, 16.4, "records_thinned", records=900)
     log.add(1, 17.0, "slow_sync", seconds=1.74)
     log.manifest = {"outcome": "disk_full", "ended": 20.0, "reason": "no space left for nodes/2.jsonl"}
-    path = log.write(tmp_path_factory.mktemp("troubled") / "run")
-    return analyse(path), (path / "report.html").read_text()
+    return analyse_run(log.write(tmp_path_factory.mktemp("incidents") / "run"))
 
 
-NOTES = [
-    "two running nodes used one identity: h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)",
-    "host h0 gave up a link once because of forged messages: events may have been lost on it without a "
-    "record; use a group key",
-    "host h0 kept missing unicasts of host h1, or got them late, while broadcasts arrived: the radio was overloaded or "
-    "weak, or somebody diverted them by forged ARP or neighbor discovery; the nodes cannot tell which",
-    "host h0 dropped events without a valid signature: unknown_signer (1); unless they were forged, give all nodes the "
-    "same roster; the messages that brought them count as misrouted",
-    "nodes reached a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "
-    "neighbors (limit 64; once at host h1)",
-    "host h2 reached the rate at which a node repeats flooded events, 200 a second: events went no further, "
-    "so delivery, latency and traffic are not those of unlimited flooding, and such losses count as `radio`; "
-    "raise node.flood_rate",
-    "full channel queues refused 3 messages at hosts h1, h2: EVENT (2), SUB (1)",
-    "full transmit queues of radios dropped 42 frames of host h3",
-    "host h3 had neighbors with a different node.lease, so events may have been lost",
-    "host h3 saw paths of up to 3 hops, more than node.diameter, so the stabilization time was not guaranteed; raise "
-    "node.diameter",
-    "interfaces changed: gone once at host h2",
-    "1,200 records could not be written at host h3, and are missing; the disk was full, or deliveries, past changes "
-    "of the tree or samples for the clocks gave way to publications within `disk`",
-    "host h2 left out records that came too fast, as in an attack: refused (60,000)",
-    "host h2 removed 900 cheap records from before 16 s to stay within `disk`: deliveries are kept, but the traffic "
-    "is too low, and misrouted events, the normalized cost and the reasons for losses are unreliable; repairs, moves, "
-    "exchanges and warnings of that time are missing",
-    "the disk took up to 1.7 s to sync at host h1: a power cut may have lost as much",
+WARNINGS = [
+    ("incomplete-run", "no space left"),
+    ("incomplete-run", "after 20 s of 30 s"),
+    ("duplicate-identity", "h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)"),
+    ("forged-messages", "host h0 gave up a link once"),
+    ("rejected-events", "unknown_signer (1)"),
+    ("limit-reached", "to be flooded (limit 1150; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
+    ("limit-reached", "200 a second"),
+    ("congestion", "3 messages at hosts h1, h2: EVENT (2), SUB (1)"),
+    ("congestion", "42 frames of host h3"),
+    ("missing-unicasts", "host h0 kept missing unicasts of host h1"),
+    ("settings-mismatch", "host h3 had neighbors with a different node.lease"),
+    ("limit-reached", "host h3 saw paths of up to 3 hops"),
+    ("interface-changed", "changed: gone once at host h2 ["),
+    ("dropped-records", "1,200 records could not be written at host h3"),
+    ("dropped-records", "refused (60,000)"),
+    ("dropped-records", "host h2 removed 900 low-priority records from before 16 s"),
+    ("slow-disk", "1.7 s to sync at host h1"),
 ]
 
 
-@pytest.mark.parametrize("note", NOTES)
-def test_trouble_is_told_in_the_table_and_in_the_report(troubled, note):
-    summary, report = troubled
-    assert f"warning: {note}" in summary.table().splitlines()
-    assert f"<li>{note}</li>" in report
+def test_each_incident_has_one_warning(result):
+    for warning, (code, text) in zip(result.diagnostics, WARNINGS, strict=True):
+        assert (warning.code, warning.level) == (code, "warning") and text in str(warning)
+        assert warning.format() in Summary.of_run(result).table(brief=True)
+    assert list(map(Diagnostic.from_dict, result.tables.read("warnings").to_pylist())) == result.diagnostics
 
 
-def banner(report: str) -> tuple[str, str]:
-    found = re.search(r'<div class="banner (\w+)" id="outcome"><strong>(.*?)</strong>', report)
-    return found[1], found[2]
+def test_normal_protocol_events_are_metrics(result):
+    assert (result.numbers["links_abandoned"], result.numbers["tables_repaired"]) == (1, 2)
 
 
-def test_a_full_disk_is_a_red_banner(troubled):
-    assert banner(troubled[1]) == (
-        "bad",
-        "The disk filled up and the run stopped; records of the last seconds may be "
-        "missing. (no space left for nodes/2.jsonl)",
-    )
-    assert "the run ended after 20 s of 30 s" in troubled[1]
-    assert re.search(r"\.bad\s*\{[^}]*var\(--bad\)", troubled[1]), "the class has a color of its own"
-
-
-@pytest.mark.parametrize(
-    "outcome, kind, said",
-    [
-        ("interrupted", "bad", "The run was interrupted; the analysis covers what it had recorded by then."),
-        ("complete", "good", "The run completed."),
-    ],
-)
-def test_an_interrupted_run_is_red_and_a_whole_one_is_not(spark, tmp_path, outcome, kind, said):
-    log = Log(2, 30.0, deadline=5.0)
-    log.up(0, 1)
-    log.manifest = {"outcome": outcome, "ended": 30.0 if outcome == "complete" else 12.0, "reason": None}
-    path = log.write(tmp_path / "run")
-    summary = analyse(path)
-    report = (path / "report.html").read_text()
-    assert banner(report) == (kind, said)
-    expected = ("nothing was expected", "the run ended after", "2 hosts that left records did not report their traffic")
-    assert [
-        line
-        for line in summary.table().splitlines()
-        if line.startswith("warning: ") and not line.removeprefix("warning: ").startswith(expected)
-    ] == []
-
-
-def test_normal_protocol_events_are_metrics(troubled):
-    summary, _ = troubled
-    assert (summary["links_abandoned"], summary["tables_repaired"]) == (1, 2)
-    assert not [note for note in summary.notes if "lost link" in note or "digest" in note]
-
-
-def test_the_report_leads_with_results(troubled):
-    parts = ('class="cards"', 'id="outcome"', 'id="warnings"', "<h2>Delivery", 'id="map-title"')
-    assert sorted(parts, key=troubled[1].index) == list(parts)
+@pytest.mark.extended
+def test_the_report_shows_the_warnings_after_the_headline_numbers(result):
+    page = html.render(result)
+    assert all(f"<li>{warning}</li>" in unescape(page) for warning in result.diagnostics)
+    parts = ['class="cards"', 'bad" id="outcome"><strong>The disk filled up', 'id="warnings"', "<h2>Delivery"]
+    assert sorted(parts, key=page.index) == parts

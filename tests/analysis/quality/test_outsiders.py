@@ -6,9 +6,10 @@ import math
 
 import pytest
 
-from roamcast.analysis import analyse
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
-from roamcast.analysis.quality.outsiders import outsiders, stored
+from roamcast.analysis.quality.outsiders import outsiders
+from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log
 
 
@@ -28,29 +29,28 @@ def chain(hosts: int, linked: bool = True) -> Log:
     return log
 
 
-def without(host: int, log: Log, folder, **own):
-    log.scenario["hosts"][str(host)] = own
+def without(host: int, log: Log, folder, **settings):
+    log.scenario["hosts"][str(host)] = settings
     (log.write(folder) / "nodes" / f"{host}.jsonl").unlink()
     return folder
 
 
 @pytest.mark.extended
-def test_a_host_without_a_node_is_in_no_tree(spark, tmp_path):
-    summary = analyse(without(3, chain(4), tmp_path / "run", node=False))
+def test_a_host_without_a_node_is_in_no_tree(tmp_path):
+    summary = Summary.of_run(analyse_run(without(3, chain(4), tmp_path / "run", node=False)))
     assert (summary["tree_share"], summary["ratio"]) == (1, 1)
     assert any("hosts that run no node (h3)" in note for note in summary.notes)
 
 
 @pytest.mark.extended
-def test_a_host_without_a_node_carries_no_event(spark, tmp_path):
-    summary = analyse(without(1, chain(3, linked=False), tmp_path / "run", node=False))
+def test_a_host_without_a_node_carries_no_event(tmp_path):
+    summary = Summary.of_run(analyse_run(without(1, chain(3, linked=False), tmp_path / "run", node=False)))
     assert (summary["expected"], summary["bound"]) == (1, 0)
-    assert stored(read(tmp_path / "run")).bystanders == {1}
 
 
 @pytest.mark.extended
-def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(spark, tmp_path):
-    summary = analyse(without(1, chain(3), tmp_path / "run", interface="eth1"))
+def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(tmp_path):
+    summary = Summary.of_run(analyse_run(without(1, chain(3), tmp_path / "run", interface="eth1")))
     assert summary["misrouted_share"] == 0 and math.isnan(summary["tree_share"])
     assert any("brokers without records (h1)" in note for note in summary.notes)
 
@@ -65,20 +65,20 @@ def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(spark, tmp
         ({}, [], [], "brokers"),  # its file is lost
     ],
 )
-def test_what_a_host_without_records_is(tmp_path, own, linked, attached, kind):
-    found = outsiders(read(without(1, chain(3), tmp_path / "run", **own)), [0, 2], linked, attached)
-    assert {name: hosts for name, hosts in found._asdict().items() if hosts} == {kind: {1}}
+def test_classification(tmp_path, settings, linked, attached, kind):
+    classes = outsiders(read(without(1, chain(3), tmp_path / "run", **settings)), [0, 2], linked, attached)
+    assert {name: hosts for name, hosts in classes._asdict().items() if hosts} == {kind: {1}}
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("empty", [False, True])
-def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(spark, tmp_path, empty):
+def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(tmp_path, empty):
     log = chain(4)
     log.lines[2] = [line for line in log.lines[2] if line[1]["kind"] != "delivered"]
     log.add(2, 1.0, "session_opened", device=3, epoch=1, turn=1, resumed=False, holders=[])
     run = without(3, log, tmp_path / "run", node=False)
     if empty:
         (run / "nodes" / "3.jsonl").touch()
-    summary = analyse(run)
+    summary = Summary.of_run(analyse_run(run))
     assert summary["misrouted_share"] == 0 and summary["tree_share"] == 1
     assert any("towards nodes without records (h3)" in note for note in summary.notes)

@@ -116,3 +116,12 @@ def test_field_losses_may_mean_that_hosts_were_out_of_range(tmp_path, world, nod
     text = html.render(analyse_run(log.write(tmp_path / "run")))
     assert bool(re.search(f"`{reason}`[^<]* may only mean that hosts were out of range", text)) == (world == "field")
     assert world != "field" or "a radio path connected the two" not in text
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("outcome", "style"), [("interrupted", "bad"), ("complete", "good")])
+def test_the_banner_shows_the_outcome(tmp_path, outcome, style):
+    log = Log(2, 30.0)
+    log.up(0, 1)
+    log.manifest["outcome"] = outcome
+    assert f'"banner {style}" id="outcome"' in html.render(analyse_run(log.write(tmp_path / "run")))

@@ -366,7 +366,7 @@ INJECTIONS = {
     "hops": Injection("stale_route", hops, "limit of hops", real=False, limit=2),
     "corrupted": Injection("corrupted", corrupted),
     "full channel": Injection("overflow", full_channel, "a queue on the way was full"),
-    "full radio": Injection("overflow", full_radio, "the radio's queue was full", real=False),
+    "full radio": Injection("congestion", full_radio, "the radio's queue was full", real=False),
     "too large": Injection("overflow", too_large, "too large for a broadcast"),
     "bad radio": Injection("radio", bad_radio, "sent once over a link", real=False),
     "bad broadcasts": Injection("radio", bad_broadcasts, "no broadcast came through"),

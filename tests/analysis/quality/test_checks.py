@@ -1,18 +1,24 @@
-"""Numbers that follow the rules, but mislead because of how a walk's programs and nodes come and go."""
+"""Diagnostics about deliveries, order and clocks."""
 
 from __future__ import annotations
 
 import pytest
 
+from roamcast import topologies
 from roamcast.analysis.delivery.ordering import Step, check
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.quality.checks import check_order
+from roamcast.analysis.quality.run_files import check_clocks
+from roamcast.emulation import runner
+from roamcast.emulation.studies.backends import Measure
 from tests.analysis.support.rundirs import Log
 
 
 def notes(log: Log, tmp_path, word: str) -> list[str]:
-    return [note for note in analyse_run(runs.read(log.write(tmp_path / "run"))).notes if word in note]
+    return [
+        note.message for note in analyse_run(runs.read(log.write(tmp_path / "run"))).diagnostics if word in note.message
+    ]
 
 
 @pytest.mark.extended
@@ -28,8 +34,8 @@ def test_brief_subscriptions_get_a_note_if_they_would_change_the_ratio(tmp_path,
             log.deliver(1, 5.1, "0.1.1", 1, 5.0, client)
         if client != "a":
             log.add(1, 6.0, "unsubscribed", client=client, filter="*", hash="*")
-    said = notes(log, tmp_path, "3 pairs do not count")
-    assert [note.rpartition(" be ")[2] for note in said] == ([f"{ratio}.0 %"] if ratio else [])
+    messages = notes(log, tmp_path, "3 pairs do not count")
+    assert [note.rpartition(" be ")[2] for note in messages] == ([f"{ratio}.0 %"] if ratio else [])
 
 
 @pytest.mark.extended
@@ -68,3 +74,27 @@ def test_a_client_that_left_and_came_back_is_served_only_by_the_deadline(tmp_pat
     log.subscribe(1, 14.0, "b", [], "*")
     log.deliver(1, delivered, "0.1.1", 1, 5.0, "b")
     assert [note.rpartition(" be ")[2] for note in notes(log, tmp_path, "not count")] == ratios
+
+
+def test_clock_errors_add_up():
+    errors = {0: 0.0, 1: 0.002, 2: 0.003, 3: None}
+    accuracy, unaligned = check_clocks([{"node": node, "by": "neighbors", "wrong": errors[node]} for node in errors])
+    assert accuracy.level == "info" and "agree to 5.0 ms" in accuracy.message
+    assert unaligned.level == "warning" and "nodes 3 could not be aligned" in unaligned.message
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("value", "code"), [(2, "nothing-expected"), (1, "congestion")])
+def test_measuring_gives_the_warnings_of_the_analysis(tmp_path, value, code):
+    burst = {"hosts": [0], "at": 10, "until": 10.1, "every": 0.001, "event": {"a": value}, "payload": 3000}
+    scenario = topologies.build(
+        {
+            "run": {"duration": 15, "warm_up": 5, "grace": 1, "deadline": 2, "capture": False},
+            "mobility": {"model": "static", "positions": [[0, 0], [100, 0]]},
+            "node": {"channel_queue": 4096},
+            "workload": {"subscribe": [{"hosts": [1], "filter": "a = 1"}], "publish": [burst]},
+        }
+    )
+    diagnostics = analyse_run(runner.run(scenario, tmp_path / "run")).diagnostics
+    assert Measure().run(scenario, runner.warnings(scenario))["notes"] == list(map(str, diagnostics))
+    assert code in {diagnostic.code for diagnostic in diagnostics}
