@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from tests.analysis.report.test_outputs import ROOT, as_installed, poisoned
 from tests.support.command import ENVIRONMENT, here
 from tests.support.study import STUDY, write_study
+from tests.system.test_module_shadowing import ROOT, as_installed, poisoned
 
 SWEEP = "sweep", "mine.toml"
 

@@ -1,0 +1,106 @@
+"""Python files in the working directory are never imported, not even by Spark's workers."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.analysis.support.rundirs import network
+from tests.support.command import ENVIRONMENT
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+OTHERS = (
+    "numpy",
+    "pandas",
+    "pyspark",
+    "pyarrow",
+    "scipy",
+    "scapy",
+    "cloudpickle",
+    "py4j",
+    "cbor2",
+    "trio",
+    "pydantic",
+    "tomli_w",
+    "jinja2",
+    "matplotlib",
+    "sitecustomize",
+    "usercustomize",
+    "analysis",
+    "cli",
+    "node",
+    "mobility",
+    "emulation",
+    "topologies",
+)
+
+
+def poisoned(folder: Path, marker: Path) -> Path:
+    """`folder` with a file by the name of every module that may be asked for; each says in `marker` that it ran."""
+    for name in sorted({*sys.stdlib_module_names, *OTHERS} - {"builtins", "sys"}):
+        (folder / f"{name}.py").write_text(f"open({str(marker)!r}, 'a').write({name!r} + ' ')\n")
+    return folder
+
+
+def as_installed(folder: Path) -> list[str]:
+    """The command as `pip install` makes it, a script that Python starts without -P."""
+    script = folder / "roamcast"
+    script.write_text(
+        "import sys\nfrom roamcast.cli.main import main\nif __name__ == '__main__':\n    sys.exit(main())\n"
+    )
+    return [sys.executable, str(script)]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("way", ["launcher", "pip"])
+def test_no_file_of_a_run_directory_runs(tmp_path, way):
+    """`analyse` and `compare`, whose Spark starts further Pythons, in the run directory itself."""
+    marker, elsewhere = tmp_path / "ran", tmp_path / "bin"
+    elsewhere.mkdir()
+    run = poisoned(network(3, 15.0, 4, deadline=5.0).write(tmp_path / "run"), marker)
+    command = [sys.executable, "-P", "-m", "roamcast.cli"] if way == "launcher" else as_installed(elsewhere)
+    words = ["analyse", "."]
+    if way == "pip":
+        network(3, 15.0, 5, deadline=5.0).write(tmp_path / "other")
+        words = ["compare", ".", "--with", "../other"]
+    done = subprocess.run(
+        [*command, *words],
+        cwd=run,
+        env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert not marker.exists(), marker.read_text()
+
+
+@pytest.mark.extended
+def test_no_file_of_the_folder_of_a_sweep_runs(tmp_path):
+    """A sweep that is started in the folder of its results."""
+    folder = tmp_path / "results"
+    folder.mkdir()
+    poisoned(folder, marker := tmp_path / "ran")
+    code = (
+        "from pathlib import Path; from roamcast.emulation.studies import engine, store\n"
+        "from roamcast.emulation.reproduction import simulators\n"
+        "engine.run_all(simulators.execute, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
+        "lambda given, result: store.write(Path('a.json'), result))"
+    )
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", code],
+        cwd=folder,
+        env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr
+    assert json.loads(next(folder.glob("*.json")).read_text().splitlines()[1])["link_messages"]
+    assert not marker.exists(), marker.read_text()
