@@ -49,6 +49,7 @@ nav:
       - how-to/plugins.md
   - Concepts:
       - concepts/delivery.md
+      - concepts/pipeline.md
       - concepts/worlds.md
       - concepts/radio.md
       - concepts/mobility.md

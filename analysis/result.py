@@ -10,16 +10,13 @@ import numpy as np
 import pandas as pd
 
 from roamcast.analysis.captures.signal import SignalResult
-from roamcast.analysis.delivery import ordering as order
-from roamcast.analysis.delivery import safety
-from roamcast.analysis.io.ingest import Ingest
+from roamcast.analysis.delivery import ordering, safety
+from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.aggregate import Breakdown
 from roamcast.analysis.metrics.collect import run_metrics
-from roamcast.analysis.metrics.facts import (
-    Healing,
-)
+from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network import tree
 from roamcast.analysis.quality.notes import as_notes
 from roamcast.analysis.quality.outsiders import Outsiders
@@ -29,39 +26,52 @@ from roamcast.diagnostics import Diagnostic
 
 @dataclass
 class RunResult:
-    """What is known of a run after the analysis. Frames are small: by bin, by reason, by second."""
+    """The input of a run's metrics, warnings and report. Single outcomes and records are in `tables`.
+
+    Comments name the function that documents a field's columns.
+    """
 
     run: Run
     tables: RunTables
-    ingest: Ingest
-    parts: Breakdown
-    violations: list[safety.Violation]
-    order: order.Order | None  # None where the scenario asks for none
-    sent: pd.DataFrame  # overhead.by_type, and `cost`: overhead.normalized
-    misrouted: dict[str, int]  # messages of events over tree links: sent, misrouted
-    drops: pd.DataFrame  # overhead.drops
-    traffic: dict[str, float]  # overhead.totals
-    repairs: pd.DataFrame  # tree.repairs
-    seeking_times: np.ndarray  # tree.seeking_times
-    outages: pd.DataFrame  # outages.find_outages
-    links: tree.LinkChanges
-    shape: pd.DataFrame  # tree.sample_shape
-    deliveries: dict[str, int]  # in the whole run: remote, local, duplicates
-    lives: pd.DataFrame
+    ingest: RecordSummary
+
+    # The network
+    uptime: pd.DataFrame  # this and the next three: intervals.build_intervals
     contacts: pd.DataFrame
     tree_links: pd.DataFrame
-    tree_ends: pd.DataFrame  # tree links as each end held them (intervals.Intervals)
-    standings: pd.DataFrame  # tree_state: t, node, leader, seeking
-    moves: pd.DataFrame | None  # roaming.moves; None where no client roams
-    recoveries: pd.DataFrame  # recovery.recoveries
-    signals: SignalResult
-    unrecorded: pd.DataFrame  # unrecorded.unrecorded
-    totals: Counter[str]  # sums over all events
+    tree_ends: pd.DataFrame
     truncated: pd.DataFrame  # uptime.truncated_incarnations
-    episodes: list[recovery_time.Episode]  # of corruption
-    healed: Healing | None
     outsiders: Outsiders
-    capture_diagnostics: list[Diagnostic]
+    moves: pd.DataFrame | None  # roaming.moves; None without roaming clients
+    signals: SignalResult
+
+    # The tree
+    tree_states: pd.DataFrame  # t, node, leader, seeking
+    shape: pd.DataFrame  # tree.sample_shape
+    links: tree.LinkChanges
+    repairs: pd.DataFrame  # tree.repairs
+    seeking_times: np.ndarray  # s
+    outages: pd.DataFrame  # outages.find_outages
+
+    # Delivery
+    breakdown: Breakdown
+    totals: Counter[str]  # EventTotals.counts
+    deliveries: dict[str, int]  # remote, local and duplicates, also outside the window
+    violations: list[safety.Violation]
+    order: ordering.Order | None  # None unless the scenario sets node.order
+    recoveries: pd.DataFrame  # recovery.recoveries
+    unrecorded: pd.DataFrame  # publications without a record
+
+    # Overhead
+    sent: pd.DataFrame  # overhead.by_type, with overhead.normalized as `cost`
+    misrouted: dict[str, int]  # event messages on tree links: sent, misrouted
+    drops: pd.DataFrame  # overhead.drops
+    traffic: dict[str, float]  # overhead.totals
+
+    # Recovery from corrupted state
+    episodes: list[recovery_time.Episode]
+    healing: Healing | None
+
     diagnostics: list[Diagnostic]
 
     @property
@@ -71,5 +81,5 @@ class RunResult:
 
     @cached_property
     def numbers(self) -> dict[str, float]:
-        """The headline numbers by key (metrics.METRICS); nan where there is nothing to divide."""
+        """The metrics by key; NaN for those that the run does not define."""
         return run_metrics(self)

@@ -26,7 +26,7 @@ from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
-from roamcast.analysis.io.ingest import Ingest
+from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, with_end
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, overhead, recovery
@@ -45,7 +45,7 @@ class Network(NamedTuple):
     """The history of a run's hosts, links and subscriptions. It must fit into the memory of one task."""
 
     run: Run  # with its end and window known
-    ingest: Ingest
+    ingest: RecordSummary
     intervals: Intervals
     truncated: pd.DataFrame  # incarnations without a recorded end
     end: float  # s; the later of the run's end and its last record
@@ -65,7 +65,7 @@ class BucketResult(NamedTuple):
     counts: dict[str, pa.Table]
 
 
-def build_network(run: Run, ingest: Ingest, tables: RunTables) -> Network:
+def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network:
     """Derive the network's history, and write the tables of intervals."""
     run = with_end(run, ingest.last)
     records, end = ingest.tables, max(run.ended, ingest.last)
@@ -94,7 +94,7 @@ def build_network(run: Run, ingest: Ingest, tables: RunTables) -> Network:
 
 
 def plan_buckets(
-    ingest: Ingest, tables: RunTables, bucket_records: int = BUCKET_RECORDS
+    ingest: RecordSummary, tables: RunTables, bucket_records: int = BUCKET_RECORDS
 ) -> tuple[int, list[tuple[str, AnyPath]]]:
     """Return the number of buckets, and the kind and path of each file whose records name events."""
     counts = {kind: ingest.counts[kind] for kind in EVENT_FIELDS if kind in ingest.counts}
@@ -147,7 +147,7 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         run=run,
         tables=tables,
         ingest=ingest,
-        parts=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window),
+        breakdown=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window),
         violations=totals.safety.violations(),
         order=order,
         sent=sent,
@@ -160,11 +160,11 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         links=tree.link_changes(records),
         shape=tree.sample_shape(broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count),
         deliveries={"remote": sums["remote"], "local": sums["local"], "duplicates": ingest.counts.get("duplicate", 0)},
-        lives=spans.uptime,
+        uptime=spans.uptime,
         contacts=spans.contacts,
         tree_links=spans.tree_links,
         tree_ends=spans.tree_ends,
-        standings=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "seeking"]],
+        tree_states=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "seeking"]],
         moves=moves,
         recoveries=recovery.recoveries(records),
         signals=signals,
@@ -172,9 +172,8 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         totals=sums,
         truncated=network.truncated,
         episodes=episodes,
-        healed=recovery_time.healing_facts(episodes, network.audit),
+        healing=recovery_time.healing_facts(episodes, network.audit),
         outsiders=network.outsiders,
-        capture_diagnostics=signals.warnings,
         diagnostics=[],
     )
     result.diagnostics = check_run(result)

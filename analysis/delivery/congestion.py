@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import pandas as pd
 
 if TYPE_CHECKING:
-    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.ingest import RecordSummary
 
 RADIO_REPORT_INTERVAL = 1.0  # s between the world's records about its radio
 # Retries to a neighbor that has left also make frames wait, so a wait counts only while the channel is this busy.
@@ -43,7 +43,7 @@ class Congestion(NamedTuple):
     nodes: Periods  # events waited long in the node's send queues, or were dropped there
 
 
-def find_congestion(records: Ingest, traffic_interval: float) -> Congestion:
+def find_congestion(records: RecordSummary, traffic_interval: float) -> Congestion:
     """Index the congested periods of a run whose nodes report every `traffic_interval` seconds."""
     load, overflows, queueing = records.tables["radio_load"], records.sums["radio_overflow"], records.sums["queueing"]
     busy = load[load["load_max"] >= MIN_LOAD].rename(columns={"congested": "host"})

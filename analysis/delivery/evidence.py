@@ -16,7 +16,7 @@ from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
 from roamcast.topologies.validation.stabilization import floods
 
 if TYPE_CHECKING:
-    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.ingest import RecordSummary
     from roamcast.analysis.io.run import Run
 
 LinkEnd = tuple[int, str]  # host and link
@@ -91,7 +91,7 @@ class Evidence(NamedTuple):
 
 
 def collect_evidence(
-    run: Run, records: Ingest, intervals: Intervals, truncated: pd.DataFrame, attachments: pd.DataFrame | None
+    run: Run, records: RecordSummary, intervals: Intervals, truncated: pd.DataFrame, attachments: pd.DataFrame | None
 ) -> Evidence:
     """Index the evidence of a run. The arguments are those of `state.build_state`."""
     tables, overflows, links = records.tables, records.sums["radio_overflow"], intervals.tree_links
@@ -112,8 +112,8 @@ def collect_evidence(
             hosts: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
             for hosts, rows in tables["event_rejected"].groupby(["node", "giver"])
         },
-        progress=_progress(records.sums["passed"], ["node", "from"]),
-        onward_progress=_progress(records.sums["passed"], ["node", "from", "to"]),
+        progress=_progress(records.sums["last_forwarded"], ["node", "from"]),
+        onward_progress=_progress(records.sums["last_forwarded"], ["node", "from", "to"]),
     )
 
 

@@ -20,7 +20,7 @@ from roamcast.analysis.network.roaming import AssociationIndex
 from roamcast.analysis.network.uptime import records_complete
 
 if TYPE_CHECKING:
-    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.ingest import RecordSummary
     from roamcast.analysis.io.run import Rules, Run
     from roamcast.analysis.quality.outsiders import Outsiders
     from roamcast.analysis.stabilization.table_audit import MissingRoutes
@@ -65,7 +65,7 @@ class NetworkState:
 
 def build_state(
     run: Run,
-    records: Ingest,
+    records: RecordSummary,
     intervals: Intervals,
     truncated: pd.DataFrame,
     hosts: int,
@@ -93,11 +93,11 @@ def build_state(
     )
 
 
-def _recorded_publications(run: Run, records: Ingest) -> RecordedPublications:
-    sequences = records.sums["numbers"]
+def _recorded_publications(run: Run, records: RecordSummary) -> RecordedPublications:
+    sequences = records.sums["sequences"]
     return RecordedPublications(
         lossy_hosts=run.silent if records_complete(run) else None,
         stopped={f"{node}.{epoch}" for node, epoch in iter_rows(records.tables["node_stopped"], "node", "epoch")},
-        first={} if sequences.empty else sequences.groupby("life")["first"].min().to_dict(),
-        last={} if sequences.empty else sequences.groupby("life")["number"].max().to_dict(),
+        first={} if sequences.empty else sequences.groupby("incarnation")["first"].min().to_dict(),
+        last={} if sequences.empty else sequences.groupby("incarnation")["number"].max().to_dict(),
     )

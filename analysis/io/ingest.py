@@ -23,7 +23,7 @@ MIN_CLOCK_JUMP = 1.0  # s; smaller steps back come from aligning the clocks of a
 Summaries = dict[str, pa.Table]  # by name; see summaries.py
 
 
-class Ingest(NamedTuple):
+class RecordSummary(NamedTuple):
     """A summary of a run's record files. Times are in s, and files are given by name."""
 
     tables: dict[str, pd.DataFrame]  # the records of the kinds in summaries.KEPT
@@ -33,15 +33,15 @@ class Ingest(NamedTuple):
     unknown: dict[str, int]  # records by kind, for kinds that the schema lacks
     nodes: list[int]  # the nodes that wrote records
     last: float  # time of the last record
-    lasts: dict[int, float]  # the same by node
-    untold: dict[str, list[int]]  # by kind, the nodes that wrote no such record
+    last_by_node: dict[int, float]  # the same by node
+    nodes_without: dict[str, list[int]]  # by kind, the nodes that wrote no such record
     malformed: dict[str, int]  # invalid lines by file, including torn ones
     torn: int  # files that end within a line
-    astray: dict[str, int]  # by file, the skipped records of other nodes
-    copied: dict[str, int]  # by file, the skipped lines that repeat earlier ones
-    doubled: dict[str, int]  # by file, the deliveries that occur twice in one instant; both count
-    back: dict[str, int]  # by file, the steps back in time
-    holes: dict[int, tuple[int, float]]  # by node, the number of gaps between traffic records, and the longest
+    misplaced: dict[str, int]  # by file, the skipped records of other nodes
+    duplicates: dict[str, int]  # by file, the skipped lines that repeat earlier ones
+    double_deliveries: dict[str, int]  # by file, the deliveries that occur twice in one instant; both count
+    clock_jumps: dict[str, int]  # by file, the steps back in time
+    traffic_gaps: dict[int, tuple[int, float]]  # by node, the number of gaps between traffic records, and the longest
 
 
 def parse_splits(splits: Sequence[FileSplit], tables: RunTables, part: int, max_gap: float) -> Summaries:
@@ -65,7 +65,7 @@ def parse_splits(splits: Sequence[FileSplit], tables: RunTables, part: int, max_
 
 def merge_partitions(
     partitions: Sequence[Sequence[FileSplit]], summaries: Sequence[Summaries], tables: RunTables, max_gap: float
-) -> Ingest:
+) -> RecordSummary:
     """Combine the results of `parse_splits`. Partitions with duplicate lines are parsed again, without those."""
     splits = [split for partition in partitions for split in partition]
     summaries = list(summaries)
@@ -85,7 +85,9 @@ def _may_have_duplicates(summaries: Sequence[Summaries]) -> list[int]:
     return sorted({*steps["owner"][steps["step"] < 0], *candidates["owner"][candidates.duplicated()]})
 
 
-def _merge(summaries: Sequence[Summaries], duplicates: Duplicates, paths: dict[int, AnyPath], max_gap: float) -> Ingest:
+def _merge(
+    summaries: Sequence[Summaries], duplicates: Duplicates, paths: dict[int, AnyPath], max_gap: float
+) -> RecordSummary:
     lines = _concat(summaries, "line_counts")
     valid, malformed = lines[lines["kind"].notna()], lines[lines["kind"].isna() & ~lines["misplaced"]]
     counts = valid.groupby("kind")["n"].sum().to_dict()
@@ -94,7 +96,7 @@ def _merge(summaries: Sequence[Summaries], duplicates: Duplicates, paths: dict[i
     recorded = set(zip(valid["kind"], valid["node"], strict=True))
     steps, pauses = _steps(summaries, "ascending_spans"), _steps(summaries, "reporting_spans")
     gaps = pauses[(pauses["step"] > max_gap) & (pauses["kind"] == "traffic")]
-    return Ingest(
+    return RecordSummary(
         tables={kind: _concat(summaries, kind) for kind in KEPT},
         sums={name: _concat(summaries, name) for name in AGGREGATES},
         segments=_concat(summaries, "segments"),
@@ -102,15 +104,15 @@ def _merge(summaries: Sequence[Summaries], duplicates: Duplicates, paths: dict[i
         unknown={kind: count for kind, count in counts.items() if kind not in records.schemas()},
         nodes=nodes,
         last=max(last_times.values(), default=0.0),
-        lasts=last_times,
-        untold={kind: [node for node in nodes if (kind, node) not in recorded] for kind in records.schemas()},
+        last_by_node=last_times,
+        nodes_without={kind: [node for node in nodes if (kind, node) not in recorded] for kind in records.schemas()},
         malformed=_count_by_file(malformed),
         torn=sum(_is_torn(paths[owner]) for owner in set(malformed["owner"])),
-        astray=_count_by_file(lines[lines["misplaced"]]),
-        copied=duplicates.by_file,
-        doubled=duplicates.ambiguous_by_file,
-        back=_count_by_file(steps[steps["step"] < -MIN_CLOCK_JUMP].assign(n=1)),
-        holes={int(node): (len(group), float(group["step"].max())) for node, group in gaps.groupby("owner")},
+        misplaced=_count_by_file(lines[lines["misplaced"]]),
+        duplicates=duplicates.by_file,
+        double_deliveries=duplicates.ambiguous_by_file,
+        clock_jumps=_count_by_file(steps[steps["step"] < -MIN_CLOCK_JUMP].assign(n=1)),
+        traffic_gaps={int(node): (len(group), float(group["step"].max())) for node, group in gaps.groupby("owner")},
     )
 
 

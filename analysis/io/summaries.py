@@ -69,7 +69,7 @@ COUNTED = {
     "records_thinned": ([], ["records"], ["t"]),
     "slow_sync": ([], [], ["seconds"]),
 }
-AGGREGATES = (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "numbers", "passed")
+AGGREGATES = (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "sequences", "last_forwarded")
 
 
 def summarize_block(lines: Lines, parsed: ParsedLines, max_gap: float) -> Iterator[tuple[str, pa.Table]]:
@@ -92,9 +92,9 @@ def summarize_records(kind: str, table: pa.Table) -> Iterator[tuple[str, pa.Tabl
     elif kind in COUNTED:
         yield kind, count_records(table, *COUNTED[kind])
     elif kind == "published":
-        yield "numbers", _sequence_ranges(table)
+        yield "sequences", _sequence_ranges(table)
     elif kind == "forwarded":
-        yield "passed", _last_forwarded(table)
+        yield "last_forwarded", _last_forwarded(table)
     elif kind == "traffic":
         yield "sent", _sum_items(table["sent"], "type")
         yield "dropped", _sum_items(table["dropped"], "reason")
@@ -167,11 +167,11 @@ def _last_forwarded(forwarded: pa.Table) -> pa.Table:
 
 
 def _sequence_ranges(published: pa.Table) -> pa.Table:
-    """Return the `first` and the highest sequence `number` of each incarnation (`life`, as "source.epoch")."""
+    """Return the `first` and the highest sequence `number` of each `incarnation` ("source.epoch")."""
     parts = pc.split_pattern(published["event"].combine_chunks(), ".", max_splits=1, reverse=True)
-    events = pa.table({"life": pc.list_element(parts, 0), "number": pc.list_element(parts, 1).cast(pa.int64())})
-    ranges = events.group_by("life").aggregate([("number", "min"), ("number", "max")])
-    return ranges.rename_columns(["life", "first", "number"])
+    events = pa.table({"incarnation": pc.list_element(parts, 0), "number": pc.list_element(parts, 1).cast(pa.int64())})
+    ranges = events.group_by("incarnation").aggregate([("number", "min"), ("number", "max")])
+    return ranges.rename_columns(["incarnation", "first", "number"])
 
 
 def _sum_items(lists: pa.ChunkedArray, key: str) -> pa.Table:

@@ -22,7 +22,7 @@ def run_metrics(result: RunResult) -> dict[str, float]:
 
 
 def _delivery(result: RunResult) -> Iterator[object]:
-    classes = result.parts.classes
+    classes = result.breakdown.classes
     counted, local, down, local_down = (
         aggregate.class_totals(classes, name) for name in ("counted", "local", "node_down", "local_down")
     )
@@ -34,7 +34,7 @@ def _delivery(result: RunResult) -> Iterator[object]:
         node_down=down["expected"] + local_down["expected"],
         unrecorded=int(result.unrecorded["missing"].sum()),
     )
-    yield facts.Lost(result.parts.reasons.groupby("reason")["expected"].sum().to_dict())
+    yield facts.Lost(result.breakdown.reasons.groupby("reason")["expected"].sum().to_dict())
     yield facts.Safety(**{violation.name: violation.deliveries for violation in result.violations})
 
 
@@ -62,15 +62,15 @@ def _overhead(result: RunResult) -> Iterator[object]:
 
 def _host_seconds(result: RunResult) -> float:
     """Return the uptime of the hosts with records. A host without a start record counts for the whole run."""
-    recorded = result.lives[~result.lives["node"].isin(result.run.silent)]
+    recorded = result.uptime[~result.uptime["node"].isin(result.run.silent)]
     never_started = set(result.ingest.nodes) - set(recorded["node"])
     return uptime.total_uptime(recorded, 0.0, result.run.ended) + len(never_started) * result.run.ended
 
 
 def _network(result: RunResult) -> Iterator[object]:
     run = result.run
-    hosts = len({*run.hosts, *result.lives["node"]})
-    yield uptime.measure_churn(result.lives, result.contacts if run.radio_known else None, hosts, run.window)
+    hosts = len({*run.hosts, *result.uptime["node"]})
+    yield uptime.measure_churn(result.uptime, result.contacts if run.radio_known else None, hosts, run.window)
     if run.treeless:
         return
     if run.scenario.get("node", {}).get("tree") != "colored":  # which records no repairs
@@ -86,7 +86,7 @@ def _optional(result: RunResult) -> Iterator[object]:
     """Yield the facts of optional features, or None for those that the run does not use."""
     counts = result.ingest.counts
     yield result.order.facts if result.order else None
-    yield result.healed
+    yield result.healing
     yield tree.exchange_facts(
         result.ingest.sums["exchange_ended"], counts.get("exchange_started", 0), result.run.exchanges
     )

@@ -17,7 +17,7 @@ from roamcast.analysis.metrics.facts import Churn
 from roamcast.analysis.network.intervals import iter_rows
 
 if TYPE_CHECKING:
-    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.ingest import RecordSummary
     from roamcast.analysis.io.run import Run
 
 MAX_GAP = 3.0  # report intervals between two traffic records, beyond which records are missing or the host stalled
@@ -56,7 +56,7 @@ def records_complete(run: Run) -> bool:
     return run.in_order and run.world != "field"
 
 
-def truncated_incarnations(run: Run, records: Ingest) -> pd.DataFrame:
+def truncated_incarnations(run: Run, records: RecordSummary) -> pd.DataFrame:
     """Return the incarnations whose stop was not recorded.
 
     Columns: `node`, `epoch`, `t` (s, the last record) and `back` (s, the host's next start, or NaN).
@@ -87,7 +87,7 @@ def truncated_incarnations(run: Run, records: Ingest) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=list(_TRUNCATED)).astype(_TRUNCATED)
 
 
-def truncated_logs(run: Run, records: Ingest, uptime: pd.DataFrame, truncated: pd.DataFrame) -> dict[int, float]:
+def truncated_logs(run: Run, records: RecordSummary, uptime: pd.DataFrame, truncated: pd.DataFrame) -> dict[int, float]:
     """Return the time (s) of the last record of each host that kept running long after it.
 
     `truncated` is from `truncated_incarnations`.
@@ -95,15 +95,15 @@ def truncated_logs(run: Run, records: Ingest, uptime: pd.DataFrame, truncated: p
     stopped = dict(sorted(iter_rows(uptime, "node", "down")))
     tolerance = MAX_FINAL_GAP * traffic_interval(run)
     return {
-        host: records.lasts[host]
+        host: records.last_by_node[host]
         for host in sorted(reporting_hosts(run, records) - set(truncated["node"]))
-        if records.lasts[host] < min(stopped.get(host, 0.0), run.ended) - tolerance
+        if records.last_by_node[host] < min(stopped.get(host, 0.0), run.ended) - tolerance
     }
 
 
-def reporting_hosts(run: Run, records: Ingest) -> set[int]:
+def reporting_hosts(run: Run, records: RecordSummary) -> set[int]:
     """Return the hosts that write traffic records regularly."""
-    return set(records.nodes) - set(records.untold.get("traffic", ())) - set(run.roaming)
+    return set(records.nodes) - set(records.nodes_without.get("traffic", ())) - set(run.roaming)
 
 
 def traffic_interval(run: Run) -> float:

@@ -49,7 +49,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *(_check_shutdowns(result) if run.world == "field" else ()),
         *(check_order(result.order) if result.order else ()),
         *check_corruptions(run.scenario, set(records.tables["corrupted"]["fault"]), result.episodes),
-        *result.capture_diagnostics,
+        *result.signals.warnings,
         *check_incidents(records.sums | {"event_rejected": records.tables["event_rejected"]}, run.hosts),
     ]
     ignored = run.scenario["run"].get("ignore_warnings", ())
@@ -141,7 +141,7 @@ def _describe(episode: Episode) -> str:
 
 
 def _count(result: RunResult, column: str, pair_class: str = "counted") -> int:
-    classes = result.parts.classes
+    classes = result.breakdown.classes
     return int(classes.loc[classes["class"] == pair_class, column].sum())
 
 
@@ -180,7 +180,9 @@ def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
                 f"publication; {served:,} of them were delivered, and with them the ratio would be {100 * ratio:.1f} %"
             )
             yield Diagnostic("excluded-pairs", "", message)
-    if not result.run.radio_known and (causes := sorted(WITHOUT_RADIO.keys() & set(result.parts.reasons["reason"]))):
+    if not result.run.radio_known and (
+        causes := sorted(WITHOUT_RADIO.keys() & set(result.breakdown.reasons["reason"]))
+    ):
         message = (
             f"a loss that counts as {' or '.join(f'`{cause}`' for cause in causes)} may only mean that hosts were out "
             "of range: the radio links were not recorded"
@@ -238,7 +240,7 @@ def _check_versions(result: RunResult) -> Iterator[Diagnostic]:
 def _check_shutdowns(result: RunResult) -> Iterator[Diagnostic]:
     """Field nodes stop one by one, which loses tree links. The other worlds stop all nodes at once."""
     lost = result.ingest.tables["link_lost"].sort_values("t").drop_duplicates("link")
-    stops = result.lives.groupby("node")["down"].max() - SHUTDOWN_TIME
+    stops = result.uptime.groupby("node")["down"].max() - SHUTDOWN_TIME
     if count := ((lost["t"] >= lost["node"].map(stops)) | (lost["t"] >= lost["neighbor"].map(stops))).sum():
         message = (
             f"{count:,} of {len(lost):,} lost tree links ended when one of their nodes stopped for good; they count, "

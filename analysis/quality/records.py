@@ -11,7 +11,7 @@ from roamcast.analysis.quality.messages import enumerate_briefly, list_counts, l
 from roamcast.diagnostics import Diagnostic
 
 if TYPE_CHECKING:
-    from roamcast.analysis.io.ingest import Ingest
+    from roamcast.analysis.io.ingest import RecordSummary
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.result import RunResult
 
@@ -21,31 +21,33 @@ MAX_WORLD_SILENCE = 3.0  # s; the medium writes a record every second
 WORLDS_WITH_MEDIUM = ("sim", "netns")
 
 
-def check_lines(run: Run, records: Ingest) -> Iterator[Diagnostic]:
+def check_lines(run: Run, records: RecordSummary) -> Iterator[Diagnostic]:
     """Yield warnings about lines that the parser skipped or could read only in part."""
     if records.malformed:
         count = sum(records.malformed.values())
         torn = f", {min(records.torn, count)} of them a torn last line" if records.torn else ""
         files = enumerate_briefly(sorted(records.malformed))
         yield Diagnostic("malformed-lines", "", f"{count} lines of the logs are not records{torn} (in {files})")
-    if records.astray:
-        files = enumerate_briefly(sorted(records.astray))
-        message = f"{sum(records.astray.values())} lines are in another node's file and were left out: {files}"
+    if records.misplaced:
+        files = enumerate_briefly(sorted(records.misplaced))
+        message = f"{sum(records.misplaced.values())} lines are in another node's file and were left out: {files}"
         yield Diagnostic("malformed-lines", "", message)
     if records.unknown:
         message = f"records of unknown kinds were left out: {list_counts(records.unknown)}"
         yield Diagnostic("schema-mismatch", "", message)
-    if records.copied:
-        message = f"lines that repeat earlier ones, as after a bad copy, were left out: {list_counts(records.copied)}"
-        yield Diagnostic("duplicate-lines", "", message)
-    if records.doubled:
+    if records.duplicates:
         message = (
-            f"deliveries are recorded twice at one instant in {list_counts(records.doubled)}: both count, because a "
-            "node that delivers twice writes the same lines as a bad copy"
+            f"lines that repeat earlier ones, as after a bad copy, were left out: {list_counts(records.duplicates)}"
         )
         yield Diagnostic("duplicate-lines", "", message)
-    if records.back:
-        message = f"times step back within {list_counts(records.back)}: a clock jumped, or two logs share a file"
+    if records.double_deliveries:
+        message = (
+            f"deliveries are recorded twice at one instant in {list_counts(records.double_deliveries)}: both count, "
+            "because a node that delivers twice writes the same lines as a bad copy"
+        )
+        yield Diagnostic("duplicate-lines", "", message)
+    if records.clock_jumps:
+        message = f"times step back within {list_counts(records.clock_jumps)}: a clock jumped, or two logs share a file"
         yield Diagnostic("clock-jump", "", message)
     if run.in_order and records.last > run.ended + 1:
         message = f"records continue until {records.last:g} s, past the run's end at {run.ended:g} s"
@@ -69,12 +71,12 @@ def _missing_starts(result: RunResult) -> Iterator[str]:
             f"the record files of {len(empty)} of {len(run.hosts)} hosts are empty ({list_names(empty, run.hosts)}): "
             "their activity is unknown"
         )
-    if never_up := set(records.nodes) - set(result.lives["node"]):
+    if never_up := set(records.nodes) - set(result.uptime["node"]):
         yield (
             f"{len(never_up)} hosts left records but no start record ({list_names(never_up, {})}): they count as down "
             "throughout"
         )
-    if late := set(records.untold.get("node_started", ())) - never_up:
+    if late := set(records.nodes_without.get("node_started", ())) - never_up:
         yield (
             f"records of {len(late)} hosts begin after the start of the node ({list_names(late, {})}): their earlier "
             "activity counts as lost or as never sent"
@@ -83,14 +85,14 @@ def _missing_starts(result: RunResult) -> Iterator[str]:
 
 def _missing_traffic(result: RunResult) -> Iterator[str]:
     run, records = result.run, result.ingest
-    if hosts := records.untold.get("traffic"):
+    if hosts := records.nodes_without.get("traffic"):
         yield (
             f"{len(hosts)} hosts that left records did not report their traffic ({enumerate_briefly(hosts)}), so the "
             "overhead is too low"
         )
     gaps = [
         f"host {host} ({count} times, {longest:.1f} s at most)"
-        for host, (count, longest) in sorted(records.holes.items())
+        for host, (count, longest) in sorted(records.traffic_gaps.items())
         if host not in run.roaming
     ]
     if gaps and not run.treeless:  # without beacons, a host may have no traffic to report
@@ -137,7 +139,7 @@ def _check_unclean_stops(result: RunResult) -> Iterator[Diagnostic]:
 
 def _check_early_ends(result: RunResult) -> Iterator[Diagnostic]:
     run, records = result.run, result.ingest
-    world_end = records.lasts.get(-1, math.inf)
+    world_end = records.last_by_node.get(-1, math.inf)
     has_medium = run.world in WORLDS_WITH_MEDIUM or records.counts.get("radio_traffic")
     if has_medium and world_end < run.ended - MAX_WORLD_SILENCE:
         message = (
@@ -145,8 +147,8 @@ def _check_early_ends(result: RunResult) -> Iterator[Diagnostic]:
             "count as up until the end"
         )
         yield Diagnostic("truncated-records", "", message)
-    if not run.treeless and (ends := uptime.truncated_logs(run, records, result.lives, result.truncated)):
-        stops = result.lives.groupby("node")["down"].max()
+    if not run.treeless and (ends := uptime.truncated_logs(run, records, result.uptime, result.truncated)):
+        stops = result.uptime.groupby("node")["down"].max()
         hosts = enumerate_briefly(_describe_end(host, end, stops[host]) for host, end in ends.items())
         message = (
             f"records of hosts that kept running end early ({len(ends)}): {hosts}; their later traffic counts as lost "

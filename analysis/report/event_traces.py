@@ -59,7 +59,7 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     forest = None if result.run.treeless else Forest(links, result.tree_ends)
     losses = list(_describe_losses([loss for loss in lost if loss["event"] in events], forest))
     meanings = REASONS if result.run.radio_known else REASONS | WITHOUT_RADIO
-    counts = result.parts.reasons.groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")
+    counts = result.breakdown.reasons.groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")
     reasons = [{"name": name, "meaning": meanings[name], "count": int(count)} for name, count in counts.items()]
     notes = []
     if len(losses) < lost_count:
@@ -170,7 +170,7 @@ def _links(result: RunResult) -> pd.DataFrame:
     """Return the tree links and the attachments of roaming clients."""
     if result.moves is None:
         return result.tree_links
-    attached = roaming.attachments(result.ingest.tables, result.lives, max(result.run.ended, result.ingest.last))
+    attached = roaming.attachments(result.ingest.tables, result.uptime, max(result.run.ended, result.ingest.last))
     return pd.concat([result.tree_links, roaming.as_links(attached)], ignore_index=True)
 
 

@@ -71,10 +71,10 @@ def playback_data(result: RunResult) -> Playback:
             for path in trajectories
         ],
         "box": box,
-        "uptime": layer("uptime intervals", result.lives, ["node", "up", "down"]),
+        "uptime": layer("uptime intervals", result.uptime, ["node", "up", "down"]),
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
-        "leaders": layer("leader changes", _leader_changes(result.standings), ["node", "up", "leader", "seeking"]),
+        "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "seeking"]),
         "shape": {name: result.shape[name].astype(int).tolist() for name in curves},
         "shapeLimit": axis_limit(result.shape[curves].max(axis=1).to_numpy(float)) if curves else None,
         "range": None if mininet_script(run) or run.per_host("range") else run.scenario.get("radio", {}).get("range"),

@@ -88,9 +88,8 @@ def analyse_large_run(
     def commit(_: int, buckets: list[Any]) -> None:
         from roamcast.analysis import driver, stages
 
-        if tables.marker() is None:  # otherwise this is a retry, and the executor was lost just after the commit
-            result = stages.build_result(_load_network(network_file, digest), buckets, tables)
-            driver.commit_result(result, inputs, report=report)
+        result = stages.build_result(_load_network(network_file, digest), buckets, tables)
+        driver.commit_result(result, inputs, report=report)
 
     progress(f"{run.path.name}: evaluating the events (step 2 of 2)")
     with stage("evaluate the events"):

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import pandas as pd
 
 from roamcast.analysis.delivery.loss_causes import PROPAGATION_TIME
-from roamcast.analysis.io.ingest import Ingest
+from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, some
 from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network.intervals import Intervals
@@ -62,7 +62,7 @@ class Episode(NamedTuple):
     deliveries: float = math.nan  # from `last` until the last delivery that went wrong
 
 
-def audit_tables(run: Run, records: Ingest, intervals: Intervals) -> Audit:
+def audit_tables(run: Run, records: RecordSummary, intervals: Intervals) -> Audit:
     """Compare the recorded tables with the correct ones."""
     tables = records.tables
     if tables["corrupted"].empty:
@@ -95,7 +95,7 @@ def audit_tables(run: Run, records: Ingest, intervals: Intervals) -> Audit:
     )
 
 
-def _incomplete(run: Run, records: Ingest, intervals: Intervals, brokers: set[int]) -> str | None:
+def _incomplete(run: Run, records: RecordSummary, intervals: Intervals, brokers: set[int]) -> str | None:
     """Return why the tables cannot be replayed, or None. They are recorded as changes, so no record may be lost."""
     tables = records.tables
     running = set(intervals.uptime[intervals.uptime["down"] >= tables["corrupted"]["t"].min()]["node"])

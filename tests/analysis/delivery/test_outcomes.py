@@ -123,7 +123,7 @@ def test_reasons(outcomes):
 
 def test_events_are_counted_by_their_kind(outcomes, result):
     assert set(outcomes["kind"]) == {"a"}
-    assert result.parts.kinds[["kind", "expected", "delivered"]].to_dict("list") == {
+    assert result.breakdown.kinds[["kind", "expected", "delivered"]].to_dict("list") == {
         "kind": ["a"],
         "expected": [18],
         "delivered": [2],

@@ -32,7 +32,7 @@ def test_a_subscription_from_the_grace_to_the_deadline_is_enough(at, until, expe
 @pytest.mark.extended
 def test_regular_events_fill_the_bins_evenly_up_to_the_end_of_the_window(tmp_path):
     result = analyse_run(runner.run(scenario(), tmp_path / "run"))
-    assert result.parts.bins["expected"].tolist() == [*[1] * 50, 2]
+    assert result.breakdown.bins["expected"].tolist() == [*[1] * 50, 2]
 
 
 @pytest.mark.extended

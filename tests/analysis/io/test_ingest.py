@@ -28,7 +28,7 @@ def test_splits_and_blocks_do_not_change_the_result(tmp_path, monkeypatch, parti
         lines.insert(rng.randrange(20), line)
     ingest, tables = ingest_text(tmp_path, b"".join(lines) + traffic(20)[:30], partition_bytes)
     assert (ingest.counts, ingest.unknown, ingest.nodes, ingest.last) == ({"traffic": 20}, {}, [0], 19)
-    assert (ingest.malformed, ingest.torn, ingest.astray) == ({"0.jsonl": 3}, 1, {"0.jsonl": 1})
+    assert (ingest.malformed, ingest.torn, ingest.misplaced) == ({"0.jsonl": 3}, 1, {"0.jsonl": 1})
     rows = tables.read("traffic").to_pylist()
     positions = [tuple(row["line"].values()) for row in rows]
     assert [row["t"] for row in rows] == list(range(20)) and positions == sorted(set(positions))
@@ -56,4 +56,4 @@ def test_an_endless_line_is_truncated(tmp_path, monkeypatch):
 def test_clock_jumps_and_gaps_are_found_across_splits(tmp_path, times, jumps, gaps):
     for size in (10**6, 400, 100):
         ingest, _ = ingest_text(tmp_path / str(size), b"".join(map(traffic, times)), size, max_gap=10.0)
-        assert (ingest.back, ingest.holes) == (jumps, gaps)
+        assert (ingest.clock_jumps, ingest.traffic_gaps) == (jumps, gaps)

@@ -136,5 +136,5 @@ def test_the_breakdown_does_not_depend_on_how_outcomes_are_split(analysed):
     result = analysed[2]
     outcomes, window = result.tables.read("outcomes"), result.run.window
     parts = [aggregate.partial_counts(part, window) for part in (outcomes[100:], outcomes[:0], outcomes[:100])]
-    for merged, single in zip(aggregate.merge_counts(parts, window)[:-1], result.parts[:-1], strict=True):
+    for merged, single in zip(aggregate.merge_counts(parts, window)[:-1], result.breakdown[:-1], strict=True):
         pd.testing.assert_frame_equal(merged, single)

@@ -91,7 +91,7 @@ def test_the_nodes_records_correct_the_worlds_times(tmp_path, how, down, stopped
         log.deliver(1, t + 0.001, f"0.1.{number}", 1, t)
     result = analyse_run(log.write(tmp_path / "run"))
     assert (result.numbers["unsubscribed"], result.numbers["expected"], result.numbers["delivered"]) == (0, 1, 1)
-    assert result.lives[result.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == lives
+    assert result.uptime[result.uptime["node"] == 1][["up", "down"]].to_numpy().tolist() == lives
 
 
 def test_hosts_and_notes_of_the_collection_are_kept(tmp_path):
@@ -149,4 +149,6 @@ def test_the_last_start_or_stop_of_an_instant_counts(tmp_path, world, node, up):
         log.add(1, 60.0, "node_stopped", epoch=len(node.split()))
     result = analyse_run(write(log, tmp_path / "run"))
     assert not result.ingest.malformed
-    assert result.lives[result.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == [[20.0, 60.0 if up else 20.0]]
+    assert result.uptime[result.uptime["node"] == 1][["up", "down"]].to_numpy().tolist() == [
+        [20.0, 60.0 if up else 20.0]
+    ]

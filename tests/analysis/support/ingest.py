@@ -12,7 +12,7 @@ from tests.analysis.support.rundirs import Log
 
 def ingest_text(
     folder: Path, text: bytes, partition_bytes: int = splits.PARTITION_BYTES, max_gap: float = math.inf
-) -> tuple[ingest.Ingest, RunTables]:
+) -> tuple[ingest.RecordSummary, RunTables]:
     """Write `text` as the file of node 0, and return its summary and tables."""
     folder.mkdir(exist_ok=True)
     (folder / "0.jsonl").write_bytes(text)

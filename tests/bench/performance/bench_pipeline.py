@@ -38,10 +38,10 @@ class Benchmark:
         self._small_baseline: list[Usage] = []
         self._round = folder / "round"
         if not self._round.exists():
-            stops = "".join(f'\n[[faults]]\nat = 119.999\nhost = {host}\naction = "stop"\n' for host in range(30))
+            stops = "".join(f'\n[[faults]]\nat = 299.999\nhost = {host}\naction = "stop"\n' for host in range(30))
             (folder / "park.toml").write_text((baseline / "topologies/park-30.toml").read_text() + stops)
             command = [self._baseline, "run", folder / "park.toml", "--out", self._round, "--no-analysis", "-q"]
-            subprocess.run([*command, "--set", "run.duration=120"], env=BASELINE_ENVIRONMENT, check=True)
+            subprocess.run(command, env=BASELINE_ENVIRONMENT, check=True)
 
     def small(self) -> str:
         self._small_baseline, new = map(list, zip(*(self._compare(self._copy()) for _ in range(REPEATS)), strict=True))

@@ -155,7 +155,7 @@ COPIED = {
 }
 
 
-def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[ingest.Ingest, dict[str, list]]:
+def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[ingest.RecordSummary, dict[str, list]]:
     monkeypatch.setattr(splits, "BLOCK_BYTES", 1000)
     text = b"".join(map(line_of, lines))
     result, tables = ingest_text(folder, text, partition_bytes=-(-len(text) // tasks))
@@ -175,14 +175,18 @@ def test_collect_leaves_copies_out_and_counts_them(tmp_path, lines):
 def test_the_analysis_leaves_copies_out_and_counts_them(tmp_path, monkeypatch, lines, tasks):
     result, tables = ingested(tmp_path, lines, tasks, monkeypatch)
     assert tables == {one["kind"]: [r["t"] for r in LIFE if r["kind"] == one["kind"]] for one in LIFE}
-    assert result.sums["datagrams"]["datagrams_sent"].sum() == 8 and not result.back and not result.doubled
-    assert result.copied == ({} if lines is LIFE else {"0.jsonl": len(lines) - len(LIFE)})
+    assert (
+        result.sums["datagrams"]["datagrams_sent"].sum() == 8
+        and not result.clock_jumps
+        and not result.double_deliveries
+    )
+    assert result.duplicates == ({} if lines is LIFE else {"0.jsonl": len(lines) - len(LIFE)})
 
 
 @pytest.mark.parametrize("tasks", [1, 2])
 def test_a_copy_is_found_if_a_task_ends_between_the_two(tmp_path, monkeypatch, tasks):
     result, tables = ingested(tmp_path, [LIFE[TRAFFIC]] * 2, tasks, monkeypatch)
-    assert result.copied == {"0.jsonl": 1} and tables == {"traffic": [1]}
+    assert result.duplicates == {"0.jsonl": 1} and tables == {"traffic": [1]}
 
 
 @pytest.mark.extended
