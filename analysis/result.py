@@ -18,7 +18,6 @@ from roamcast.analysis.metrics.aggregate import Breakdown
 from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network import tree
-from roamcast.analysis.quality.notes import as_notes
 from roamcast.analysis.quality.outsiders import Outsiders
 from roamcast.analysis.stabilization import recovery_time
 from roamcast.diagnostics import Diagnostic
@@ -77,7 +76,7 @@ class RunResult:
     @property
     def notes(self) -> list[str]:
         """The diagnostics as text."""
-        return as_notes(self.diagnostics)
+        return list(map(str, self.diagnostics))
 
     @cached_property
     def numbers(self) -> dict[str, float]:

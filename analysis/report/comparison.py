@@ -58,9 +58,9 @@ class ComparisonReport:
         """Write a .json, .csv or .html file. Raises AnalysisError."""
         means.check_name(path := Path(path))
         if path.suffix == ".html":
-            from roamcast.analysis.report import several
+            from roamcast.analysis.report import combined
 
-            several.write_comparison(self, path)
+            combined.write_comparison(self, path)
         elif path.suffix == ".json":
             documents = [self._document(comparison) for comparison in self.comparisons]
             means.write_text(path, json.dumps(documents if documents[1:] else documents[0], indent=1) + "\n")

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.metrics.registry import FORMS, METRICS, OURS, Metric
-from roamcast.analysis.quality.notes import Info, as_notes, warnings
 from roamcast.analysis.stats.confidence import Estimate, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
@@ -41,12 +40,12 @@ class Summary(Mapping[str, float]):
         self,
         title: str,
         numbers: Sequence[Mapping[str, float]],
-        diagnostics: Sequence[Diagnostic | str] = (),
+        diagnostics: Sequence[Diagnostic] = (),
         reports: Sequence[object] = (),
         seeds: Sequence[int] | None = None,
         invalid: Sequence[str] = (),
     ) -> None:
-        self.title, self.notes, self.reports = title, as_notes(diagnostics), list(reports)
+        self.title, self.notes, self.reports = title, list(map(str, diagnostics)), list(reports)
         self.diagnostics = list(diagnostics)
         self.invalid = list(invalid)  # why the numbers are about the machine, not about the network
         self.numbers = [dict(n) for n in numbers]
@@ -80,12 +79,12 @@ class Summary(Mapping[str, float]):
     @property
     def warnings(self) -> list[str]:
         """The notes on which the user probably has to act."""
-        return warnings(self.notes)
+        return [str(item) for item in self.diagnostics if item.level == "warning"]
 
     @property
     def infos(self) -> list[str]:
         """The notes that need no action."""
-        return [note for note in self.notes if isinstance(note, Info)]
+        return [str(item) for item in self.diagnostics if item.level == "info"]
 
     def brief_rows(self) -> list[Row]:
         """Return about a dozen rows: delivery, latency, cost and the most frequent reasons for losses."""

@@ -135,7 +135,7 @@ def _export(results: Results, path: Path) -> None:
     if len(settings) > 1:
         results.compare().save(path)
     else:
-        from roamcast.analysis.report import several
+        from roamcast.analysis.report import combined
 
-        several.write_runs(results.summary(), results.runs, path)
+        combined.write_runs(results.summary(), results.runs, path)
     print(f"Combined report: {path}")

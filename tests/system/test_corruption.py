@@ -151,7 +151,7 @@ def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_pat
 @pytest.mark.extended
 def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
     found = studied(chain({"digest": False}, [corrupt()]), tmp_path)
-    summary = Summary("chain", [found.numbers], found.notes)
+    summary = Summary.of_run(found)
     assert summary["heal_never"] == 1 and math.isnan(summary["heal_tables"]) and math.isnan(summary["heal_deliveries"])
     assert "faults[0] at 8.0 s: never healed" in summary.table()
     assert "<td>never healed</td>" in html.render(found)

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
-from roamcast.analysis.quality import notes
+from roamcast.diagnostics import warnings
 from tests.regressions.test_traces import write_walk
 from tests.support.command import ROOT, here
 
@@ -24,4 +24,4 @@ def test_run_and_analysis_give_no_warning(tmp_path, path):
         "run", path or write_walk(tmp_path), "--no-analysis", "--no-capture", "-q", "--out", "run", cwd=tmp_path
     )
     assert (result.returncode, result.stderr) == (0, "")
-    assert notes.warnings(analyse_run(read(tmp_path / "run")).notes) == []
+    assert warnings(analyse_run(read(tmp_path / "run")).diagnostics) == []

@@ -56,7 +56,7 @@ def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("own", "linked", "attached", "kind"),
+    ("settings", "linked", "attached", "kind"),
     [
         ({"node": False}, [], [], "bystanders"),
         ({"node": False}, [1], [], "brokers"),  # its command starts a node

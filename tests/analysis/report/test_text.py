@@ -7,7 +7,7 @@ import math
 import pytest
 
 from roamcast.analysis.metrics.registry import METRICS
-from roamcast.analysis.quality.notes import Info, merge, of_fidelity
+from roamcast.analysis.quality.run_files import check_fidelity
 from roamcast.analysis.report.text import Summary, format_estimate, format_seconds
 from roamcast.emulation.realtime import virtual
 
@@ -62,7 +62,7 @@ def test_runs_that_lack_a_number_do_not_count_in_its_mean():
     assert summary["latency_median"] == 0.2
 
 
-def test_a_broken_safety_property_is_said():
+def test_a_broken_safety_property_is_reported():
     assert "VIOLATED" in Summary("park", [numbers(), numbers(twice=1)]).table()
     assert "holds" in Summary("park", [numbers()]).table()
 
@@ -87,12 +87,8 @@ def test_churn_changes_the_rows_of_the_brief_table_but_not_their_number():
     assert churning - calm == {"ratio, all subscribers", "host churn", "link churn"} and len(churning) == len(calm)
 
 
-def test_notes_of_several_runs_keep_their_level_and_are_not_repeated():
-    summary = Summary("park", [numbers()], merge([("a", ["shared", Info("fine")]), ("b", ["shared", "own"])]))
-    assert summary.warnings == ["shared", "b: own"]
-    assert "note: a: fine" in summary.table() and "fine" not in summary.table(brief=True)
-
-
-def test_virtual_time_is_not_a_warning():
-    notes = of_fidelity(virtual.annotate({"notes": ["wlan0 was removed"]}, "uml"))
-    assert Summary("park", [numbers()], notes).warnings == ["wlan0 was removed"]
+def test_virtual_time_is_a_note_that_only_the_full_table_shows():
+    fidelity = virtual.annotate({"notes": ["wlan0 was removed"]}, "uml")
+    summary = Summary("park", [numbers()], list(check_fidelity(fidelity)))
+    assert summary.warnings == ["wlan0 was removed [recording-problem]"]
+    assert "note: " in summary.table() and "note: " not in summary.table(brief=True)

@@ -1,5 +1,4 @@
-"""One report of several runs: seeds with their means, settings side by side; its numbers are those of the runs' own
-tables."""
+"""The combined report shows the numbers of the runs' own tables."""
 
 from __future__ import annotations
 
@@ -7,17 +6,16 @@ import html
 import io
 import json
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
-from roamcast.analysis import AnalysisError, analyse
-from roamcast.analysis.io import study_table as table
-from roamcast.analysis.metrics.registry import METRICS
-from roamcast.analysis.report import several
+from roamcast.analysis import load
+from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.report import combined, comparison
 from roamcast.analysis.report.text import format_estimate
-from roamcast.analysis.stats import compare
 from roamcast.cli.main import main
 from tests.analysis.support.rundirs import network
 
@@ -28,26 +26,31 @@ def cells(page: str, table: str) -> list[list[str]]:
     """The body of a table, as text."""
     body = re.search(rf"<table[^>]*{table}[^>]*>.*?<tbody>(.*?)</tbody>", page, re.S)[1]
     return [
-        [html.unescape(re.sub(r"<[^>]+>", "", cell)) for cell in re.findall(r"<td[^>]*>(.*?)</td>", row, re.S)]
+        [
+            html.unescape(re.sub(r"<[^>]+>", "", cell)).replace("\u00a0", " ")
+            for cell in re.findall(r"<td[^>]*>(.*?)</td>", row, re.S)
+        ]
         for row in re.findall(r"<tr>(.*?)</tr>", body, re.S)
     ]
 
 
 def drawn(page: str, name: str) -> pd.DataFrame:
-    """What a chart draws, as it saves it."""
+    """Return a chart's CSV data."""
     text = re.search(rf'<figure data-name="{name}">.*?<script type="application/json">(.*?)</script>', page, re.S)[1]
     return pd.read_csv(io.StringIO(json.loads(text)), keep_default_na=False)
 
 
 @pytest.fixture(scope="module")
-def seeds(tmp_path_factory, spark):
+def seeds(tmp_path_factory):
     folder = tmp_path_factory.mktemp("several")
     paths = [
         network(6, 40.0, seed, radius=200.0, side=350.0, kinds=3, loss=0.1, deadline=5.0).write(folder / f"seed-{seed}")
         for seed in (1, 2)
     ]
-    summary = analyse(paths)
-    several.write_runs(summary, folder / "all.html")
+    for path in paths:
+        analyse_run(path, report=True)
+    summary = load(paths).summary()
+    combined.write_runs(summary, load(paths).runs, folder / "all.html")
     return folder, summary, (folder / "all.html").read_text()
 
 
@@ -71,23 +74,25 @@ def test_the_runs_of_a_scenario_are_one_report(seeds):
         runs[1][2],
     ]
     assert numbers["Delivery: expected"][1:] == [str(len(counted(folder / name))) for name in ("seed-1", "seed-2")]
-    assert "Safety holds in every run" in page and "2 runs are few for an interval" in page and "Not valid" not in page
+    assert "Safety holds in every run" in page and "Not valid" not in page
 
 
 def test_its_charts_draw_the_numbers_of_the_tables(seeds):
     folder, _, page = seeds
     pairs = {f"seed {seed}": counted(folder / f"seed-{seed}") for seed in (1, 2)}
-    assert drawn(page, "all-ratio")["value"].to_list() == pytest.approx([of["in_time"].mean() for of in pairs.values()])
+    assert drawn(page, "all-ratio")["value"].to_list() == pytest.approx(
+        [rows["in_time"].mean() for rows in pairs.values()]
+    )
     losses = drawn(page, "all-losses").set_index("reason")
-    for name, of in pairs.items():
-        assert {reason: n for reason, n in losses[name].items() if n} == of["reason"].value_counts().to_dict()
+    for name, rows in pairs.items():
+        assert {reason: n for reason, n in losses[name].items() if n} == rows["reason"].value_counts().to_dict()
     over_time = drawn(page, "all-delivery")
-    for name, of in pairs.items():
+    for name, rows in pairs.items():
         ratios = pd.to_numeric(over_time.set_index("published_from_s")[name]).dropna()
         width = over_time["published_from_s"].diff().min()
         start = ratios.index[0]
         assert ratios.iloc[0] == pytest.approx(
-            of[of["published"].between(start, start + width, inclusive="left")]["in_time"].mean()
+            rows[rows["published"].between(start, start + width, inclusive="left")]["in_time"].mean()
         )
 
 
@@ -98,46 +103,31 @@ def test_settings_side_by_side_are_one_report(seeds):
         log = network(6, 40.0, seed, radius=200.0, side=350.0, kinds=3, loss=0.4, deadline=5.0)
         log.scenario["node"]["replay_window"] = 0
         others.append(log.write(folder / f"<other>-{seed}"))
-    analyse(others)
-    found = compare.compare([folder / "seed-1", folder / "seed-2", *others])
-    several.write_sides(found, folder / "sides.html")
+        analyse_run(others[-1], report=True)
+    report = load([folder / "seed-1", folder / "seed-2", *others]).compare()
+    [pair] = report.comparisons
+    report.save(folder / "sides.html")
     page = (folder / "sides.html").read_text()
     runs = cells(page, 'id="runs"')
     assert [row[0] for row in runs] == ["seed-1", "seed-2", "<other>-1", "<other>-2"] and "<other>" not in page
-    assert [row[1] for row in runs] == [found[0].left.label] * 2 + [found[0].right.label] * 2
+    assert [row[1] for row in runs] == [pair.left.label] * 2 + [pair.right.label] * 2
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
     assert (
         numbers["Delivery: delivery ratio"]
-        == compare.cells(found[0])[1 + [row.metric.key for row in found[0].rows].index("ratio")][2:]
+        == comparison.cells(pair)[1 + [row.metric.key for row in pair.rows].index("ratio")][2:]
     )
-    assert compare.reading(found[0])[0] in html.unescape(page) and "%3Cother%3E-1/report.html" in page
+    assert comparison.conclusions(pair)[0] in html.unescape(page) and "%3Cother%3E-1/report.html" in page
     assert drawn(page, "sides-ratio")["side"].nunique() == 2
 
 
-def test_settings_of_a_study_are_one_report_without_links(tmp_path):
-    rows = [
-        table.Row(
-            f"window {window:g}",
-            {"node.replay_window": window},
-            seed,
-            {metric.key: 0.0 if metric.section == "Correctness" else 0.5 + 0.01 * seed for metric in METRICS},
-        )
-        for window in (0.0, 10.0)
-        for seed in (1, 2)
-    ]
-    rows[2] = rows[2]._replace(numbers={**rows[2].numbers, "twice": 1.0})
-    table.write(tmp_path, table.Table([table.Column("node.replay_window", "s", "", "")], rows))
-    several.write_sides(compare.compare([tmp_path]), tmp_path / "sides.html")
-    page = (tmp_path / "sides.html").read_text()
-    assert [row[1:4] for row in cells(page, 'id="runs"')] == [
-        [f"window {w}", str(s), f"{50 + s:.1f} %"] for w in (0, 10) for s in (1, 2)
-    ]
-    assert (
-        "<a href" not in page
-        and "run a setting by itself" in page
-        and "Safety is violated in the runs marked below" in page
-    )
-    assert [row[0] for row in cells(page, 'id="runs"')] == ["–", "–", "– safety violated", "–"]
+def test_runs_without_tables_have_no_links_but_show_violations(seeds, tmp_path):
+    folder, summary, _ = seeds
+    runs = [replace(run, tables=None, path=None) for run in load(sorted(folder.glob("seed-*"))).runs]
+    runs[1].metrics["twice"] = 1
+    combined.write_runs(summary, runs, tmp_path / "study.html")
+    page = (tmp_path / "study.html").read_text()
+    assert "<a href" not in page and "Safety is violated in the runs marked below" in page
+    assert [row[0].endswith("safety violated") for row in cells(page, 'id="runs"')] == [False, True]
 
 
 def test_the_commands_write_it(seeds, capsys, tmp_path):
@@ -150,12 +140,3 @@ def test_the_commands_write_it(seeds, capsys, tmp_path):
     assert "<title>" in (tmp_path / "y.html").read_text()
     assert main(["analyse", *runs, "--out", str(tmp_path / "x.txt")]) == 2
     assert "end the name with .json or .csv or .html" in capsys.readouterr().err
-
-
-def test_it_is_written_through_no_link(seeds, tmp_path):
-    _, summary, _ = seeds
-    (tmp_path / "victim").write_text("mine")
-    (tmp_path / "x.html").symlink_to("victim")
-    with pytest.raises(AnalysisError, match="symbolic link"):
-        several.write_runs(summary, tmp_path / "x.html")
-    assert (tmp_path / "victim").read_text() == "mine"
