@@ -71,6 +71,7 @@ nav:
       - results/self-optimizing.md
       - results/mobile.md
       - results/protocols.md
+      - results/busy-channel.md
       - results/exchange.md
       - results/radio.md
       - results/worlds.md

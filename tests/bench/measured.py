@@ -20,7 +20,7 @@ def stamp(load: bool = True) -> str:
     """One line: date, commit, Python and machine; with `load` also how busy the machine is now."""
     busy = f", load {os.getloadavg()[0]:.1f} when it began" if load else ""
     return (
-        f"Measured {date.today().isoformat()} at commit {_commit()}: Python {platform.python_version()}, "
+        f"Measured {date.today().isoformat()} at commit {commit()}: Python {platform.python_version()}, "
         f"{platform.machine()}, {_processor()}, {os.cpu_count()} cores{busy}.\n"
     )
 
@@ -38,11 +38,11 @@ def write(page: Path, command: str, text: str) -> None:
     page.write_text(before + begin(command) + text + "\n" + END + rest.partition(END)[2], encoding="utf-8")
 
 
-def _commit() -> str:
+def commit() -> str:
     """The checkout's commit; it says so where the code is not what was committed, which no page may have."""
-    commit = _git("rev-parse", "--short", "HEAD") or "unknown"
+    head = _git("rev-parse", "--short", "HEAD") or "unknown"
     changed = _git("status", "--porcelain", "--untracked-files=no", "--", ".", ":!docs", ":!*.md")
-    return f"{commit} and changes" if changed else commit
+    return f"{head} and changes" if changed else head
 
 
 def _git(*arguments: str) -> str:

@@ -89,11 +89,26 @@ def read(directory: Path, *kinds: str) -> list[dict]:
 
 def measure(directory: Path, since: float = 0.0) -> Repairs:
     """Every tree link, held open by both ends, whose radio vanished after `since`."""
+    return from_records(read(directory, *KINDS), since)
+
+
+def closed_in_range(changes: list[dict]) -> int:
+    """Count the tree links that were given up while their radio link was up, in records of KINDS."""
+    world, in_range = _World(), {}
+    for record in changes:
+        world.take(record)
+        if record["kind"] == "link_lost":
+            in_range.setdefault(record["link"], record["reason"] != "exchanged" and world.hear(*ends(record["link"])))
+    return sum(in_range.values())
+
+
+def from_records(changes: list[dict], since: float) -> Repairs:
+    """`measure` for records of KINDS, in order of time."""
     world = _World()
     waiting: dict[str, float] = {}  # link -> when its radio vanished
     seconds: list[float] = []
     cut_off = returned = 0
-    for record in read(directory, *KINDS):
+    for record in changes:
         world.take(record)
         if record["kind"] == "radio_down" and record["t"] >= since:
             gone = {record["from"], record["to"]}
