@@ -109,6 +109,7 @@ class Broker:
         self.tree = TREES[config.tree](overlay.Context(endpoint, self.neighbors, self.relay, self.links, self))
         self.recovery = self._create_recovery(table, seen)
         self.routing = self._create_routing(table, seen, interceptor)
+        self.neighbors.piggyback = self.routing.beacon_messages
         self.exchange = self._create_exchange(interceptor)
         self.reconciler = self._create_reconciler()
         self.optimizer = self._create_optimizer()
@@ -210,7 +211,8 @@ class Broker:
     def start(self) -> None:
         """Start all components. Call this once."""
         optional = self.recovery, self.optimizer, self.make_before_break
-        for component in (self.endpoint, self.routing, self.neighbors, self.tree, self.endpoint.traffic, *optional):
+        beacons = self.neighbors if self.routing.needs_beacons or self.endpoint.keyed else None  # they carry challenges
+        for component in (self.endpoint, self.routing, beacons, self.tree, self.endpoint.traffic, *optional):
             if component is not None:
                 component.start()
         if "renewals" in self._features:
@@ -324,6 +326,7 @@ class Broker:
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.tree.hello_received(peer, hello)
+        self.routing.hello_received(peer.node, hello)
         self.settings_check.hello_received(peer.node, hello)
         if self.config.digest:
             self.routing.digests_received(peer.node, hello.digests)

@@ -14,6 +14,7 @@ from typing import Any
 
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
+from roamcast.node.schema import config
 from roamcast.node.schema.ieee80211 import default_rates
 from roamcast.topologies.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
 from roamcast.topologies.groups import add_hosts, names_beside_trace, subtables
@@ -41,6 +42,9 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
         if rate in rates:
             node.setdefault(rate, rates[rate])
     workload = _table(tables, "workload")
+    strategy = config.keys()["strategy"].choices.get(str(node.get("strategy")))
+    if strategy and "flood_beacons" in strategy.keys:
+        node.setdefault("flood_beacons", False)  # the world records the radio links
     workload.setdefault("kinds", 0 if _is_explicit(workload) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
     for table, key in ((workload, "log"), (radio.get("obstacles"), "file"), (tables.get("mininet"), "topology")):

@@ -13,6 +13,7 @@ from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.filters import parse, why_unsatisfiable
 from roamcast.node.routing.flooding import MAX_EVENT_BYTES, rebroadcast_rate
+from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.node.wire.events import size_of
 from roamcast.topologies.churn import Spans, is_down
@@ -36,7 +37,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about a valid workload. Raises mobility.TraceError."""
     if scenario.expected_events + len(scenario.logged_publications()) > MAX_EVENTS:
         if (
-            scenario.node.strategy == "flood"
+            scenario.node.strategy in FLOODING_STRATEGIES
             and 0 < scenario.node.flood_rate < scenario.expected_events / scenario.run.duration
         ):
             yield _flooding_overload(scenario.node.flood_rate, "on average")
@@ -142,7 +143,7 @@ def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator
         event = event._replace(signature=bytes(SIGNATURE_BYTES))
     encoded = len(wire.encode_message(event))
     for key, applies, size, limit, outcome in (
-        ("strategy", node.strategy == "flood", encoded, MAX_EVENT_BYTES, "flooded"),
+        ("strategy", node.strategy in FLOODING_STRATEGIES, encoded, MAX_EVENT_BYTES, "flooded"),
         ("channel_queue", node.tree != "none", encoded, node.channel_queue, "forwarded"),
         ("cache_bytes", node.recovery != "none", size_of(event), node.cache_bytes, "recovered"),
         ("client_buffer", bool(scenario.workload.roam), encoded, node.client_buffer, "buffered for a roaming client"),
@@ -154,7 +155,7 @@ def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator
 
 def _check_flooding_rate(scenario: Scenario, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
     """Replay the rate limit of the host that publishes least, because a host's own events are exempt."""
-    if scenario.node.strategy != "flood" or not scenario.node.flood_rate:
+    if scenario.node.strategy not in FLOODING_STRATEGIES or not scenario.node.flood_rate:
         return
     published = Counter(event.host for event in events)
     receiver = min(range(len(scenario.names)), key=published.__getitem__)

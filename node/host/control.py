@@ -35,6 +35,7 @@ from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES, CONTROL_CONNECTI
 from roamcast.node.local_clients import ClientError
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
+from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import id_of
@@ -363,7 +364,7 @@ def _abridged(error: str) -> str:
 def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, object], payload: bytes) -> None:
     """Raise ClientError if the event is too large to forward, or FilterError if its attributes are invalid."""
     check_attributes(attributes)
-    floods = config.strategy == "flood"
+    floods = config.strategy in FLOODING_STRATEGIES
     limit, origin = (
         (flooding.MAX_EVENT_BYTES, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
     )

@@ -57,6 +57,7 @@ class Neighbors:
         self._schedule = DriftFreeSchedule(self._env)
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.two_way: dict[NodeId, Peer] = {}
+        self.piggyback: Callable[[], tuple[wire.Message, ...]] = tuple  # returns further messages for a beacon
         self.hop_handlers: HopHandlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
@@ -149,6 +150,8 @@ class Neighbors:
         missed, self._missed = tuple(self._missed), {}
         digests = tuple(self._listener.digests()[:MAX_DIGESTS])
         free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(missed)
+        extra = self.piggyback()
+        free_bytes -= sum(map(wire.encoded_size, extra))
         heard = [
             entry.peer for entry in self._table.values() if entry.beacons and now - entry.heard_at <= entry.timeout
         ]
@@ -163,7 +166,7 @@ class Neighbors:
             seeking=status.seeking,
             digests=digests,
         )
-        self._endpoint.broadcast(self._encoder.encode(hello), *([wire.Missed(missed)] if missed else []))
+        self._endpoint.broadcast(self._encoder.encode(hello), *([wire.Missed(missed)] if missed else []), *extra)
 
     def _next_listed(self, heard: list[Peer], limit: int) -> HeardList:
         """Return up to `limit` of the peers, round robin. A queue keeps this fair while neighbors come and go."""

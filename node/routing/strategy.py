@@ -58,6 +58,8 @@ class Context(NamedTuple):
 class Strategy:
     """One node's routing. Recovery, if enabled, sees each passing event once."""
 
+    needs_beacons = True
+
     def __init__(self, ctx: Context) -> None:
         self._endpoint = ctx.endpoint
         self._env = ctx.endpoint.env
@@ -81,6 +83,13 @@ class Strategy:
 
     def start(self) -> None:
         """Called when the node starts."""
+
+    def beacon_messages(self) -> tuple[wire.Message, ...]:
+        """Return the messages to append to the beacon that is about to be sent."""
+        return ()
+
+    def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
+        """Called for each beacon of a two-way neighbor."""
 
     # ---- tree links
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:

@@ -54,6 +54,7 @@ class Key(NamedTuple):
 _PYTHON_TYPES: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": str, "choice": str}
 _LISTS = ("supplies", "needs", "excludes", "keys")  # fields of a choice
 PLUGIN_KEYS = ("strategy", "reconcile")  # keys to which plugins can add choices
+FLOODING_STRATEGIES = ("flood", "counter_flood", "probabilistic_flood", "mpr_flood")
 MIN_BACKFILL = 1.0  # s of replay_window with advertisements
 PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/plugins.md)"
 

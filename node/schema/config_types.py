@@ -58,6 +58,9 @@ class Keys:
     cache_lifetime: float = 120.0  # s: how long after its publication an event can be recovered from a cache
     cache_eviction: str = "fifo"  # which event a full cache evicts: the oldest or a random one
     flood_rate: int = 0  # events per second that a flooding node rebroadcasts, in bursts of twice as many; 0: no limit
+    flood_copies: int = 3  # copies of an event, including the first, that cancel its rebroadcast
+    flood_probability: float = 0.7  # probability that a node rebroadcasts an event
+    flood_beacons: bool = True  # send beacons while flooding, for the analysis of a field test; off by default in a scenario; a group key always needs beacons
     digest: bool = True  # use digests in beacons to compare and repair subscription tables
     lease: float = 30.0  # s: leasing period; an entry that is not renewed expires after one to two of these
     refresh: float = 10.0  # s: interval at which every subscription is renewed

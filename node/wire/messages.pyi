@@ -16,6 +16,7 @@ __all__ = [
     "Beat",
     "News",
     "Missed",
+    "Mprs",
     "Challenge",
     "Reply",
     "Sub",
@@ -186,6 +187,12 @@ class _Missed(NamedTuple):
 
 class Missed(_Missed, Message):
     """Piggybacked on a beacon: the sender missed updates from these neighbors, so their next beacon is a HELLO."""
+
+class _Mprs(NamedTuple):
+    nodes: tuple[NodeId, ...]  # neighbors that are to repeat the sender's FLOOD messages
+
+class Mprs(_Mprs, Message):
+    """Piggybacked on a beacon under MPR flooding: the sender's multipoint relays."""
 
 class _Challenge(NamedTuple):
     nonce: bytes  # fresh, and unpredictable without the key

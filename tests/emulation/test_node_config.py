@@ -122,7 +122,7 @@ def sound(
     tables = strategy == "subscription"
     exchanges = others.get("make_before_break") == "on" or others.get("optimize", "none") != "none"
     return (
-        (tree == "none") == (strategy == "flood")
+        (tree == "none") == strategy.endswith("flood")
         and (tree == "colored") == (strategy == "colored")
         and (strategy != "colored" or bool(others.get("diameter")))
         and (tables or reconcile not in ("notified", "informed", "path"))

@@ -60,7 +60,7 @@ def _min_diameter(scenario: Scenario) -> int:
 
 def floods(node: Mapping[str, Any]) -> bool:
     """Return whether every event goes to every broker, so that links have no routing entries."""
-    return node.get("strategy") in ("event", "flood") or node.get("forwarding") == "flooding"
+    return node.get("strategy") in ("event", *config.FLOODING_STRATEGIES) or node.get("forwarding") == "flooding"
 
 
 def corruptible_state(node: Mapping[str, Any]) -> list[str]:
@@ -71,7 +71,15 @@ def corruptible_state(node: Mapping[str, Any]) -> list[str]:
 
 def why_unmeasurable(node: Mapping[str, Any]) -> str | None:
     """Return the reason why the analysis cannot measure the time to heal, or None."""
-    if node["strategy"] not in ("subscription", "hierarchical", "leased", "wrapped", "colored", "event", "flood"):
+    if node["strategy"] not in (
+        "subscription",
+        "hierarchical",
+        "leased",
+        "wrapped",
+        "colored",
+        "event",
+        *config.FLOODING_STRATEGIES,
+    ):
         return f'the analysis does not know the right tables for strategy "{node["strategy"]}"'
     return None
 

@@ -23,16 +23,16 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from roamcast import topologies
-from roamcast.analysis.metrics.streaming import Known, Tally
+from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.emulation.observe import observe
+from roamcast.node.schema.config import FLOODING_STRATEGIES
 from tests.bench import measured
 from tests.support import ns3_reference
 from tests.system import repairs
 
 PAGE, COMMAND = measured.ROOT / "docs/results/busy-channel.md", "tests/bench/protocols/bench_busy_channel.py --write"
 SCENARIOS = measured.ROOT / "topologies/envelope"
-FLOODING = ("flood", "counter_flood", "probabilistic_flood", "mpr_flood")
-PROTOCOLS = {"default": {}} | {name: {"node.tree": "none", "node.strategy": name} for name in FLOODING}
+PROTOCOLS = {"default": {}} | {name: {"node.tree": "none", "node.strategy": name} for name in FLOODING_STRATEGIES}
 COLUMNS = ("default", "flood", "counter_flood")
 LOADS = {f"load-{rate}": rate for rate in (50, 100, 200, 400)}  # events per second
 QUIET = ("park", "room-60", "churn", "fading-100")
@@ -58,22 +58,22 @@ AIRTIME_BEFORE: dict[str, dict[int, float]] = {
 
 
 # ---- measuring ------------------------------------------------------------------------------------------------------
-def simulate(row: str, overrides: dict[str, Any], bounds: Known) -> dict[str, Any]:
+def simulate(row: str, overrides: dict[str, Any]) -> dict[str, Any]:
     """Run a row's scenario, and return its metrics and the durations (s) of its repairs."""
     name, row_overrides = ROWS[row]
     scenario = topologies.load(SCENARIOS / f"{name}.toml", row_overrides | overrides)
-    tally, (first, last) = Tally(scenario), scenario.run.window
+    collector, (first, last) = MetricsCollector(scenario), scenario.run.window
     changes, early = [], []
 
     def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
-        tally.record(t, node, kind, fields)
+        collector.record(t, node, kind, fields)
         if kind in repairs.KINDS:
             changes.append({"t": t, "node": node, "kind": kind, **fields})
         elif kind == "delivered" and fields["hops"] and first <= fields["published"] < first + EARLY:
             early.append(t - fields["published"])
 
     observe(scenario, record)
-    numbers = tally.numbers(bounds)
+    numbers = collector.metrics()
     numbers |= {
         "goodput": numbers["delivered"] / (last - first),
         "offered": numbers["expected"] * numbers["bound"] / (last - first),
@@ -115,11 +115,11 @@ def plan(rows: list[str], protocols: list[str], seeds: list[int]) -> Iterator[Ru
 
 
 def measure(runs: list[Run], folder: Path) -> None:
-    commit, bounds = measured.commit(), Known()
+    commit = measured.commit()
     folder.mkdir(parents=True, exist_ok=True)
     for run in runs:
         start, overrides = time.process_time(), PROTOCOLS[run.protocol] | {"run.seed": run.seed}
-        result = compare_with_ns3() if run.row == NS3 else simulate(run.row, overrides, bounds)
+        result = compare_with_ns3() if run.row == NS3 else simulate(run.row, overrides)
         cpu = round(time.process_time() - start, 1)
         partial = run.path(folder).with_suffix(".part")
         partial.write_text(json.dumps(result | {"commit": commit, "cpu": cpu}))
@@ -164,7 +164,11 @@ def criteria(results: Results) -> Iterator[Criterion]:
         return Criterion(row, "% of the bound", across(row, "ratio_to_bound", 100), "≥", target)
 
     yield delivery("broch", 90)
-    floods = [100 * results.mean("broch", "ratio_to_bound", name) for name in FLOODING if results.select("broch", name)]
+    floods = [
+        100 * results.mean("broch", "ratio_to_bound", name)
+        for name in FLOODING_STRATEGIES
+        if results.select("broch", name)
+    ]
     yield delivery("broch", max(floods, default=math.nan))._replace(quantity="the same, against the best flooding")
     normal = 1000 * NORMAL_LATENCY * results.mean("burst-control", "early_p95")
     for row in ("burst", "burst-keyed"):

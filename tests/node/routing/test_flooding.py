@@ -1,0 +1,87 @@
+"""The flooding strategies, on the simulated radio."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from roamcast import topologies
+from roamcast.emulation.observe import observe
+from roamcast.node.routing.mpr import select_relays
+from roamcast.node.schema.config import FLOODING_STRATEGIES
+
+CHAIN = [[100 * k, 0] for k in range(4)]
+ROOM = [[k, 0] for k in range(8)]
+DIAMOND = [[0, 0], [100, 30], [100, -30], [200, 0]]
+EVENTS = 40
+
+
+def run(strategy, positions, faults=(), **node):
+    """Host 0 publishes to all. Return the deliveries by host, and the messages sent by type and host."""
+    workload = {
+        "subscribe": [{"filter": "x = 1"}],
+        "publish": [{"hosts": [0], "at": 10, "until": 11.99, "every": 0.05, "event": {"x": 1}}],
+    }
+    tables = {"run": {"duration": 14, "deadline": 1}, "mobility": {"positions": positions}, "faults": list(faults)}
+    tables |= {"node": {"tree": "none", "strategy": strategy, **node}, "workload": workload}
+    delivered, sent = Counter(), defaultdict(Counter)
+
+    def record(t, host, kind, fields):
+        if kind == "delivered":
+            delivered[host] += 1
+        elif kind == "traffic":
+            for row in fields["sent"]:
+                sent[row["type"]][host] += row["messages"]
+
+    observe(topologies.build(tables), record)
+    return [delivered[host] for host in range(len(positions))], sent
+
+
+@pytest.mark.parametrize("strategy", FLOODING_STRATEGIES)
+def test_events_cross_a_chain_and_only_mpr_sends_beacons(strategy):
+    delivered, sent = run(strategy, CHAIN, flood_probability=1.0)
+    assert delivered == [EVENTS] * 4
+    assert (set(sent) == {"FLOOD"}) == (strategy != "mpr_flood")
+
+
+@pytest.mark.parametrize("reason", [{"secret": "emulated"}, {"flood_beacons": True}])
+def test_beacons_are_sent_where_they_are_needed(reason):
+    delivered, sent = run("flood", CHAIN[:3], **reason)
+    assert "HELLO" in sent and delivered == [EVENTS] * 3
+
+
+@pytest.mark.parametrize(
+    ("strategy", "settings", "per_event"),
+    [
+        ("flood", {}, 8),
+        ("counter_flood", {}, 3),
+        ("counter_flood", {"flood_copies": 2}, 2),
+        ("probabilistic_flood", {"flood_probability": 0.3}, 1 + 7 * 0.3),
+        ("mpr_flood", {}, 1),
+    ],
+)
+def test_transmissions_in_one_room(strategy, settings, per_event):
+    delivered, sent = run(strategy, ROOM, **settings)
+    assert delivered == [EVENTS] * 8
+    assert sent["FLOOD"].total() / EVENTS == pytest.approx(per_event, abs=0.45)
+
+
+@pytest.mark.parametrize(("faults", "relay"), [([], 2), ([{"at": 3, "host": 2, "action": "crash"}], 1)])
+def test_one_of_two_equal_neighbors_relays_and_the_other_takes_over(faults, relay):
+    delivered, sent = run("mpr_flood", DIAMOND, faults)
+    assert delivered[3] == EVENTS and sent["FLOOD"] == {0: EVENTS, relay: EVENTS}
+
+
+@given(st.dictionaries(st.integers(1, 8), st.sets(st.integers(0, 20))))
+def test_relays_cover_all_two_hop_neighbors(neighbors):
+    relays = select_relays(0, neighbors)
+    two_hop = set().union(*neighbors.values()) - {0, *neighbors}
+    assert two_hop <= set().union(*(neighbors[relay] for relay in relays))
+    assert len(set(relays)) == len(relays) <= len(two_hop)
+
+
+def test_indispensable_relays_are_chosen_before_the_largest():
+    assert select_relays(0, {1: {10, 11, 12}, 2: {11, 12, 13, 14}, 3: {13, 14, 15}}) == [1, 3]
