@@ -5,7 +5,7 @@ docs/how-to/captures.md describes the results. Functions with a parameter `frame
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import reduce
 
 import pyarrow as pa
@@ -21,8 +21,8 @@ from roamcast.analysis.captures.links import link_statistics
 from roamcast.analysis.captures.summary import DELIVERED, UNRECORDED
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import run as runs
-from roamcast.analysis.io.filesystem import PathLike, RemotePath, as_path, to_spark
-from roamcast.analysis.io.warehouse import read_batches
+from roamcast.analysis.io.filesystem import PathLike, as_path
+from roamcast.analysis.spark.parquet import read_parquet
 from roamcast.analysis.spark.pcap_source import Scan, read_scans
 from roamcast.analysis.spark.session import parallelism
 from roamcast.node import schema as wire_schema
@@ -77,17 +77,7 @@ def read_stored(
     spark: SparkSession, sets: Sequence[CaptureSet], table: str = store.TABLE, schema: pa.Schema = decode.SCHEMA
 ) -> DataFrame:
     """Return `run_id` and the columns in `schema` of a table in the runs' own directories."""
-    files = [(captures.run_id, path) for captures in sets for path in store.own_tables(captures).files(table)]
-    spark_schema = from_arrow_schema(pa.schema([("run_id", pa.string()), *schema]))
-    if files and not any(isinstance(path, RemotePath) for _, path in files):
-        return spark.read.schema(spark_schema).parquet(*(to_spark(path) for _, path in files), recursiveFileLookup=True)
-
-    def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        for run_id, path in (files[index] for batch in batches for index in batch["id"].to_pylist()):
-            for rows in read_batches(path, schema.names):
-                yield from rows.cast(schema).add_column(0, "run_id", pa.repeat(run_id, len(rows))).to_batches()
-
-    return spark.range(len(files)).mapInArrow(read, spark_schema)
+    return read_parquet(spark, map(store.own_tables, sets), table, schema)
 
 
 def annotate(frames: DataFrame) -> DataFrame:

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 
 import pyarrow as pa
 from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
-from pyspark.sql.pandas.types import from_arrow_schema
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, records
-from roamcast.analysis.io.filesystem import RemotePath, to_spark
 from roamcast.analysis.io.schema import TABLES, arrow_schema
-from roamcast.analysis.io.warehouse import read_batches
-from roamcast.analysis.spark.session import is_connect, parallelism
+from roamcast.analysis.spark.parquet import read_parquet
+from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import VIEWS
 
 CAPTURE_VIEWS = ("frames", "airtime")
@@ -84,25 +82,5 @@ class Views:
                 raise AnalysisError(f"{name}: these runs have no captures; repeat the sweep with --keep captures")
             return tables.view(self.spark, name, folders)
         if name in TABLES or name in records.schemas():
-            return self._read_parquet(name)
+            return read_parquet(self.spark, catalog.partitions(self._runs, name), name, arrow_schema(name))
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
-
-    def _read_parquet(self, name: str) -> DataFrame:
-        schema = arrow_schema(name).insert(0, pa.field("run_id", pa.string()))
-        files = [
-            (tables.run_id, path) for tables in catalog.partitions(self._runs, name) for path in tables.files(name)
-        ]
-        if not files:
-            return self.spark.createDataFrame(schema.empty_table())
-        if not any(isinstance(path, RemotePath) for _, path in files):
-            # The files hold run_id themselves. This option turns off partition discovery, which needs a single root.
-            reader = self.spark.read.schema(from_arrow_schema(schema)).option("recursiveFileLookup", True)
-            return reader.parquet(*(to_spark(path) for _, path in files))
-
-        def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:  # PySpark ships no S3 connector
-            for run_id, path in (files[index] for batch in batches for index in batch["id"].to_pylist()):
-                for rows in read_batches(path, schema.names):
-                    yield from rows.add_column(0, "run_id", pa.repeat(run_id, len(rows))).cast(schema).to_batches()
-
-        indices = self.spark.range(len(files), numPartitions=min(len(files), parallelism(self.spark)))
-        return indices.mapInArrow(read, from_arrow_schema(schema))
