@@ -80,7 +80,8 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
     (folder / "node.toml").write_text(text)
     try:
         node = topologies.load(folder / "x.toml").node
-        assert NodeConfig(**node.model_dump()) == NodeConfig(**table)
+        beacons = {"flood_beacons": False} if node.tree == "none" and node.strategy != "mpr_flood" else {}
+        assert NodeConfig(**node.model_dump()) == NodeConfig(**table | beacons)
         problems = []
     except topologies.ScenarioError as error:
         problems = [problem.removeprefix(f"{folder}/x.toml: ") for problem in error.problems]
