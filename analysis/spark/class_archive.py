@@ -7,17 +7,19 @@ The launcher calls this module (cli/bootstrap/java.py). Java ignores an archive 
 
 from __future__ import annotations
 
+import os
 import sys
 from pathlib import Path
 
 from roamcast.analysis.spark import driver, session
 
-EXIT_TIMEOUT = 300.0  # s
+NICENESS = 10  # the user's first command runs at the same time
 
 
 def write(file: Path) -> None:
     """Run typical jobs in a JVM that archives its classes when it exits. Raises AnalysisError."""
-    spark = driver.start(archive_to=file)
+    partial = file.with_suffix(f".{os.getpid()}.part")  # a truncated archive would crash Java
+    spark = driver.start(archive_to=partial)
     with session.running_jobs(spark):
         rows = spark.range(0, 1, numPartitions=1).mapInArrow(lambda batches: batches, "id long")
         rows.collect()
@@ -27,8 +29,11 @@ def write(file: Path) -> None:
     jvm = spark.sparkContext._gateway.proc
     spark.stop()
     jvm.stdin.close()  # makes it exit
-    jvm.wait(EXIT_TIMEOUT)
+    if jvm.wait() == 0:
+        partial.replace(file)
+    partial.unlink(missing_ok=True)
 
 
 if __name__ == "__main__":
+    os.nice(NICENESS)
     write(Path(sys.argv[1]) if sys.argv[1:] else driver.CLASS_ARCHIVE)

@@ -19,8 +19,7 @@ from roamcast.cli.bootstrap import SetupError, debian, log
 MIN_VERSION = 17
 PACKAGES = ["openjdk-17-jre-headless", "openjdk-21-jre-headless"]  # Debian 12 has the first, 13 the second
 JVMS = Path("/usr/lib/jvm")
-CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/spark/session.py hands it to Java
-ARCHIVE_TIMEOUT = 600.0  # s
+CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/spark/driver.py hands it to Java
 
 
 def ensure(link: Path) -> None:
@@ -45,22 +44,20 @@ def ensure(link: Path) -> None:
 
 
 def archive_classes(venv: Path) -> None:
-    """Write a class data sharing archive, which halves Spark's start time. Failure is harmless and ignored."""
-    archive, partial = venv / CLASS_ARCHIVE, venv / f"{CLASS_ARCHIVE}.part"
-    archive.unlink(missing_ok=True)  # an archive fits only the Java that wrote it
-    try:
-        subprocess.run(
-            [venv / "bin/python", "-P", "-m", "roamcast.analysis.spark.class_archive", partial],
-            env={**os.environ, "JAVA_HOME": str(venv / "java")},
-            cwd=venv,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            timeout=ARCHIVE_TIMEOUT,
-            check=True,
-        )
-        partial.replace(archive)
-    except (OSError, subprocess.SubprocessError):
-        partial.unlink(missing_ok=True)
+    """Start writing a class data sharing archive, which shortens later starts of Spark. Failure is harmless.
+
+    This takes longer than a small analysis, so it runs in the background and the first command does not wait.
+    """
+    (venv / CLASS_ARCHIVE).unlink(missing_ok=True)  # an archive fits only the Java that wrote it
+    subprocess.Popen(
+        [venv / "bin/python", "-BP", "-m", "roamcast.analysis.spark.class_archive", venv / CLASS_ARCHIVE],
+        env={**os.environ, "JAVA_HOME": str(venv / "java")},
+        cwd=venv,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        process_group=0,
+    )
 
 
 def install_hint() -> str:

@@ -1,5 +1,7 @@
 """Finding a Java that suits Spark."""
 
+import os
+
 import pytest
 
 from roamcast.cli.bootstrap import SetupError, java
@@ -26,17 +28,15 @@ def test_the_java_that_fits_is_found(no_java, monkeypatch, tmp_path):
     assert (tmp_path / "link").resolve() == named
 
 
-@pytest.mark.parametrize("fails", [False, True])
-def test_the_classes_of_java_are_kept_whole_or_not_at_all(tmp_path, fails):
-    program = tmp_path / "bin/python"
+def test_the_class_archive_is_replaced_in_the_background(tmp_path):
+    program, archive = tmp_path / "bin/python", tmp_path / java.CLASS_ARCHIVE
     program.parent.mkdir()
-    program.write_text(f'#!/bin/sh\necho "$JAVA_HOME" > "$4"\nexit {int(fails)}\n')
+    program.write_text('#!/bin/sh\necho "$JAVA_HOME $4" > pipe\n')
     program.chmod(0o755)
-    (tmp_path / java.CLASS_ARCHIVE).write_text("of another Java")
+    os.mkfifo(tmp_path / "pipe")
+    archive.write_text("of another Java")
     java.archive_classes(tmp_path)
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["bin", *([] if fails else [java.CLASS_ARCHIVE])]
-    if not fails:
-        assert (tmp_path / java.CLASS_ARCHIVE).read_text() == f"{tmp_path / 'java'}\n"
+    assert (tmp_path / "pipe").read_text() == f"{tmp_path / 'java'} {archive}\n" and not archive.exists()
 
 
 def test_without_java_a_hint_is_given(no_java, tmp_path):

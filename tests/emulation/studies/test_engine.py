@@ -82,7 +82,7 @@ def broken(given: dict) -> dict:
 
 @pytest.mark.extended
 def test_what_is_no_fault_of_a_run_ends_the_sweep():
-    with pytest.raises(AnalysisError, match="Spark cannot do the runs: ImportError: no such package"):
+    with pytest.raises(AnalysisError, match="a Spark task failed: ImportError: no such package"):
         engine.run_all(broken, [{}, {}], lambda given, result: pytest.fail("was kept"))
 
 
