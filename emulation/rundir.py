@@ -33,7 +33,7 @@ from roamcast.emulation.records import (
     is_disk_full,
 )
 from roamcast.node import __version__
-from roamcast.util.checksums import fingerprint, with_checksum
+from roamcast.util.checksums import fingerprint
 
 MANIFEST_BYTES = 1 << 14  # reserved at the start, so that the outcome can be written to a full disk
 MAX_LISTED_CAPTURES = 20
@@ -214,7 +214,7 @@ class RunDirectory:
         Only the final version has a checksum, because the watchdog may edit an earlier one.
         """
         text = (
-            json.dumps(with_checksum(self.manifest | extra) if final else self.manifest | extra, indent=1).encode()
+            json.dumps(self.manifest | extra, indent=1).encode()
             + b"\n"
         )
         path = self.path / "manifest.json"

@@ -70,7 +70,7 @@ def _check_presence(run: Run) -> Iterator[Diagnostic]:
         names = list_names(run.silent, run.hosts)
         message = f"no records of {len(run.silent)} of {len(run.hosts)} hosts ({names}): their traffic is unknown"
         yield Diagnostic("missing-records", "", message)
-    if changed := [name for names in fingerprints.changes(run.path, run.manifest, run.logs).values() for name in names]:
+    if changed := fingerprints.changed_files(run):
         message = "files were changed after the run ended, so the numbers may not be this run's"
         yield Diagnostic("changed-files", "", f"{message}: {enumerate_briefly(changed)}")
 

@@ -153,18 +153,25 @@ def new_tag() -> str:
 @contextmanager
 def tagged(spark: SparkSession, tag: str) -> Iterator[None]:
     """Tag the jobs that this thread starts, for `cancel`."""
-    spark.addTag(tag)
+    if is_connect(spark):
+        add, remove = spark.addTag, spark.removeTag
+    else:  # a classic session's own tags cannot be cancelled from another thread
+        add, remove = spark.sparkContext.addJobTag, spark.sparkContext.removeJobTag
+    add(tag)
     try:
         yield
     finally:
         with suppress(Py4JError, OSError):
-            spark.removeTag(tag)
+            remove(tag)
 
 
 def cancel(spark: SparkSession, tag: str) -> None:
     """Cancel the running jobs with this tag, if Spark still answers. The session's other jobs continue."""
     with suppress(Py4JError, PySparkException, OSError):
-        spark.interruptTag(tag)
+        if is_connect(spark):
+            spark.interruptTag(tag)
+        else:
+            spark.sparkContext.cancelJobsWithTag(tag)
 
 
 @contextmanager
@@ -250,29 +257,3 @@ def _translate(error: Exception) -> AnalysisError:
 
 def _follows_interrupt(error: BaseException | None) -> bool:
     return error is not None and (isinstance(error, KeyboardInterrupt) or _follows_interrupt(error.__context__))
-
-
-# The RDD interface, until its last callers use DataFrames.
-check_master = requirements.check
-child_environment = driver.worker_environment
-
-
-def session(master: str | None = None) -> SparkSession:
-    return get_session(master=master)
-
-
-def context(master: str | None = None) -> SparkContext:
-    return session(master).sparkContext
-
-
-def begin(master: str | None = None, load: object = None) -> Callable[[], SparkContext]:
-    wait = start_session(master=master)
-    return lambda: wait().sparkContext
-
-
-def reaching(master: str | None) -> Any:
-    return translate_errors()
-
-
-def watched(spark: SparkContext, every: float = 5.0) -> Any:
-    return running_jobs(get_session(), every)

@@ -1,6 +1,7 @@
 """Every deployment gives the outcomes of an analysis without Spark. All servers are real, and listen on loopback."""
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -27,6 +28,7 @@ analyse("run", out="small", reports=False, **options)
 pipeline.MAX_SMALL_RUN = 0
 results = analyse("run", out="large", reports=False, **options)
 assert results.sql("{COUNT}").first().pairs == len(results.to_pandas("outcomes"))
+assert results.sql("SELECT * FROM loss_causes").collect()
 """
 
 
@@ -94,7 +96,7 @@ options, settings = {"spark": spark}, spark.conf.getAll
 """
     after = """
 assert results.spark is spark and analyse("small").spark is spark
-assert spark.conf.getAll == settings and not spark.getTags() and spark.table("runs").count() == 3
+assert spark.conf.getAll == settings and not spark.sparkContext.getJobTags() and spark.table("runs").count() == 3
 """
     run_program(before + PROGRAM + after, tmp_path)
     assert outcomes(tmp_path / "small") == outcomes(tmp_path / "large") == expected
@@ -107,7 +109,7 @@ def test_a_standalone_cluster_with_spark_submit_and_with_master(expected, tmp_pa
         run_program("options = {}" + PROGRAM + check, tmp_path, launcher)
         succeed("sweep", "mine.toml", "--out", "study", "--master", url, cwd=tmp_path)
     assert len(list(tmp_path.glob("work/app-*"))) == 2
-    assert outcomes(tmp_path / "small") == outcomes(tmp_path / "large") == outcomes(tmp_path / "study") == expected
+    assert outcomes(tmp_path / "small") == outcomes(tmp_path / "large") == outcomes(tmp_path / "study/tables") == expected
 
 
 def test_the_api_over_spark_connect(expected, remote, tmp_path):
@@ -129,7 +131,7 @@ def test_the_commands_over_spark_connect_need_no_java(expected, remote, tmp_path
     monkeypatch.setitem(ENVIRONMENT, "JAVA_HOME", "/nonexistent")
     succeed("run", "base.toml", "--seed", 1, "--out", "again", "--remote", remote, cwd=tmp_path)
     succeed("sweep", "mine.toml", "--out", "study", "--remote", remote, cwd=tmp_path)
-    assert outcomes(tmp_path / "again/tables") == outcomes(tmp_path / "study") == expected
+    assert outcomes(tmp_path / "again/tables") == outcomes(tmp_path / "study/tables") == expected
     assert_one_error(roamcast("sql", "study", "SELECT nope FROM runs", "--remote", remote, cwd=tmp_path), "`nope`")
     assert succeed("frames", "run", "--remote", remote, cwd=tmp_path) == here("frames", "run", cwd=tmp_path).stdout
 
@@ -137,6 +139,9 @@ def test_the_commands_over_spark_connect_need_no_java(expected, remote, tmp_path
 def test_runs_and_a_warehouse_on_s3(expected, bucket, remote, tmp_path):
     for file in filter(lambda path: path.is_file(), (tmp_path / "run").rglob("*")):
         (as_path(bucket) / "runs" / file.relative_to(tmp_path)).write_bytes(file.read_bytes())
+    program = re.sub(r'(?<=out=")', f"{bucket}/", PROGRAM).replace('"run"', f'"{bucket}/runs/run"')
+    run_program(f"options = {{'remote': '{remote}'}}" + program, tmp_path)
+    assert outcomes(f"{bucket}/small") == outcomes(f"{bucket}/large") == expected
     warehouse = f"{bucket}/warehouse"
     succeed("analyse", f"{bucket}/runs/*", "--warehouse", warehouse, cwd=tmp_path)
     succeed("ingest", f"{bucket}/runs/run", "--remote", remote, cwd=tmp_path)

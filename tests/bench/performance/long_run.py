@@ -15,7 +15,6 @@ import tomli_w
 from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.node import schema
-from roamcast.util.checksums import with_checksum
 
 FILE_HEAD, PACKET_HEAD, UP_TO_UDP = 24, 16, 42  # bytes of pcap's headers, and of Ethernet, IPv4 and UDP
 _BEFORE_EPOCH = takewhile(lambda field: field[0] != "epoch", schema.header().fields)
@@ -51,7 +50,7 @@ def lengthen(run: Path, records: int, frames: int) -> tuple[int, int]:
     tables["run"]["window"][1] += (rounds - 1) * length
     manifest["workload"] = {key: rounds * count for key, count in manifest["workload"].items()}
     (run / "scenario.toml").write_text(tomli_w.dumps(tables))
-    (run / "manifest.json").write_text(json.dumps(with_checksum(manifest)))
+    (run / "manifest.json").write_text(json.dumps(manifest))
     return rounds * lines, _repeat_captures(run, frames, length) if frames else 0
 
 
