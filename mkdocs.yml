@@ -40,6 +40,7 @@ nav:
       - how-to/obstacles.md
       - how-to/sweeps.md
       - how-to/analysis.md
+      - how-to/clusters.md
       - how-to/netns.md
       - how-to/mininet.md
       - how-to/virtual-time.md

@@ -209,14 +209,8 @@ class RunDirectory:
         file.flush()
 
     def _write_manifest(self, final: bool = False, **extra: object) -> None:
-        """Overwrite the manifest in place, in space reserved with blanks, so that this works on a full disk.
-
-        Only the final version has a checksum, because the watchdog may edit an earlier one.
-        """
-        text = (
-            json.dumps(self.manifest | extra, indent=1).encode()
-            + b"\n"
-        )
+        """Overwrite the manifest in place, in space reserved with blanks, so that this works on a full disk."""
+        text = json.dumps(self.manifest | extra, indent=1).encode() + b"\n"
         path = self.path / "manifest.json"
         try:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)

@@ -149,9 +149,9 @@ def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
 @pytest.fixture(scope="session")
 def spark():
     """The embedded Spark of this process, which takes longer to start than most tests run."""
-    from roamcast.analysis.spark.session import context
+    from roamcast.analysis.spark.session import get_session
 
-    return context()
+    return get_session()
 
 
 @pytest.fixture
@@ -170,7 +170,5 @@ def quick_disk(monkeypatch):
 
 
 @pytest.fixture(scope="session")
-def spark_session():
-    from roamcast.analysis.spark.session import get_session
-
-    return get_session()
+def spark_session(spark):
+    return spark

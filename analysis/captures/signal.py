@@ -56,7 +56,7 @@ def read_signals(run: Run) -> SignalResult:
             message = "not named after a host of the run, so only `roamcast frames` reads it"
             warnings.append(Diagnostic("capture-info", key, message))
             continue
-        reader = _SignalReader(capture.host, run.began or 0.0)
+        reader = _SignalReader(capture.host, run.epoch or 0.0)
         tables.append(reader.read(capture.path))
         warnings += reader.check(key, tables[-1], run)
     received = pa.concat_tables(tables)

@@ -126,7 +126,7 @@ class CaptureSummary:
 def select_run(table: pa.Table, captures: CaptureSet) -> pa.Table:
     """Return one capture set's rows of an aggregate, with `first` and `last` converted from ns to the run's time."""
     table = table.filter(pc.field("run_id") == captures.run_id).drop_columns("run_id")
-    start = round(1e9 * (captures.run and captures.run.began or 0.0))
+    start = round(1e9 * (captures.run and captures.run.epoch or 0.0))
     for index, name in enumerate(table.column_names):
         if name in ("first", "last"):
             elapsed = pc.subtract(table[name], start).cast(pa.float64(), safe=False)
@@ -136,7 +136,7 @@ def select_run(table: pa.Table, captures: CaptureSet) -> pa.Table:
 
 def relevant_disagreements(table: pa.Table, captures: CaptureSet) -> pa.Table:
     """Keep the counts of the hosts that have a capture, and the datagrams of the nodes that left no records."""
-    recorded = captures.run.hosts.keys() - set(captures.run.silent) if captures.run else set()
+    recorded = captures.run.hosts.keys() - set(captures.run.missing_hosts) if captures.run else set()
     hosts = captures.hosts
     keep = [
         row["node"] not in recorded if row["what"] == UNRECORDED else row["node"] in hosts for row in table.to_pylist()

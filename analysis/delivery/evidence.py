@@ -97,7 +97,9 @@ def collect_evidence(
     tables, overflows, links = records.tables, records.sums["radio_overflow"], intervals.tree_links
     if attachments is not None:
         links = pd.concat([links, roaming.as_links(attachments)], ignore_index=True)
-    log_ends = dict.fromkeys(run.silent, -math.inf) | uptime.truncated_logs(run, records, intervals.uptime, truncated)
+    log_ends = dict.fromkeys(run.missing_hosts, -math.inf) | uptime.truncated_logs(
+        run, records, intervals.uptime, truncated
+    )
     return Evidence(
         forest=Forest(links, intervals.tree_ends),
         tree_states=TreeStates(tables["tree_state"]),

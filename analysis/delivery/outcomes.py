@@ -126,7 +126,7 @@ def _outcomes(
         bound, connected = earliest if earliest < math.inf else None, earliest == published
         deliveries = event.deliveries.get(client, ())
         delivered, hops, recovered = deliveries[0] if deliveries else (None, None, None)
-        clock_error = config.apart(source, host)
+        clock_error = config.max_clock_offset(source, host)
         in_time, latency = False, None
         loss: tuple[object, ...] = (None, None, None, None)
         if delivered is not None and delivered <= deadline:

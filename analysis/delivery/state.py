@@ -21,7 +21,7 @@ from roamcast.analysis.network.uptime import records_complete
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
-    from roamcast.analysis.io.run import Rules, Run
+    from roamcast.analysis.io.run import MeasurementConfig, Run
     from roamcast.analysis.quality.outsiders import Outsiders
     from roamcast.analysis.stabilization.table_audit import MissingRoutes
     from roamcast.mobility import Movement, Trajectory
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 class NetworkState:
     """Indexes over one run's intervals."""
 
-    config: Rules
+    config: MeasurementConfig
     uptime: UptimeIndex
     filters: FilterIndex
     subscriptions: SubscriptionIndex
@@ -46,7 +46,9 @@ class NetworkState:
     trajectories: Sequence[Trajectory] = ()  # by host; empty if positions are unknown
 
     @classmethod
-    def from_intervals(cls, config: Rules, tables: Tables, intervals: Intervals, hosts: int) -> NetworkState:
+    def from_intervals(
+        cls, config: MeasurementConfig, tables: Tables, intervals: Intervals, hosts: int
+    ) -> NetworkState:
         """Return the minimal state, which suffices for delivery, the bound and safety. Host ids are below `hosts`."""
         uptime = UptimeIndex(intervals.uptime)
         return cls(
@@ -80,7 +82,7 @@ def build_state(
     `truncated` is from `uptime.truncated_incarnations`, and `attachments` from `roaming.attachments` if clients roam.
     """
     intervals = intervals._replace(radio_links=outsiders.without_bystanders(intervals.radio_links))
-    state = NetworkState.from_intervals(run.rules, records.tables, intervals, hosts)
+    state = NetworkState.from_intervals(run.measurement, records.tables, intervals, hosts)
     if attachments is not None:
         state = state.with_roaming(attachments, roaming.sessions(records.tables, intervals.uptime, end), run.roaming)
     return replace(
@@ -96,7 +98,7 @@ def build_state(
 def _recorded_publications(run: Run, records: RecordSummary) -> RecordedPublications:
     sequences = records.sums["sequences"]
     return RecordedPublications(
-        lossy_hosts=run.silent if records_complete(run) else None,
+        lossy_hosts=run.missing_hosts if records_complete(run) else None,
         stopped={f"{node}.{epoch}" for node, epoch in iter_rows(records.tables["node_stopped"], "node", "epoch")},
         first={} if sequences.empty else sequences.groupby("incarnation")["first"].min().to_dict(),
         last={} if sequences.empty else sequences.groupby("incarnation")["number"].max().to_dict(),

@@ -5,12 +5,11 @@ The scenario of a run is validated and has every default written out, so it is r
 
 from __future__ import annotations
 
-import hashlib
 import json
 import math
 import re
 import tomllib
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any, NamedTuple
@@ -21,7 +20,7 @@ from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 _RECORD_FILE = re.compile(r"(0|[1-9][0-9]*)\.jsonl")
 
 
-class Rules(NamedTuple):
+class MeasurementConfig(NamedTuple):
     """The settings that decide which events count, and how. Times are in s."""
 
     window: tuple[float, float]
@@ -32,7 +31,7 @@ class Rules(NamedTuple):
     retransmits: bool
     clocks: Mapping[int, float] = {}  # see Run.clocks
 
-    def apart(self, first: int, second: int) -> float | None:
+    def max_clock_offset(self, first: int, second: int) -> float | None:
         """Return the largest possible offset between two hosts' clocks, or None if they share a clock."""
         if not self.clocks or first == second:
             return None
@@ -57,9 +56,8 @@ class Run:
     area: tuple[float, float] | None  # width and height in m
     scenario: dict[str, Any] = field(repr=False)
     manifest: dict[str, Any] = field(repr=False)  # empty if missing or unreadable
-    notes: tuple[str, ...] = ()
     logs: tuple[AnyPath, ...] = ()  # the record files of the hosts, then the world's
-    silent: tuple[int, ...] = ()  # hosts whose record file is missing
+    missing_hosts: tuple[int, ...] = ()  # hosts whose record file is missing
     has_world_records: bool = False
 
     @property
@@ -84,14 +82,9 @@ class Run:
         return {host for key in ("position", "location", "mobility") for host in self.per_host(key)}
 
     @property
-    def digest(self) -> str:
-        """The SHA-256 of scenario.toml."""
-        return hashlib.sha256((self.path / "scenario.toml").read_bytes()).hexdigest()
-
-    @property
-    def rules(self) -> Rules:
+    def measurement(self) -> MeasurementConfig:
         """The settings that the delivery analysis needs."""
-        return Rules(
+        return MeasurementConfig(
             self.window, self.grace, self.deadline, self.radio_known, self.treeless, self.retransmits, self.clocks
         )
 
@@ -146,7 +139,7 @@ class Run:
         return tuple(self._setting("workload", "roam", ()))
 
     @property
-    def began(self) -> float | None:
+    def epoch(self) -> float | None:
         """The Unix time of the run's time 0, or None without a manifest."""
         if (epoch := self.manifest.get("epoch")) is not None:
             return float(epoch)
@@ -154,7 +147,7 @@ class Run:
         return datetime.fromisoformat(started).timestamp() if started else None
 
     @property
-    def in_order(self) -> bool:
+    def ended_cleanly(self) -> bool:
         """Whether the run shut down normally, and so wrote all its records."""
         return self.manifest.get("outcome") in ("complete", "interrupted")
 
@@ -269,18 +262,6 @@ def _with_record_files(run: Run) -> Run:
         run,
         hosts=hosts,
         logs=(*logs, world) if has_world else tuple(logs),
-        silent=tuple(sorted(hosts.keys() - recorded.union(run.manifest.get("never_up", ())))),
+        missing_hosts=tuple(sorted(hosts.keys() - recorded.union(run.manifest.get("never_up", ())))),
         has_world_records=has_world and world.stat().st_size > 0,
     )
-
-
-# Until their last callers use quality/.
-LONGEST = 1e9
-
-
-def some(names: Sequence[object]) -> str:
-    return ", ".join(map(str, names[:10])) + (f" and {len(names) - 10} more" if len(names) > 10 else "")
-
-
-def version_notes(run: Run, version: str | None) -> list[str]:
-    return []

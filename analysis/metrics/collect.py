@@ -62,7 +62,7 @@ def _overhead(result: RunResult) -> Iterator[object]:
 
 def _host_seconds(result: RunResult) -> float:
     """Return the uptime of the hosts with records. A host without a start record counts for the whole run."""
-    recorded = result.uptime[~result.uptime["node"].isin(result.run.silent)]
+    recorded = result.uptime[~result.uptime["node"].isin(result.run.missing_hosts)]
     never_started = set(result.ingest.nodes) - set(recorded["node"])
     return uptime.total_uptime(recorded, 0.0, result.run.ended) + len(never_started) * result.run.ended
 

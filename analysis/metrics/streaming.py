@@ -19,7 +19,7 @@ from roamcast.analysis.delivery.safety import PROPERTIES
 from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
-from roamcast.analysis.io.run import Rules
+from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
 from roamcast.analysis.metrics import aggregate, overhead
 from roamcast.analysis.metrics.facts import Cost, Repairs, Safety, Sent
@@ -118,7 +118,7 @@ class MetricsCollector:
     def _results(self) -> list[EventResults]:
         """The results for the events that were published during the warm-up, and after it."""
         run, scenario = self._run, self._scenario
-        config = Rules(
+        config = MeasurementConfig(
             self._window,
             run.grace,
             run.deadline,

@@ -53,7 +53,7 @@ def measure_churn(
 
 def records_complete(run: Run) -> bool:
     """Return whether the nodes ran until the run's end and flushed their records. A field run cannot promise that."""
-    return run.in_order and run.world != "field"
+    return run.ended_cleanly and run.world != "field"
 
 
 def truncated_incarnations(run: Run, records: RecordSummary) -> pd.DataFrame:

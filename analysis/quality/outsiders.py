@@ -32,8 +32,8 @@ def outsiders(run: Run, recorded: Collection[int], linked: Collection[int], atta
     program on a host with `node = false` may be either.
     """
     nodeless = _nodeless(run)
-    devices = ({*run.roaming} & {*run.silent} | {*attached}) - set(recorded)
-    brokers = ({*run.silent} - nodeless | {*linked}) - set(recorded) - devices
+    devices = ({*run.roaming} & {*run.missing_hosts} | {*attached}) - set(recorded)
+    brokers = ({*run.missing_hosts} - nodeless | {*linked}) - set(recorded) - devices
     return Outsiders(nodeless - {*recorded} - brokers - devices, frozenset(brokers), frozenset(devices))
 
 

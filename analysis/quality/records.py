@@ -49,7 +49,7 @@ def check_lines(run: Run, records: RecordSummary) -> Iterator[Diagnostic]:
     if records.clock_jumps:
         message = f"times step back within {list_counts(records.clock_jumps)}: a clock jumped, or two logs share a file"
         yield Diagnostic("clock-jump", "", message)
-    if run.in_order and records.last > run.ended + 1:
+    if run.ended_cleanly and records.last > run.ended + 1:
         message = f"records continue until {records.last:g} s, past the run's end at {run.ended:g} s"
         yield Diagnostic("clock-jump", "", message)
 
@@ -66,7 +66,7 @@ def _missing_starts(result: RunResult) -> Iterator[str]:
     run, records = result.run, result.ingest
     if not any(records.counts.values()):
         yield "the run left no records"
-    elif empty := run.hosts.keys() - {*records.nodes, *run.silent, *run.manifest.get("never_up", ())}:
+    elif empty := run.hosts.keys() - {*records.nodes, *run.missing_hosts, *run.manifest.get("never_up", ())}:
         yield (
             f"the record files of {len(empty)} of {len(run.hosts)} hosts are empty ({list_names(empty, run.hosts)}): "
             "their activity is unknown"

@@ -66,9 +66,11 @@ def _check_end(run: Run) -> Iterator[Diagnostic]:
 
 
 def _check_presence(run: Run) -> Iterator[Diagnostic]:
-    if run.silent:
-        names = list_names(run.silent, run.hosts)
-        message = f"no records of {len(run.silent)} of {len(run.hosts)} hosts ({names}): their traffic is unknown"
+    if run.missing_hosts:
+        names = list_names(run.missing_hosts, run.hosts)
+        message = (
+            f"no records of {len(run.missing_hosts)} of {len(run.hosts)} hosts ({names}): their traffic is unknown"
+        )
         yield Diagnostic("missing-records", "", message)
     if changed := fingerprints.changed_files(run):
         message = "files were changed after the run ended, so the numbers may not be this run's"

@@ -14,9 +14,10 @@ import pandas as pd
 
 from roamcast.analysis.delivery.loss_causes import PROPAGATION_TIME
 from roamcast.analysis.io.ingest import RecordSummary
-from roamcast.analysis.io.run import Run, some
+from roamcast.analysis.io.run import Run
 from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network.intervals import Intervals
+from roamcast.analysis.quality.messages import enumerate_briefly
 from roamcast.analysis.stabilization import probes
 from roamcast.analysis.stabilization.routing import Routing
 from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError, find_errors
@@ -100,8 +101,8 @@ def _incomplete(run: Run, records: RecordSummary, intervals: Intervals, brokers:
     tables = records.tables
     running = set(intervals.uptime[intervals.uptime["down"] >= tables["corrupted"]["t"].min()]["node"])
     if unwatched := brokers & running - set(tables["table_watched"]["node"]):
-        return f"the tables of hosts {some(sorted(unwatched))} were not recorded"
-    if records.malformed or records.counts.get("records_lost") or not run.in_order:
+        return f"the tables of hosts {enumerate_briefly(sorted(unwatched))} were not recorded"
+    if records.malformed or records.counts.get("records_lost") or not run.ended_cleanly:
         return "records are damaged or missing"
     return None
 
@@ -124,7 +125,7 @@ def _group_faults(corrupted: pd.DataFrame) -> list[Episode]:
     groups = (times["min"] > times["max"].cummax().shift() + EPISODE_GAP).cumsum()
     return [
         Episode(
-            f"faults[{some(sorted(set(rows['fault'])))}]",
+            f"faults[{enumerate_briefly(sorted(set(rows['fault'])))}]",
             sorted(set(rows["what"])),
             rows["node"].nunique(),
             int(rows["changes"].sum()),
@@ -158,7 +159,7 @@ def _with_verdict(episode: Episode, audit: Audit, until: float, interrupted: boo
         verdict = INCONCLUSIVE if early else NEVER if correct_at == math.inf else LATE
         hosts = sorted({error.hop.node for error in during if error.blamed and error.down > until})
         episode = episode._replace(
-            explanation=f"tables were still wrong (hosts {some(hosts)}) when {ending}; {bound_text}"
+            explanation=f"tables were still wrong (hosts {enumerate_briefly(hosts)}) when {ending}; {bound_text}"
         )
     elif correct_at == episode.last and LATENT & set(episode.what) and (until < due or disturbed):
         return episode._replace(

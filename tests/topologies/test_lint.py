@@ -9,6 +9,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.io import run as analysis_run
+from roamcast.analysis.quality.run_files import check_files
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.topologies import lint, summary
@@ -104,7 +105,7 @@ def test_warnings_that_are_not_ignored_reach_the_manifest_and_the_analysis(tmp_p
     [warning] = runner.warnings(scenario)
     path = runner.run(scenario, tmp_path / "run")
     assert json.loads((path / "manifest.json").read_text())["warnings"] == [asdict(warning)]
-    assert str(warning) in analysis_run.read(path).notes
+    assert warning in check_files(analysis_run.read(path))
     assert codes(topologies.load(path / "scenario.toml")) == ["unused-key"]
 
 

@@ -9,7 +9,7 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.io.run import Rules
+from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.report.html import render
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
@@ -124,8 +124,11 @@ def test_an_unbounded_clock_error_withholds_all_latencies_of_its_node(tmp_path, 
 
 
 def test_the_clocks_of_one_machine_withhold_nothing():
-    rules = Rules((0.0, 1.0), 0.0, 1.0, True, False, True)
-    assert rules.apart(0, 1) is None and rules._replace(clocks={0: 0.1, 1: 0.2}).apart(0, 1) == pytest.approx(0.3)
+    rules = MeasurementConfig((0.0, 1.0), 0.0, 1.0, True, False, True)
+    assert rules.max_clock_offset(0, 1) is None and rules._replace(clocks={0: 0.1, 1: 0.2}).max_clock_offset(
+        0, 1
+    ) == pytest.approx(0.3)
     assert (
-        math.isinf(rules._replace(clocks={0: 0.1}).apart(0, 1)) and rules._replace(clocks={0: 0.1}).apart(0, 0) is None
+        math.isinf(rules._replace(clocks={0: 0.1}).max_clock_offset(0, 1))
+        and rules._replace(clocks={0: 0.1}).max_clock_offset(0, 0) is None
     )

@@ -24,7 +24,7 @@ def write_run(folder, manifest=None, files=(), **settings):
 def test_lists_record_files_and_the_hosts_without_one(tmp_path):
     run = read(write_run(tmp_path, {"never_up": [2]}, ["nodes/0.jsonl", "nodes/0.jsonl~", "world.jsonl"]))
     assert run.logs == (tmp_path / "nodes/0.jsonl", tmp_path / "world.jsonl")
-    assert (run.seed, run.ended, run.silent, run.radio_known) == (7, 60.0, (1,), True)
+    assert (run.seed, run.ended, run.missing_hosts, run.radio_known) == (7, 60.0, (1,), True)
     (tmp_path / "world.jsonl").write_text("")
     assert not read(tmp_path).radio_known
 
@@ -32,14 +32,14 @@ def test_lists_record_files_and_the_hosts_without_one(tmp_path):
 def test_a_field_run_has_its_own_ids_and_clock_errors(tmp_path):
     clocks = [{"node": 11, "wrong": 0.2}, {"node": 11, "wrong": 0.1}, {"node": 12, "wrong": 0.1, "by": "one way"}]
     run = read(write_run(tmp_path, {"nodes": [11, 12], "clocks": clocks}, ["nodes/11.jsonl"], world="field"))
-    assert (list(run.hosts), run.silent, run.clocks) == ([11, 12], (12,), {11: 0.2, 12: math.inf})
+    assert (list(run.hosts), run.missing_hosts, run.clocks) == ([11, 12], (12,), {11: 0.2, 12: math.inf})
 
 
 @pytest.mark.parametrize("manifest", ["", '{"outcome": "compl', '{"outcome": "killed", "ended": 60}'])
 def test_a_killed_run_ends_with_its_last_record(tmp_path, manifest):
     (write_run(tmp_path) / "manifest.json").write_text(manifest)
     run = with_end(read(tmp_path), 30.0)
-    assert (run.ended, run.window, run.in_order) == (30.0, (5.0, 20.0), False)
+    assert (run.ended, run.window, run.ended_cleanly) == (30.0, (5.0, 20.0), False)
 
 
 @pytest.mark.parametrize(

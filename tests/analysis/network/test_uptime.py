@@ -103,7 +103,7 @@ def test_hosts_and_notes_of_the_collection_are_kept(tmp_path):
     }
     result = analyse_run(write(log, tmp_path / "run"))
     assert "node 2, life 100 is left out: x" in str(result.notes)
-    assert list(result.run.hosts) == [0, 1, 5] and result.run.silent == (5,)
+    assert list(result.run.hosts) == [0, 1, 5] and result.run.missing_hosts == (5,)
 
 
 @pytest.mark.extended

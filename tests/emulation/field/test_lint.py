@@ -33,7 +33,7 @@ def test_all_missing_segments_are_reported(tmp_path):
 def test_captures_count_from_the_very_start_and_the_nodes_version_is_reported(tmp_path):
     notes(tmp_path, n0=node_records(0, None, wall=WALK + 0.9, until=3))
     run = runs.read(tmp_path / "run")
-    assert run.began == pytest.approx(WALK + 0.9, abs=1e-3)
+    assert run.epoch == pytest.approx(WALK + 0.9, abs=1e-3)
     assert any(note.startswith("the nodes ran version 1;") for note in analyse_run(run).notes)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
+from roamcast.analysis.io.fingerprints import changed_files
 from roamcast.analysis.io.run import read
 from roamcast.emulation.field.clocks.alignment import Observations
 from roamcast.emulation.field.clocks.suspend import Jump, Suspensions
@@ -194,7 +195,7 @@ def test_every_incarnation_has_its_clock_in_the_manifest(tmp_path):
 def test_records_that_are_added_to_a_collected_walk_are_reported(tmp_path):
     result = walk(tmp_path, 60, [1, 1])
     write(result.path / "nodes", n5=node_records(5, None))
-    assert any(note.startswith("files were added") and "nodes/5.jsonl" in note for note in read(result.path).notes)
+    assert "nodes/5.jsonl" in changed_files(read(result.path))
 
 
 def test_each_walk_of_a_thinned_segment_knows_what_it_lost(tmp_path):
