@@ -6,8 +6,8 @@ an applied default belongs in the summary of the input (CONTRIBUTING.md).
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 
 TRACE_CODES: dict[str, str] = {
     "conflicting-positions": "Many records put a host in two places at once; only the first of each is used.",
@@ -147,17 +147,6 @@ class Diagnostic:
 def warnings(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
     """Return the diagnostics on which the user probably has to act."""
     return [diagnostic for diagnostic in diagnostics if diagnostic.level == "warning"]
-
-
-def merge(runs: Sequence[tuple[str, Sequence[Diagnostic]]]) -> list[Diagnostic]:
-    """Merge the diagnostics of named runs. Those that all runs share appear once, and the others name their run."""
-    shared = [item for _, first in runs[:1] for item in first if all(item in items for _, items in runs)]
-    return shared + [
-        replace(item, key=f"{name}: {item.key}" if item.key else name)
-        for name, items in runs
-        for item in items
-        if item not in shared
-    ]
 
 
 def format_stored(entries: object) -> list[str]:

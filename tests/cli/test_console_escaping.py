@@ -12,6 +12,7 @@ from roamcast import topologies
 from roamcast.analysis.metrics.registry import METRICS
 from roamcast.analysis.report.text import Summary
 from roamcast.cli.console import escape, raw, safe_stdout
+from roamcast.diagnostics import Diagnostic
 from roamcast.node import wire
 from roamcast.node.types import Peer
 from tests.emulation.capture.test_dissect import frame
@@ -123,7 +124,9 @@ def test_the_table_of_a_run_whose_names_were_changed_afterwards():
     """Names are checked when a run begins, not when it is read: no line end in one makes a line of its own."""
     correct = dict.fromkeys(("twice", "unpublished", "unsubscribed"), 0.0)
     table = Summary(
-        f"{EVIL}\n", [dict.fromkeys([metric.key for metric in METRICS], 0.0) | correct], [f"{EVIL}\nVerdict      fine"]
+        f"{EVIL}\n",
+        [dict.fromkeys([metric.key for metric in METRICS], 0.0) | correct],
+        [Diagnostic("missing-records", "", f"{EVIL}\nVerdict      fine")],
     ).table()
     assert harmless(table) and sum(line.startswith("Verdict ") for line in table.split("\n")) == 1
 

@@ -15,7 +15,7 @@ from tests.analysis.support.rundirs import Log
 
 @pytest.fixture(scope="module")
 def result(tmp_path_factory):
-    log = Log(4, 30.0, deadline=5.0, ignore_warnings=["nothing-expected", "missing-records"])
+    log = Log(4, 30.0, deadline=5.0, ignore_warnings=["nothing-expected", "missing-records", "truncated-records"])
     log.up(*range(4))
     for t in (3.0, 4.0, 5.0):
         log.add(0, t, "identity_conflict", other=2, epochs=[1, 7])

@@ -122,7 +122,7 @@ def test_settings_side_by_side_are_one_report(seeds):
 
 def test_runs_without_tables_have_no_links_but_show_violations(seeds, tmp_path):
     folder, summary, _ = seeds
-    runs = [replace(run, tables=None, path=None) for run in load(sorted(folder.glob("seed-*"))).runs]
+    runs = [replace(run, tables=None, path=None, report=None) for run in load(sorted(folder.glob("seed-*"))).runs]
     runs[1].metrics["twice"] = 1
     combined.write_runs(summary, runs, tmp_path / "study.html")
     page = (tmp_path / "study.html").read_text()
