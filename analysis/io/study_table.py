@@ -60,7 +60,7 @@ def write(folder: Path, table: Table) -> None:
     arrays |= {key: _key_array([row.values.get(key.name) for row in rows]) for key in table.keys}
     arrays[Column("seed", "", "", "seed of all random streams")] = pa.array([row.seed for row in rows])
     for metric in METRICS:
-        column = Column(metric.key, UNITS[metric.form], metric.better, f"{metric.name}: {metric.says}")
+        column = Column(metric.key, UNITS[metric.form], metric.better, f"{metric.name}: {metric.description}")
         arrays[column] = pa.array([row.numbers.get(metric.key) for row in rows], pa.float64(), from_pandas=True)
     for name, description in (
         ("failed", "why the run failed; empty if it did not"),

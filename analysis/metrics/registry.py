@@ -1,7 +1,7 @@
 """Every metric, in one table: its name, unit and meaning, which direction is better, and how it is computed.
 
 `roamcast analyse`, `compare` and `run --measure`, the report, the files of `--out` and the table of
-docs/reference/metrics.md all read it. To add a metric, add a row here (docs/development/extending.md).
+docs/reference/metrics.md all use it. To add a metric, add a row here (docs/development/extending.md).
 """
 
 from __future__ import annotations
@@ -44,59 +44,62 @@ from roamcast.node.schema import messages
 
 F = TypeVar("F")
 Better = Literal["higher", "lower", ""]  # "": neither
-# when the printed table has the line: `known`, if not nan; `some`, if above 0
+# When the printed table shows a metric. "known": unless it is NaN; "some": if it is positive.
 Shown = Literal["always", "known", "some", "never"]
 HIGHER: Better = "higher"
 LOWER: Better = "lower"
 NEITHER: Better = ""
 
 
-class Form(NamedTuple):
-    """A number format: scaled by `factor`, with `unit` and `digits` decimals (`of_mean` decimals for a mean)."""
+class NumberFormat(NamedTuple):
+    """A number format: scaled by `factor`, with `unit` and `digits` decimals (`mean_digits` decimals for a mean)."""
 
     factor: float
     unit: str
     digits: int
-    of_mean: int
+    mean_digits: int
 
 
 FORMS = {
-    "count": Form(1, "", 0, 1),
-    "number": Form(1, "", 2, 2),
-    "share": Form(100, " %", 1, 1),
-    "bytes": Form(1, " B", 0, 0),
-    "rate": Form(1, " B/s", 0, 0),
-    "frequency": Form(1, " /min", 2, 2),
-    "power": Form(1, " dBm", 0, 1),
-    "gain": Form(1, " dB", 1, 1),
-    "seconds": Form(1, " s", 2, 2),  # but summary.seconds chooses between s and ms
+    "count": NumberFormat(1, "", 0, 1),
+    "number": NumberFormat(1, "", 2, 2),
+    "share": NumberFormat(100, " %", 1, 1),
+    "bytes": NumberFormat(1, " B", 0, 0),
+    "rate": NumberFormat(1, " B/s", 0, 0),
+    "frequency": NumberFormat(1, " /min", 2, 2),
+    "power": NumberFormat(1, " dBm", 0, 1),
+    "gain": NumberFormat(1, " dB", 1, 1),
+    "seconds": NumberFormat(1, " s", 2, 2),  # printed in ms if small
 }
 
 
-class Computed(NamedTuple):
+class Formula(NamedTuple):
     """How a metric is computed, and from which group of facts."""
 
     facts: type
-    by: Callable[[Any], float]
+    function: Callable[[Any], float]
 
 
-def of(facts: type[F], by: Callable[[F], float]) -> Computed:
-    return Computed(facts, by)
+def of(facts: type[F], function: Callable[[F], float]) -> Formula:
+    """Return the formula that applies `function` to the group of type `facts`."""
+    return Formula(facts, function)
 
 
 @dataclass(frozen=True)
 class Metric:
+    """One named number of a run. `key` is its column in the table `runs`."""
+
     key: str
     section: str
     label: str
     form: str  # a key of FORMS
     better: Better
-    computed: Computed
-    says: str  # a clause; the docs have it, and the printed table unless the label is `plain`
+    formula: Formula
+    description: str  # a clause, without a final period
     shown: Shown = "always"
-    compared: bool = False  # whether `roamcast compare` has it
-    by_seed: bool = False  # whether the table of several runs has it for each
-    plain: bool = False
+    compared: bool = False  # whether `roamcast compare` shows it
+    by_seed: bool = False  # whether the table of several runs shows it per seed
+    plain: bool = False  # whether the printed table omits the description
 
     @property
     def name(self) -> str:
@@ -109,7 +112,7 @@ class Metric:
 FAMILIES = (*dict.fromkeys(message.family for message in messages().values()), "other")
 
 
-def _lost(reason: str, says: str) -> Metric:
+def _loss_metric(reason: str, description: str) -> Metric:
     return Metric(
         f"lost_{reason}",
         "Lost",
@@ -117,22 +120,22 @@ def _lost(reason: str, says: str) -> Metric:
         "count",
         LOWER,
         of(Lost, lambda f: f.reasons.get(reason, 0)),
-        says,
+        description,
         shown="some",
         compared=True,
         plain=True,
     )
 
 
-def _of_family(family: str, what: str, form: str, by: Callable[[Sent], float]) -> Metric:
+def _family_metric(family: str, quantity: str, form: str, function: Callable[[Sent], float]) -> Metric:
     return Metric(
-        f"{what}_{family}",
+        f"{quantity}_{family}",
         "Overhead",
-        f"{what}, {family}",
+        f"{quantity}, {family}",
         form,
         LOWER,
-        of(Families, lambda f: by(f.sent[family])),
-        f"{what} per delivery for the {family} family",
+        of(Families, lambda f: function(f.sent[family])),
+        f"{quantity} per delivery for the {family} family",
         shown="never",
         compared=True,
     )
@@ -146,8 +149,8 @@ def _bytes_per_delivery(sent: Sent) -> float:
     return share(sent.bytes, sent.deliveries)
 
 
-def _level(signals: Signals, place: int) -> float:
-    return float(np.percentile(signals.levels, place))
+def _level(signals: Signals, percent: int) -> float:
+    return float(np.percentile(signals.levels, percent))
 
 
 METRICS: list[Metric] = [
@@ -207,7 +210,7 @@ METRICS: list[Metric] = [
            of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links crossed per delivery in time",
            compared=True, plain=True),
 
-    *(_lost(reason, says) for reason, says in REASONS.items()),
+    *(_loss_metric(reason, description) for reason, description in REASONS.items()),
 
     Metric("twice", "Correctness", "delivered twice", "count", LOWER, of(Safety, lambda f: f.twice),
            "deliveries of an event that the client already had", plain=True),
@@ -233,8 +236,8 @@ METRICS: list[Metric] = [
            of(Sent, _bytes_per_delivery),
            "bytes sent in the whole run, per delivery to a host other than the publisher's", compared=True,
            plain=True),
-    *(_of_family(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
-    *(_of_family(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
+    *(_family_metric(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
+    *(_family_metric(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
     Metric("normalized_cost", "Overhead", "normalized cost", "number", LOWER,
            of(Cost, lambda f: f.normalized), "table II: subscriptions, reconciliation, misrouted events",
            shown="known"),
@@ -404,33 +407,35 @@ METRICS: list[Metric] = [
     Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent in the whole run",
            shown="never"),
 ]  # fmt: skip
-OURS = tuple(METRICS)  # without those from outside the checkout
+BUILTIN_METRICS = tuple(METRICS)  # without plugins
 
 
-def _from_outside() -> list[Metric]:
-    """The metrics of others (docs/how-to/plugins.md). Raises PluginError."""
-    found: list[Metric] = []
-    for part in plugins.discover(plugins.METRICS):
-        for metric in part.value if isinstance(part.value, list | tuple) else [part.value]:
+def _plugin_metrics() -> list[Metric]:
+    """Return the metrics of plugins (docs/how-to/plugins.md). Raises PluginError."""
+    metrics: list[Metric] = []
+    for plugin in plugins.discover(plugins.METRICS):
+        for metric in plugin.value if isinstance(plugin.value, list | tuple) else [plugin.value]:
             if not isinstance(metric, Metric):
                 raise plugins.PluginError(
-                    f"{part.source}: found {type(metric).__name__} among its metrics; expected Metric"
+                    f"{plugin.source}: found {type(metric).__name__} among its metrics; expected Metric"
                 )
-            if metric.form not in FORMS or metric.key in (known.key for known in (*OURS, *found)):
+            if metric.form not in FORMS or metric.key in (known.key for known in (*BUILTIN_METRICS, *metrics)):
                 raise plugins.PluginError(
-                    f"{part.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
+                    f"{plugin.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
                     f"forms {', '.join(FORMS)} and another key"
                 )
-            if (group := metric.computed.facts) not in (groups := {known.computed.facts for known in OURS}):
+            if (group := metric.formula.facts) not in (groups := {known.formula.facts for known in BUILTIN_METRICS}):
                 raise plugins.PluginError(
-                    f"{part.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group of "
+                    f"{plugin.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group of "
                     f"facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
                 )
-            found.append(replace(metric, says=f"{metric.says} (from {part.source}, sha256 {part.sha256[:12]})"))
-    return found
+            metrics.append(
+                replace(metric, description=f"{metric.description} (from {plugin.source}, sha256 {plugin.sha256[:12]})")
+            )
+    return metrics
 
 
-METRICS += _from_outside()
+METRICS += _plugin_metrics()
 BY_KEY = {metric.key: metric for metric in METRICS}
 UNITS = {
     "count": "",
@@ -445,12 +450,14 @@ UNITS = {
 }
 
 
-def numbers(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
-    """The metrics of these facts, by key, in the order of METRICS; nan for those of `unknown` kinds of facts."""
-    known = {type(group): group for group in facts}
-    there = [
-        (metric, metric.computed.facts)
-        for metric in METRICS
-        if metric.computed.facts in known or metric.computed.facts in unknown
-    ]
-    return {metric.key: metric.computed.by(known[kind]) if kind in known else math.nan for metric, kind in there}
+def compute_metrics(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
+    """Return the metrics of these groups of facts by key, in the order of METRICS. Those of `unknown` types are NaN."""
+    groups = {type(group): group for group in facts}
+    values = {}
+    for metric in METRICS:
+        group_type, function = metric.formula
+        if group_type in groups:
+            values[metric.key] = function(groups[group_type])
+        elif group_type in unknown:
+            values[metric.key] = math.nan
+    return values

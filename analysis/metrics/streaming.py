@@ -23,7 +23,7 @@ from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
 from roamcast.analysis.metrics import aggregate, overhead
 from roamcast.analysis.metrics.facts import Cost, Repairs, Safety, Sent
-from roamcast.analysis.metrics.registry import numbers
+from roamcast.analysis.metrics.registry import compute_metrics
 from roamcast.analysis.network import roaming, tree
 from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals
 from roamcast.analysis.network.timeline import round_time
@@ -156,13 +156,13 @@ class MetricsCollector:
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
         return {
-            **numbers(*facts, unknown=(Repairs,)),
+            **compute_metrics(*facts, unknown=(Repairs,)),
             "unavoidable_p95": float((timely["bound"] - timely["published"]).quantile(0.95)),
             "added_p95": float((timely["delivered"] - timely["bound"]).quantile(0.95)),
             "losses": cost.lost_links,
             "healed": self.counts["table_healed"],
             "paid_losses": paid_cost.lost_links,
-            **{f"paid_{key}": value for key, value in numbers(paid_sent, paid_cost).items()},
+            **{f"paid_{key}": value for key, value in compute_metrics(paid_sent, paid_cost).items()},
         }
 
     def _overhead(self, totals: EventTotals, skip_warm_up: bool) -> tuple[Sent, Cost]:

@@ -37,13 +37,13 @@ def link_changes(tables: Tables, since: float = -np.inf) -> LinkChanges:
     """Count the changes after `since` (s)."""
     gained, lost, ended = (
         records[records["t"] > since]
-        for records in (tables["link_gained"], first_closings(tables["link_lost"]), tables["repair_ended"])
+        for records in (tables["link_gained"], _first_closings(tables["link_lost"]), tables["repair_ended"])
     )
     reasons = dict(Counter(sorted(lost["reason"])).most_common())
     return LinkChanges(gained["link"].nunique(), reasons, int((ended["outcome"] == "elected").sum()))
 
 
-def first_closings(link_lost: pd.DataFrame) -> pd.DataFrame:
+def _first_closings(link_lost: pd.DataFrame) -> pd.DataFrame:
     """Return the first `link_lost` record of each link."""
     return link_lost.sort_values(["t", "line"]).drop_duplicates("link")
 

@@ -96,12 +96,12 @@ def truncated_logs(run: Run, records: RecordSummary, uptime: pd.DataFrame, trunc
     tolerance = MAX_FINAL_GAP * traffic_interval(run)
     return {
         host: records.last_by_node[host]
-        for host in sorted(reporting_hosts(run, records) - set(truncated["node"]))
+        for host in sorted(_reporting_hosts(run, records) - set(truncated["node"]))
         if records.last_by_node[host] < min(stopped.get(host, 0.0), run.ended) - tolerance
     }
 
 
-def reporting_hosts(run: Run, records: RecordSummary) -> set[int]:
+def _reporting_hosts(run: Run, records: RecordSummary) -> set[int]:
     """Return the hosts that write traffic records regularly."""
     return set(records.nodes) - set(records.nodes_without.get("traffic", ())) - set(run.roaming)
 

@@ -11,7 +11,7 @@ import pandas as pd
 from roamcast.analysis.metrics import recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
 from roamcast.analysis.metrics.facts import Sent, share
-from roamcast.analysis.metrics.registry import METRICS, numbers
+from roamcast.analysis.metrics.registry import METRICS, compute_metrics
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.outages import REPAIRABLE, survival
 from roamcast.analysis.report import charts, run_details
@@ -127,7 +127,7 @@ def _outcome(run: Run) -> dict[str, str]:
 def _overhead_rows(result: RunResult, sent: pd.DataFrame) -> list[dict[str, Any]]:
     return [
         row
-        | numbers(Sent(result.deliveries["remote"], int(row["messages"]), int(row["bytes"])))
+        | compute_metrics(Sent(result.deliveries["remote"], int(row["messages"]), int(row["bytes"])))
         | {"bytes_per_second": share(row["bytes"], result.run.ended)}
         for row in sent.to_dict("records")
     ]
@@ -135,6 +135,6 @@ def _overhead_rows(result: RunResult, sent: pd.DataFrame) -> list[dict[str, Any]
 
 def _delivery_rows(run: Run, counts: pd.DataFrame, key: str, names: Mapping[int, str]) -> list[dict[str, Any]]:
     return [
-        {**numbers(delivery_facts(row, run.radio_known)), "name": names.get(row[key], row[key])}
+        {**compute_metrics(delivery_facts(row, run.radio_known)), "name": names.get(row[key], row[key])}
         for row in counts.dropna(subset=key).to_dict("records")
     ]

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from roamcast.analysis.metrics.registry import FORMS, METRICS, OURS, Metric
+from roamcast.analysis.metrics.registry import BUILTIN_METRICS, FORMS, METRICS, Metric
 from roamcast.analysis.stats.confidence import Estimate, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
@@ -94,10 +94,10 @@ class Summary(Mapping[str, float]):
         rows = [
             self._row(m)
             for m in known
-            if (m.key in headline or m not in OURS or m.key in SAFETY and self[m.key])
+            if (m.key in headline or m not in BUILTIN_METRICS or m.key in SAFETY and self[m.key])
             and _is_shown(m, self.estimate(m.key))
         ]
-        losses = [m for m in known if m in OURS and m.section == "Lost" and self[m.key]]
+        losses = [m for m in known if m in BUILTIN_METRICS and m.section == "Lost" and self[m.key]]
         losses.sort(key=lambda m: -self[m.key])
         if len(losses) <= MAX_LOSS_ROWS:
             return [*rows, *map(self._row, losses)]
@@ -120,7 +120,7 @@ class Summary(Mapping[str, float]):
     def _explanation(self, metric: Metric, value: Estimate) -> str:
         """Runs without a value are often the worst ones, so the row says when the mean omits some."""
         fewer = f"only {value.runs} of {len(self.numbers)} runs have it" if 0 < value.runs < len(self.numbers) else ""
-        return "; ".join(filter(None, [fewer, "" if metric.plain else metric.says]))
+        return "; ".join(filter(None, [fewer, "" if metric.plain else metric.description]))
 
     def _by_seed(self) -> list[str]:
         """Return a line for each seed, if there are several."""

@@ -30,7 +30,7 @@ SENT = pd.DataFrame(
 
 def test_metrics():
     recoveries = frame([(1, 0, 0, 1, 0.5), (2, 0, 1, 3, 1.5), (3, 0, 1, 2, 2.5)])
-    metrics = registry.numbers(recovery.recovery_facts(recoveries, SENT))
+    metrics = registry.compute_metrics(recovery.recovery_facts(recoveries, SENT))
     assert metrics == pytest.approx(
         {
             "recovered_events": 3,
@@ -45,7 +45,7 @@ def test_metrics():
 
 def test_a_run_without_recovery_has_no_facts():
     assert recovery.recovery_facts(frame([]), SENT[:1]) is None
-    metrics = registry.numbers(recovery.recovery_facts(frame([]), SENT))
+    metrics = registry.compute_metrics(recovery.recovery_facts(frame([]), SENT))
     assert (
         metrics["recovered_events"] == 0
         and metrics["recovery_share"] == 0.4

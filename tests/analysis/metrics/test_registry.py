@@ -10,7 +10,7 @@ import pytest
 
 from roamcast.analysis.delivery.loss_causes import DROPS, REASONS
 from roamcast.analysis.metrics import facts
-from roamcast.analysis.metrics.registry import BY_KEY, FORMS, METRICS, numbers
+from roamcast.analysis.metrics.registry import BY_KEY, FORMS, METRICS, compute_metrics
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.stats.confidence import Estimate
 
@@ -19,14 +19,16 @@ def test_metrics_are_well_formed():
     assert max(Counter(metric.key for metric in METRICS).values()) == 1
     assert max(Counter((metric.section, metric.label) for metric in METRICS).values()) == 1
     for metric in METRICS:
-        assert metric.key.isidentifier() and metric.label and metric.form in FORMS and metric.says
-        assert not metric.says.endswith(".") and metric.shown in ("always", "known", "some", "never")
+        assert metric.key.isidentifier() and metric.label and metric.form in FORMS and metric.description
+        assert not metric.description.endswith(".") and metric.shown in ("always", "known", "some", "never")
     sections = list(dict.fromkeys(metric.section for metric in METRICS))
     assert [metric.section for metric in METRICS] == sorted((metric.section for metric in METRICS), key=sections.index)
 
 
 def test_metrics_by_hand():
-    metrics = numbers(facts.Delivered(8, 6, 7.0, 0, np.arange(101) / 100, 12.0, 0), facts.Sent(5, 20, 1000, 200.0))
+    metrics = compute_metrics(
+        facts.Delivered(8, 6, 7.0, 0, np.arange(101) / 100, 12.0, 0), facts.Sent(5, 20, 1000, 200.0)
+    )
     assert (metrics["ratio"], metrics["bound"], metrics["ratio_to_bound"], metrics["hops_mean"]) == (
         6 / 8,
         7 / 8,
@@ -40,12 +42,12 @@ def test_metrics_by_hand():
         5,
     )
     assert "twice" not in metrics and "repairs" not in metrics
-    shape = numbers(facts.Shape(np.array([4, 6, 0]), np.array([4, 3, 0])))
+    shape = compute_metrics(facts.Shape(np.array([4, 6, 0]), np.array([4, 3, 0])))
     assert shape == {"tree_share": 0.7, "whole_share": pytest.approx(2 / 3)}
 
 
 def test_a_ratio_with_a_zero_denominator_is_nan():
-    metrics = numbers(facts.Delivered(0, 0, 0, 0, None, math.nan, 0), facts.Sent(0, math.nan, math.nan, 0.0))
+    metrics = compute_metrics(facts.Delivered(0, 0, 0, 0, None, math.nan, 0), facts.Sent(0, math.nan, math.nan, 0.0))
     assert all(
         math.isnan(metrics[key])
         for key in (
@@ -60,12 +62,12 @@ def test_a_ratio_with_a_zero_denominator_is_nan():
         )
     )
     assert metrics["expected"] == 0
-    unknown = numbers(facts.Delivered(4, 2, math.nan, 0, None, math.nan, 0), unknown=(facts.Roaming,))
+    unknown = compute_metrics(facts.Delivered(4, 2, math.nan, 0, None, math.nan, 0), unknown=(facts.Roaming,))
     assert unknown["ratio"] == 0.5 and math.isnan(unknown["bound"]) and math.isnan(unknown["roam_moves"])
 
 
 def test_each_loss_cause_has_a_metric():
-    metrics = numbers(facts.Lost({"radio": 3}))
+    metrics = compute_metrics(facts.Lost({"radio": 3}))
     assert metrics == {f"lost_{reason}": 3 if reason == "radio" else 0 for reason in REASONS}
     assert {reason for reason, _ in DROPS.values()} <= REASONS.keys()
 
