@@ -426,8 +426,8 @@ def _plugin_metrics() -> list[Metric]:
                 )
             if (group := metric.formula.facts) not in (groups := {known.formula.facts for known in BUILTIN_METRICS}):
                 raise plugins.PluginError(
-                    f"{plugin.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group of "
-                    f"facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
+                    f"{plugin.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group "
+                    f"of facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
                 )
             metrics.append(
                 replace(metric, description=f"{metric.description} (from {plugin.source}, sha256 {plugin.sha256[:12]})")

@@ -20,7 +20,7 @@ from roamcast.node.schema.record_values import TABLE_POLL
 if TYPE_CHECKING:
     import pandas as pd
 
-    from roamcast.analysis.replay.intervals import Intervals
+    from roamcast.analysis.network.intervals import Intervals
 
 # Tables can look correct while a change's last messages are still in transit, or not yet sampled.
 IN_TRANSIT = 2 * TABLE_POLL  # s

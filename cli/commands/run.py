@@ -201,10 +201,10 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
 def _measure(args: Arguments) -> int:
     from roamcast.analysis.report.text import Summary
     from roamcast.diagnostics import Diagnostic
-    from roamcast.emulation.studies.backends import Measure, warnings
+    from roamcast.emulation.studies.backends import measure_scenario, warnings
 
     scenario = _load(args, args.seed)
-    result = Measure().run(scenario, warnings(scenario))
+    result = measure_scenario(scenario, warnings(scenario))
     numbers = {key: math.nan if value is None else value for key, value in result["numbers"].items()}
     title = f"{scenario.run.name}: {len(scenario.names)} hosts, {scenario.run.duration:g} s, seed {scenario.run.seed}"
     summary = Summary(title, [numbers], list(map(Diagnostic.from_dict, result["diagnostics"])))

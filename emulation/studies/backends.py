@@ -115,38 +115,36 @@ def warnings(scenario: Scenario) -> list[Diagnostic]:
     ]
 
 
-class Measure:
-    """Measures scenarios without writing their records."""
+def measure_keys(values: dict[str, Any]) -> dict[str, Any]:
+    """Measure a scenario given as dotted keys. Raises MeasureError and the errors of `topologies.build`."""
+    scenario = topologies.build(tables_of(values))
+    require_sim(scenario.run.world)
+    about = {"units": units} if (units := scenario.trace_summary()) else {}
+    return {"parameters": values} | about | measure_scenario(scenario, warnings(scenario))
 
-    def __call__(self, values: dict[str, Any]) -> dict[str, Any]:
-        """Measure a scenario given as dotted keys. Raises MeasureError and the errors of `topologies.build`."""
-        scenario = topologies.build(tables_of(values))
-        require_sim(scenario.run.world)
-        about = {"units": units} if (units := scenario.trace_summary()) else {}
-        return {"parameters": values} | about | self.run(scenario, warnings(scenario))
 
-    def run(self, scenario: Scenario, scenario_warnings: Sequence[Diagnostic] = ()) -> dict[str, Any]:
-        """Simulate a scenario and return its result.
+def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic] = ()) -> dict[str, Any]:
+    """Simulate a scenario and return its result.
 
-        `numbers` holds the metrics (None for NaN), `records` the counts by kind, `involved` the number of brokers per
-        link lost after the warm-up, `cpu` the time in s, and `diagnostics` the warnings (`notes` as text).
-        """
-        start = time.process_time()
-        collector = MetricsCollector(scenario)
-        involvement = None if collector.treeless else Involvement()
-        observe(scenario, collector.record, involvement)
-        metrics = collector.metrics()
-        numbers = {key: None if math.isnan(value) else value for key, value in metrics.items()}
-        diagnostics = [*scenario_warnings, *collector.diagnostics()]
-        return {
-            "numbers": numbers,
-            "records": dict(sorted(collector.counts.items())),
-            "link_messages": numbers["messages"],
-            "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
-            "cpu": round(time.process_time() - start, 3),
-            "notes": list(map(str, diagnostics)),
-            "diagnostics": [item.to_dict() for item in diagnostics],
-        }
+    `numbers` holds the metrics (None for NaN), `records` the counts by kind, `involved` the number of brokers per
+    link lost after the warm-up, `cpu` the time in s, and `diagnostics` the warnings (`notes` as text).
+    """
+    start = time.process_time()
+    collector = MetricsCollector(scenario)
+    involvement = None if collector.treeless else Involvement()
+    observe(scenario, collector.record, involvement)
+    metrics = collector.metrics()
+    numbers = {key: None if math.isnan(value) else value for key, value in metrics.items()}
+    diagnostics = [*scenario_warnings, *collector.diagnostics()]
+    return {
+        "numbers": numbers,
+        "records": dict(sorted(collector.counts.items())),
+        "link_messages": numbers["messages"],
+        "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
+        "cpu": round(time.process_time() - start, 3),
+        "notes": list(map(str, diagnostics)),
+        "diagnostics": [item.to_dict() for item in diagnostics],
+    }
 
 
 def tables_of(values: dict[str, Any]) -> dict[str, Any]:
@@ -212,10 +210,5 @@ def _scratch_folder() -> Iterator[Path]:
         yield Path(path)
 
 
-def _measure(params: Params) -> Result:
-    return _SHARED_MEASURE(params)
-
-
-_SHARED_MEASURE = Measure()  # one per worker process
-MEASURE = Backend(_measure)
+MEASURE = Backend(measure_keys)
 ANALYSE = Backend(run_and_analyse)

@@ -15,7 +15,7 @@ from roamcast.analysis.report.map import background
 from roamcast.emulation import runner
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.studies import study
-from roamcast.emulation.studies.backends import Measure
+from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
@@ -93,7 +93,7 @@ def test_frames_do_not_collide_through_a_building_that_blocks_them(example, wall
 def test_the_bound_follows_the_walls(example):
     def bound(height):
         values = {"mobility.positions": [[0, height], [70, height]], "workload.kinds": 2}
-        return Measure().run(topologies.load(example, values))["numbers"]["bound"]
+        return measure_scenario(topologies.load(example, values))["numbers"]["bound"]
 
     assert (bound(20), bound(0)) == (1, 0)
 
@@ -185,7 +185,7 @@ class TestInNamespaces:
 
 
 def test_the_worked_example_delivers_around_the_house(example):
-    numbers = Measure().run(topologies.load(example))["numbers"]
+    numbers = measure_scenario(topologies.load(example))["numbers"]
     assert numbers["ratio"] == 1 and numbers["hops_mean"] > 1
 
 

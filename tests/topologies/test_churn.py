@@ -7,7 +7,7 @@ import random
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies.backends import Measure
+from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.churn import churn
 from roamcast.topologies.schema.faults import HostFault
@@ -65,7 +65,7 @@ def test_nothing_is_expected_at_a_host_that_goes_down_as_it_starts(tmp_path, fir
         "workload": {"kinds": 2, "publish_interval": 1},
         "faults": [{"at": at, "host": 1, "action": action} for at, action in faults],
     }
-    found = Measure().run(topologies.build(tables))
+    found = measure_scenario(topologies.build(tables))
     assert found["records"]["published"] > 10 and found["numbers"]["expected"] == 0
 
 

@@ -286,4 +286,4 @@ def test_rejected_events_without_a_record_are_counted(tmp_path):
     dropped = [{"reason": "unsigned", "datagrams": 7}, {"reason": "replayed", "datagrams": 2}]
     log.add(1, 6.0, "traffic", sent=[], received=[], dropped=dropped, datagrams_sent=0, datagrams_received=9)
     notes = analyse_run(log.write(tmp_path / "run")).notes
-    assert any(note.startswith("only 1 of the 7 events that were dropped for their signatures") for note in notes)
+    assert any("only 1 of the 7 events have a record" in note for note in notes)

@@ -7,7 +7,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.emulation.studies.backends import Measure
+from roamcast.emulation.studies.backends import measure_scenario
 
 
 def scenario(**subscription: float) -> topologies.Scenario:
@@ -26,7 +26,7 @@ def scenario(**subscription: float) -> topologies.Scenario:
 
 @pytest.mark.parametrize("at, until, expected", [(5.9, 6.6, 2), (7.9, 8.7, 3), (8.3, 9.1, 3)])
 def test_a_subscription_from_the_grace_to_the_deadline_is_enough(at, until, expected):
-    assert Measure().run(scenario(at=at, until=until))["numbers"]["expected"] == expected
+    assert measure_scenario(scenario(at=at, until=until))["numbers"]["expected"] == expected
 
 
 @pytest.mark.extended

@@ -11,7 +11,7 @@ from roamcast.analysis.io import run as runs
 from roamcast.analysis.quality.checks import check_order
 from roamcast.analysis.quality.run_files import check_clocks
 from roamcast.emulation import runner
-from roamcast.emulation.studies.backends import Measure
+from roamcast.emulation.studies.backends import measure_scenario
 from tests.analysis.support.rundirs import Log
 
 
@@ -96,5 +96,5 @@ def test_measuring_gives_the_warnings_of_the_analysis(tmp_path, value, code):
         }
     )
     diagnostics = analyse_run(runner.run(scenario, tmp_path / "run")).diagnostics
-    assert Measure().run(scenario, runner.warnings(scenario))["notes"] == list(map(str, diagnostics))
+    assert measure_scenario(scenario, runner.warnings(scenario))["notes"] == list(map(str, diagnostics))
     assert code in {diagnostic.code for diagnostic in diagnostics}

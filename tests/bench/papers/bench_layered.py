@@ -18,7 +18,7 @@ from roamcast.emulation.reproduction.papers.layered import LAYERED
 from roamcast.emulation.reproduction.points import mean
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.reproduction.verdicts import format_point
-from roamcast.emulation.studies.backends import Measure
+from roamcast.emulation.studies.backends import measure_scenario
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -38,11 +38,11 @@ COLUMNS = {  # heading -> the metric, its factor, its digits
 
 def over_radio(seeds: int) -> str:
     """A table with a row for each of NODES."""
-    park, measure = tomllib.loads((ROOT / "topologies" / "park-12.toml").read_text()), Measure()
+    park = tomllib.loads((ROOT / "topologies" / "park-12.toml").read_text())
     lines = [f"| tree and routing | {' | '.join(COLUMNS)} |", "|---" * (len(COLUMNS) + 1) + "|"]
     for name, node in NODES.items():
         scenarios = [park | {"node": node, "run": park["run"] | {"seed": seed}} for seed in range(1, seeds + 1)]
-        runs = [measure.run(topologies.build(scenario))["numbers"] for scenario in scenarios]
+        runs = [measure_scenario(topologies.build(scenario))["numbers"] for scenario in scenarios]
         cells = [
             format_point(mean([factor * run[key] for run in runs]), digits) for key, factor, digits in COLUMNS.values()
         ]

@@ -82,7 +82,7 @@ def test_a_study_refuses_values_that_would_be_replaced(text, said):
 def test_a_result_repeats_the_parameters_as_they_were_given():
     text = """{"run.duration": 1, "run.deadline": 0.1, "mobility.area": [9, 9], "hosts.names": ["1", "2"],
         "hosts.numbers": "names", "faults": [{"at": 0.5, "action": "crash", "host": 2}]}"""
-    assert backends.Measure()(json.loads(text))["parameters"] == json.loads(text)
+    assert backends.measure_keys(json.loads(text))["parameters"] == json.loads(text)
 
 
 def test_a_sweep_does_not_reuse_runs_of_another_activity():
