@@ -20,11 +20,11 @@ pytestmark = pytest.mark.extended
 
 
 @pytest.mark.parametrize("name", reference.NAMES)
-def test_both_drivers_write_the_same_tables(spark_session, tmp_path, name):
+def test_both_drivers_write_the_same_tables(spark, tmp_path, name):
     path, tables = reference.extract(name, tmp_path), RunTables(tmp_path / "warehouse", name)
     log = path / "nodes" / "1.jsonl"
     log.write_bytes(log.read_bytes() * 2)  # a bad copy
-    analyse_large_run(spark_session, read(path), tables, partition_bytes=400_000, bucket_records=600)
+    analyse_large_run(spark, read(path), tables, partition_bytes=400_000, bucket_records=600)
     assert len(tables.files("outcomes")) > 1 and len(tables.files("traffic")) > 1 and not tables.staging.exists()
     reference.assert_reproduced(path, tables)
     expected = analyse_run(path).tables
@@ -32,9 +32,9 @@ def test_both_drivers_write_the_same_tables(spark_session, tmp_path, name):
         assert sorted(map(str, tables.read(table).to_pylist())) == sorted(map(str, expected.read(table).to_pylist()))
 
 
-def test_a_run_without_events_is_committed(spark_session, tmp_path):
+def test_a_run_without_events_is_committed(spark, tmp_path):
     run, tables = read(Log(2, 20.0).write(tmp_path / "run")), RunTables(tmp_path / "warehouse", "empty")
-    analyse_large_run(spark_session, run, tables)
+    analyse_large_run(spark, run, tables)
     assert tables.is_current(run) and tables.marker()["summary"]["numbers"]["expected"] == 0
 
 
