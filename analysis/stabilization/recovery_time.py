@@ -148,7 +148,7 @@ def _with_verdict(episode: Episode, audit: Audit, until: float, interrupted: boo
     due = episode.last + bound.seconds + TABLE_POLL if bound else math.inf
     changes = [error.up for error in during if not error.blamed and error.up > episode.last + TABLE_POLL]
     disturbed = min(changes, default=math.inf) < (due if correct_at <= due else correct_at)
-    ending = f"{'the next fault groups' if interrupted else 'the run ended'} {until - episode.last:.1f} s later"
+    ending = f"{'the next fault struck' if interrupted else 'the run ended'} {until - episode.last:.1f} s later"
     bound_text = (
         f"the bound is {bound.seconds:g} s (equation {bound.equation})" if bound else "this strategy has no bound"
     )

@@ -308,7 +308,7 @@ def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(l
 def test_a_note_says_that_damage_to_the_colored_tree_itself_is_not_seen(tree, what, noted):
     episode = recovery_time.Episode("faults[0]", [what], 1, 1, 8.0, 8.0)
     notes = [note.message for note in check_corruptions({"node": {"tree": tree}}, {0}, [episode])]
-    assert any("colors and pointers are not recorded" in note for note in notes) == noted
+    assert any("damage the colored tree" in note for note in notes) == noted
 
 
 @pytest.mark.parametrize("last, when", [(25.02, "at 25.0 s"), (26.0, "from 25.0 to 26.0 s")])
