@@ -58,7 +58,7 @@ def run_program(text, folder, launcher=(sys.executable,)):
 @pytest.fixture(scope="module")
 def recorded(tmp_path_factory):
     folder = tmp_path_factory.mktemp("recorded")
-    write_study(folder, 'base = "base.toml"\nseeds = "1"\n', SCENARIO)
+    write_study(folder, 'base = "base.toml"\nseeds = "1"\ngrid.hosts.count = [5]', SCENARIO)
     assert here("run", "base.toml", "--seed", 1, "--no-analysis", "--out", "run", cwd=folder).returncode == 0
     analyse_run(folder / "run", Warehouse(folder / "expected").partition("run"))
     return folder
