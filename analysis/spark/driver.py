@@ -33,13 +33,17 @@ CLASS_ARCHIVE = Path(sys.prefix, "java.jsa")  # see class_archive.py
 WORKER_TIMEOUT = 45.0  # s without an executor until a warning; Spark waits forever
 _SAME_MACHINE = re.compile(r"local.*|spark://(localhost|127(\.[0-9]+){3}):[0-9]+")
 
-DEFAULTS = {
+# For every session that Roamcast creates, also over Spark Connect.
+SQL_SETTINGS = {
+    "spark.sql.execution.arrow.pyspark.enabled": "true",
+    "spark.sql.optimizer.canChangeCachedPlanOutputPartitioning": "true",  # or a small cached table takes 200 tasks
+    "spark.sql.session.timeZone": "UTC",
+}
+DEFAULTS = SQL_SETTINGS | {
     "spark.app.name": "roamcast",
     "spark.ui.enabled": "false",
     "spark.ui.showConsoleProgress": "false",
     "spark.log.level": "ERROR",
-    "spark.sql.execution.arrow.pyspark.enabled": "true",
-    "spark.sql.session.timeZone": "UTC",
 }
 EMBEDDED = {
     "spark.driver.host": "127.0.0.1",

@@ -1,6 +1,7 @@
 """The SparkSession of an analysis, and the progress, cancellation and errors of its jobs.
 
-Everything here works with a classic session and over Spark Connect. No session is ever stopped or reconfigured.
+Everything here works with a classic session and over Spark Connect. A caller's session is never stopped or
+reconfigured.
 """
 
 from __future__ import annotations
@@ -125,7 +126,8 @@ def _connect(url: str) -> SparkSession:
     with translate_errors():
         spark = SparkSession.builder.remote(url).create()
         spark.client.set_retry_policies([DefaultPolicy(max_retries=CONNECT_RETRIES)])
-        _ = spark.version  # the first request
+        for key, value in driver.SQL_SETTINGS.items():
+            spark.conf.set(key, value)
     _connections[url] = spark
     return spark
 
