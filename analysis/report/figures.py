@@ -144,21 +144,19 @@ def draw(chart: Chart) -> Figure:
     with matplotlib.rc_context(STYLE):
         figure = _NotebookFigure(figsize=(COLUMN_WIDTH, 2.5), layout="constrained")
         axes = figure.subplots()
-        if _is_ordered(points["x"]):
+        if is_vertical := _is_ordered(points["x"]):
             _draw_lines(axes, points, is_measured=chart.x in BY_KEY)
             axes.set(xlabel=chart.xlabel, ylabel=label)
-            get_limits, set_limits, draw_zero = axes.get_ylim, axes.set_ylim, axes.axhline
         else:
             figure.set_figheight(_draw_dots(axes, points, chart.x))
             axes.set(xlabel=label)
-            get_limits, set_limits, draw_zero = axes.get_xlim, axes.set_xlim, axes.axvline
         if chart.against is not None:
-            draw_zero(0, color="#555555", linewidth=0.7)
+            (axes.axhline if is_vertical else axes.axvline)(0, color="#555555", linewidth=0.7)
         if is_share:  # around equal values, Matplotlib would extend the axis to 104 %
-            low, high = get_limits()
+            low, high = axes.get_ylim() if is_vertical else axes.get_xlim()
             top = max(factor, points[["mean", "high"]].max(axis=None))
             margin = 0.05 * (min(high, top) - max(low, 0.0))
-            set_limits(max(low, -margin), min(high, top + margin))
+            (axes.set_ylim if is_vertical else axes.set_xlim)(max(low, -margin), min(high, top + margin))
         if any(lines := list(points["line"].unique())):
             columns = max(1, min(4, int((COLUMN_WIDTH - 0.2) / (0.55 + 0.062 * max(map(len, lines))))))
             figure.set_figheight(figure.get_figheight() + 0.16 * math.ceil(len(lines) / columns))
