@@ -235,6 +235,9 @@ def _check_versions(result: RunResult) -> Iterator[Diagnostic]:
     versions = sorted(set(result.ingest.tables["node_started"]["version"]))
     if len(versions) > 1:
         yield Diagnostic("settings-mismatch", "", f"the nodes ran different versions: {enumerate_briefly(versions)}")
+    elif versions and result.run.world == "field" and result.run.manifest.get("roamcast") not in (None, *versions):
+        message = f"the nodes ran version {versions[0]}; the run's version is only that of `collect`"
+        yield Diagnostic("node-version", "", message)
 
 
 def _check_shutdowns(result: RunResult) -> Iterator[Diagnostic]:

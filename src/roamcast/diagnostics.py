@@ -94,6 +94,7 @@ INFO_CODES: dict[str, str] = {
     "healing": "A corruption healed within its bound.",
     "hosts-without-node": "Hosts that run no node are left out of the bound and of the tree's metrics.",
     "no-bound": "This world does not record radio links, so there is no physical bound.",
+    "node-version": "The field nodes ran another version than `roamcast collect`.",
     "not-measured": "`run --measure` skips a check that the full analysis makes.",
     "shutdown-losses": "Tree links were lost because field nodes were switched off one by one.",
 }

@@ -241,6 +241,6 @@ def test_a_disk_that_fills(tmp_path):
     assert manifest["outcome"] == "disk_full" and 1 < manifest["ended"] < 120
     assert {record["node"] for record in runs.of_kind(kept, "neighbor_up")} == {0, 1, 2}
     assert (
-        f"the run ended after {manifest['ended']:g} s of 120 s; later events do not count"
+        f"the run ended after {manifest['ended']:g} s of 120 s; later events do not count [incomplete-run]"
         in analysis.analyse(kept).summary().notes
     )
