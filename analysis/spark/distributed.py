@@ -85,11 +85,12 @@ def analyse_large_run(
 
         return stages.evaluate_bucket(_load_network(network_file, digest), bucket, records, tables)
 
-    def commit(_: int, buckets: list[Any]) -> None:
+    def commit(_: int, buckets: list[Any]) -> str:
         from roamcast.analysis import driver, stages
 
         result = stages.build_result(_load_network(network_file, digest), buckets, tables)
         driver.commit_result(result, inputs, report=report)
+        return tables.run_id
 
     progress(f"{run.path.name}: evaluating the events (step 2 of 2)")
     with stage("evaluate the events"):
