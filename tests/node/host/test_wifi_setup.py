@@ -216,6 +216,12 @@ def test_the_plan_for_ad_hoc_mode():
     assert wifi_setup.country_steps(MANET) == []
 
 
+@pytest.mark.parametrize(("megahertz", "base_rate", "megabits"), [(2412, 5.5e6, "5.5"), (5180, 1e6, "6")])
+def test_broadcasts_use_the_closest_rate_of_the_band(megahertz, base_rate, megabits):
+    [join] = (step.command for step in wifi_setup.up(WLAN0, MANET, megahertz, base_rate) if "join" in step.command)
+    assert join[-2:] == ("mcast-rate", megabits)
+
+
 def test_the_plan_for_a_mesh_forwards_nothing_itself():
     commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, Network("mesh", "web", 6), 2437)]
     assert (

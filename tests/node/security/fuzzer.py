@@ -42,6 +42,9 @@ BURST = 5  # datagrams at one instant
 DWELL_TIME = 8.0  # s that a device stays in range of one broker
 MAX_GROWTH = 32e6  # bytes that all hosts of a round may gain together
 TIMERS = {"lease": 4.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": BROKERS, "optimize_interval": 2.0}
+TIMERS["flood_probability"] = 1.0  # every event must arrive
+# Settings that make another one valid.
+COMPANIONS = ({}, {"strategy": "colored"}, {"strategy": "flood"}, {"strategy": "leased"}, {"tree": "none"})
 FILTERS = [parse(text) for text in ("*", "x = 1", "x < 2", "x >= 0", 'x = "a"', "x in [2, 3]", "x != 2 and y > 1e300")]
 VALUES = {
     "bool": (False, True),
@@ -72,7 +75,7 @@ def random_settings(seed: int, keyed: bool) -> dict[str, Any]:
     """Return a valid combination of settings, without those at their default."""
     chosen: dict[str, Any] = {"secret": SECRET} if keyed else {"signatures": False}
     for name, value in random.Random(seed).sample(setting_choices(), 14):
-        for more in ({name: value}, *({name: value, "strategy": other} for other in ("colored", "flood", "leased"))):
+        for more in (companion | {name: value} for companion in COMPANIONS):
             if not chosen.keys() & more.keys() and not any(NodeConfig(**TIMERS | chosen | more).conflicts()):
                 chosen |= more
                 break
