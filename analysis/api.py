@@ -6,7 +6,6 @@ import html
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from roamcast import diagnostics
@@ -42,6 +41,7 @@ def analyse(
     out: PathLike | None = None,
     *,
     reports: bool | None = None,
+    notify: Callable[[str], None] = lambda message: None,
     spark: SparkSession | None = None,
     master: str | None = None,
     remote: str | None = None,
@@ -52,6 +52,7 @@ def analyse(
         paths: Run directories, folders of them, studies or warehouses. Wildcards and `s3://` URIs are allowed.
         out: A warehouse for the tables. By default, each run keeps its own in `tables/`.
         reports: Whether each run gets an HTML report. By default, it does if there are at most ten runs.
+        notify: Called with a status message if any run needs an analysis.
         spark: Your own session, which is never stopped or reconfigured. By default, Spark runs embedded.
         master: The URL of a Spark master, such as `spark://host:7077`.
         remote: The URL of a Spark Connect server, such as `sc://host:15002`.
@@ -60,6 +61,11 @@ def analyse(
         AnalysisError: A path does not exist, Spark failed, or no run is usable. If only some runs are damaged,
             `Results.failed` names them.
     """
+
+    def start_spark() -> SparkSession:
+        notify("Analysing (Spark) ...")
+        return _session(spark, master, remote)
+
     sources: dict[AnyPath, list[RunSummary]] = {}
     directories, failed = [], []
     patterns = paths if isinstance(paths, Iterable) and not isinstance(paths, str) else [paths]
@@ -74,13 +80,13 @@ def analyse(
                 sources[path], failures = catalog.read_study(path)
                 failed += failures
             else:
-                sources[path] = list(filter(None, map(catalog.read_run, Warehouse(path).partitions())))
+                sources[path] = catalog.read_warehouse(path)
     if directories:
         from roamcast.analysis.spark.pipeline import analyse_runs
 
         reports = len(directories) <= MAX_DEFAULT_REPORTS if reports is None else reports
         warehouse = None if out is None else Warehouse(out)
-        statuses = analyse_runs(partial(_session, spark, master, remote), directories, warehouse, reports=reports)
+        statuses = analyse_runs(start_spark, directories, warehouse, reports=reports)
         for path, status in zip(directories, statuses, strict=True):
             if status.tables and (run := catalog.read_run(status.tables)):
                 sources[path] = [replace(run, path=path, report=status.report)]
@@ -254,6 +260,8 @@ class Results:
         from roamcast.analysis.report.comparison import ComparisonReport
 
         if other is None:
+            if self.failed and not groups.factors(self.runs):  # the other setting is probably among the failed runs
+                raise AnalysisError(self.failed[0])
             pairs, warnings = compare.pair_by(self.runs, groups.resolve_keys(self.runs, by))
             return ComparisonReport(compare.compare(pairs), warnings + self.warnings)
         both = Results(self.runs + other.runs, self.failed + other.failed)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity
+from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
         wanted.setdefault(key, set()).add(value)
     if args.master or args.remote:
         spark_options.check(args)
-    return analysis.load(paths, master=args.master, remote=args.remote).where(wanted)
+    return analysis.analyse(paths, reports=False, notify=info, master=args.master, remote=args.remote).where(wanted)
 
 
 @contextmanager

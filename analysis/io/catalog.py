@@ -36,7 +36,7 @@ class RunSummary:
     report: AnyPath | None = None
 
     def __str__(self) -> str:
-        return self.path.name if self.path and not self.setting else f"{self.setting or self.name}, seed {self.seed}"
+        return str(self.path) if self.path and not self.setting else f"{self.setting or self.name}, seed {self.seed}"
 
     def value(self, key: str) -> Any:
         """Return the value of a dotted key, or None. `label` is `setting` without the values of the study's grid."""
@@ -89,6 +89,12 @@ def read_run(tables: RunTables) -> RunSummary | None:
         tables=tables,
         path=as_path(marker["path"]),
     )
+
+
+def read_warehouse(root: AnyPath) -> list[RunSummary]:
+    """Return the committed runs of a warehouse, ordered by setting, scenario name and seed."""
+    runs = filter(None, map(read_run, Warehouse(root).partitions()))
+    return sorted(runs, key=lambda run: (run.setting, run.name, run.seed, str(run.path)))
 
 
 def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:

@@ -146,7 +146,7 @@ def _cells(row: MetricDifference, comparison: Comparison) -> list[str]:
         factor, unit = 1000, " ms"  # otherwise the smaller mean would round to zero
     change = row.difference
     half_widths = [
-        factor * half for half in (row.left.half, row.right.half, (change.high - change.low) / 2) if half > 0
+        factor * half for half in (row.left.half, row.right.half, (change.high - change.low) / 2) if half > 1e-12
     ]
     digits = _decimals(half_widths, [factor * mean for mean in known])
     is_paired = comparison.paired and comparison.test is not None

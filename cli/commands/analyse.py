@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity
-from roamcast.cli.console import hint, print_error, warn
+from roamcast.cli.console import hint, info, print_error, warn
 from roamcast.cli.errors import FAILED, INVALID, UserError
 from roamcast.cli.results import analysis_errors
 
@@ -80,7 +80,7 @@ def run(args: Arguments) -> int:
         if args.master or args.remote:
             spark_options.check(args)
         results = analysis.analyse(
-            args.runs, args.warehouse, reports=args.reports, master=args.master, remote=args.remote
+            args.runs, args.warehouse, reports=args.reports, notify=info, master=args.master, remote=args.remote
         )
         code = print_results(results, args.full)
         if args.warehouse is not None:

@@ -277,9 +277,8 @@ def _run_once(args: Arguments) -> int:
 def _analyse(args: Arguments, paths: list[Path]) -> int:
     from roamcast import analysis
 
-    info("Analysing (Spark) ...")
     with analysis_errors():
-        return print_results(analysis.analyse(paths, master=args.master, remote=args.remote), args.full)
+        return print_results(analysis.analyse(paths, notify=info, master=args.master, remote=args.remote), args.full)
 
 
 def _record(args: Arguments, scenario: Scenario, out: Path) -> Path:

@@ -13,6 +13,7 @@ from roamcast import diagnostics, mobility
 from roamcast.analysis.captures import decode as frames
 from roamcast.analysis.io import schema as columns
 from roamcast.analysis.metrics import registry
+from roamcast.analysis.sql import VIEWS
 from roamcast.cli import arguments, main
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
@@ -136,6 +137,10 @@ def _tables() -> Iterator[str]:
     for name, table in columns.TABLES.items():
         yield from (f"## {name}", _sentence(table.description), _columns(table.columns))
     yield from ("## frames", "One row per captured packet, written by `roamcast ingest`.", _columns(frames.COLUMNS))
+    yield from ("## Views", "`roamcast sql` and the Python API offer these besides the tables.")
+    for name, definition in VIEWS.items():
+        description, _, query = definition.partition("\n")
+        yield from (f"### {name}", description.removeprefix("-- "), f"```sql\n{query}```")
 
 
 def _records() -> Iterator[str]:

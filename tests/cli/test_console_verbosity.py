@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 
 import pytest
 
@@ -36,12 +37,12 @@ COMMANDS = {
     "run": (
         ["run", "small.toml"],
         "of 20 s, ",
-        {"compute the movement", "run", "read the records", "write the report"},
+        {"compute the movement", "run", "analyse small runs"},
     ),
     "analyse": (
         ["analyse", "kept"],
         "Analysing (Spark) ...",
-        {"start Spark", "read the records", "judge events, follow the tree", "write the report"},
+        {"start Spark", "analyse small runs"},
     ),
     "ingest": (["ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "captures: stored frames"}),
     "frames": (
@@ -65,10 +66,7 @@ def test_q_leaves_the_work_out_and_v_tells_its_stages(name, folder):
     (folder / "study.toml").write_text(STUDY)
     results = {}
     for how in ("", "-q", "-v"):
-        if name == "ingest":
-            (folder / "kept" / "tables").exists() and [
-                one.unlink() for one in (folder / "kept" / "tables").rglob("*") if one.is_file()
-            ]
+        shutil.rmtree(folder / "kept/tables", ignore_errors=True)  # an unchanged run would be skipped
         out = ["--out", f"{name}{how}"] if name in ("run", "sweep", "collect") else []
         done = here(*words, *out, *([how] if how else []), cwd=folder)
         assert done.returncode == 0, done.stderr

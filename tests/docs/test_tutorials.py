@@ -25,9 +25,8 @@ def test_a_trace_becomes_a_figure(tmp_path):
     assert (tmp_path / "studies/range/figure-ratio_to_bound.pdf").is_file()
 
 
-def test_pandas_gives_the_printed_delivery_ratio_under_churn(tmp_path):
-    summary, ratios, reasons = pages.follow(with_two_seeds("churn"), tmp_path)
-    first, second = (float(line.split()[1]) for line in ratios.splitlines()[-2:])
-    assert float(re.search(r"delivery ratio +([\d.]+)", summary)[1]) == pytest.approx(50 * (first + second), abs=0.11)
-    assert "partitioned" in reasons and (tmp_path / "churn.html").is_file()
-    assert (tmp_path / "studies/rates/figure-ratio_all.csv").read_text().startswith("line,host_churn,")
+def test_sql_gives_the_printed_delivery_ratio_under_churn(tmp_path):
+    overview, comparison, ratios = pages.follow(with_two_seeds("churn"), tmp_path)
+    first, second = (float(line.split()[2]) for line in ratios.splitlines()[-2:])
+    assert float(re.search(r"uptime=30 +2 +([\d.]+)", overview)[1]) == pytest.approx(50 * (first + second), abs=0.11)
+    assert "no churn" in comparison and "paired t" in comparison

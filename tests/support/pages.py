@@ -39,7 +39,8 @@ def files(page: str) -> list[tuple[str, str]]:
 def follow(tutorial: str, folder: Path) -> Iterator[str]:
     """Save the files of a tutorial's Markdown in an empty folder, and run its commands and Python code there.
 
-    Yields the latest output wherever the tutorial has a measured block.
+    Yields the latest output wherever the tutorial has a measured block. Blocks marked `bash` take too long and are
+    skipped.
     """
     (folder / "topologies").symlink_to(ROOT / "topologies")
     variables, output = {}, ""
@@ -54,7 +55,7 @@ def follow(tutorial: str, folder: Path) -> Iterator[str]:
             with contextlib.chdir(folder), contextlib.redirect_stdout(io.StringIO()) as printed:
                 exec(code, variables)
             output = printed.getvalue()
-        if "<!-- measured:" in tutorial[match.end() :].partition("```")[0]:
+        if "<!-- measured: tests/bench/pages.py" in tutorial[match.end() :].partition("```")[0]:
             yield output
 
 

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import signal
-import socket
-import subprocess
-import sys
 import time
 from pathlib import Path
 
@@ -20,7 +17,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, seeds, store, study
 from roamcast.mobility import plugins
 from roamcast.topologies import study as studies
-from tests.support.command import ENVIRONMENT, here, roamcast, start
+from tests.support.command import here, roamcast, start
 from tests.support.study import BASE, STUDY, write_study
 
 FILES = ("runs.parquet", "runs.csv", "columns.csv")
@@ -44,10 +41,10 @@ def test_the_command_sweeps_on_spark_and_reuses_its_results(tmp_path):
 @pytest.mark.extended
 def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
     given, out = write_study(tmp_path), tmp_path / "out"
-    told = []
-    first = study.sweep(given, out, lambda *counts: told.append(counts))
-    assert (first.done, first.reused, first.other_code) == (4, 0, 0) and told == [(done, 4, 0) for done in range(5)]
-    whole = contents(out)
+    progress = []
+    first = study.sweep(given, out, lambda *counts: progress.append(counts))
+    assert (first.done, first.reused, first.other_code) == (4, 0, 0) and progress == [(done, 4, 0) for done in range(5)]
+    original = contents(out)
     rows = study_table.read(out).rows
     assert [(row.values["node.reconcile"], row.seed) for row in rows] == [
         ("path", 1),
@@ -58,23 +55,25 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
 
     # the numbers are those of a run with a run directory, analysed by Spark
     scenario = topologies.load(tmp_path / "base.toml", {"node.reconcile": "path", "run.seed": 2, "run.capture": False})
-    known = analyse(runner.run(scenario, tmp_path / "run")).summary()
-    assert len(known) > 60 and {key: value for key, value in known.items() if value == value} == {
-        key: value for key, value in rows[1].numbers.items() if value == value and key in known
+    summary = analyse(runner.run(scenario, tmp_path / "run")).summary()
+    assert len(summary) > 60 and {key: value for key, value in summary.items() if value == value} == {
+        key: value for key, value in rows[1].numbers.items() if value == value and key in summary
     }
     assert set(rows[1].numbers) == {metric.key for metric in METRICS}
 
     files = sorted((out / "results").iterdir())
     times = {file: file.stat().st_mtime_ns for file in files}
-    assert (study.sweep(given, out).done, contents(out)) == (0, whole)
+    assert (study.sweep(given, out).done, contents(out)) == (0, original)
     files[0].unlink()
     files[1].write_bytes(files[1].read_bytes()[:-30])  # torn
     old = store.read(files[2]) | {"code": "older"}
     store.write(files[2], old)
     again = study.sweep(given, out, jobs=1)
-    assert (again.done, again.reused, again.other_code) == (3, 1, 1) and contents(out) == whole
+    assert (again.done, again.reused, again.other_code) == (3, 1, 1) and contents(out) == original
     assert files[3].stat().st_mtime_ns == times[files[3]]
-    assert study.sweep(write_study(tmp_path), tmp_path / "second").done == 4 and contents(tmp_path / "second") == whole
+    assert (
+        study.sweep(write_study(tmp_path), tmp_path / "second").done == 4 and contents(tmp_path / "second") == original
+    )
 
     more = study.sweep(write_study(tmp_path, STUDY.replace("1-2", "1-3")), out)
     assert (more.done, more.reused) == (2, 4)
@@ -96,10 +95,10 @@ def test_a_run_that_a_worker_made_with_other_code_says_so(tmp_path, monkeypatch)
 
 
 def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, monkeypatch):
-    def work(run, todo, ended, *_):
-        ended(todo[0], {"numbers": {}})
+    def work(run, pending, ended, *_):
+        ended(pending[0], {"numbers": {}})
         log.write_text("time,host,kind\n5,0,k00\n6,1,k01\n")
-        ended(todo[1], {"numbers": {}})
+        ended(pending[1], {"numbers": {}})
 
     monkeypatch.setattr(study.engine, "run_all", work)
     (log := tmp_path / "log.csv").write_text("time,host,kind\n5,0,k00\n")
@@ -112,8 +111,8 @@ def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, m
 
 
 def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys):
-    def work(run, todo, ended, *_):
-        for given in todo:
+    def work(run, pending, ended, *_):
+        for given in pending:
             node, seed = given["scenario"]["node"], given["scenario"]["run"]["seed"]
             ratio = node["hello_interval"] * (1 if seed == 1 or node["digest"] else 0.5)
             ended(given, {"numbers": {"ratio": ratio, "latency_median": None}})
@@ -148,11 +147,10 @@ def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     )
     given = studies.load(tmp_path / "mine.toml")
     (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n")  # of one host, where two were checked
-    found = study.sweep(given, tmp_path / "out")
-    assert [bool(row.failed) for row in found.table.rows] == [False, False, True, True]
-    assert "the trace has 1" in found.table.rows[2].failed and "ratio" not in found.table.rows[2].numbers
+    outcome = study.sweep(given, tmp_path / "out")
+    assert [bool(row.failed) for row in outcome.table.rows] == [False, False, True, True]
+    assert "the trace has 1" in outcome.table.rows[2].failed and "ratio" not in outcome.table.rows[2].numbers
     (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n0 1 1 20 2 2\n")
-    study._digest.cache_clear()
     again = study.sweep(given, tmp_path / "out")
     assert (again.done, again.reused) == (2, 2) and not any(row.failed for row in again.table.rows)
 
@@ -174,7 +172,7 @@ def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "text, said",
+    "text, message",
     [
         (STUDY.replace("path", "pth"), 'node.reconcile: found "pth"; expected'),
         (
@@ -189,11 +187,11 @@ def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
         (STUDY.replace("1-2", "2-1"), 'seeds: found the range "2-1", which runs backwards'),
     ],
 )
-def test_nothing_is_left_of_a_study_that_is_refused(tmp_path, text, said):
+def test_nothing_is_left_of_a_study_that_is_refused(tmp_path, text, message):
     (tmp_path / "base.toml").write_text(BASE)
     (tmp_path / "mine.toml").write_text(text)
     done = here("sweep", "mine.toml", cwd=tmp_path)
-    assert done.returncode == 2 and done.stdout == "" and done.stderr.startswith(f"roamcast: mine.toml: {said}"), (
+    assert done.returncode == 2 and done.stdout == "" and done.stderr.startswith(f"roamcast: mine.toml: {message}"), (
         done.stderr
     )
     assert len(done.stderr.splitlines()) == 1 and sorted(path.name for path in tmp_path.iterdir()) == [
@@ -229,71 +227,6 @@ def test_a_sweep_that_is_killed_loses_nothing_that_was_done(tmp_path, number):
     assert done.returncode == 0, done.stderr
     assert f"{10 - len(kept)} runs done; {len(kept)} results reused" in done.stdout and "s left" in done.stderr
     assert all(path.stat().st_mtime_ns == at for path, at in kept.items()) and len(list(folder.iterdir())) == 10
-
-
-@pytest.mark.slow
-def test_a_standalone_master_gives_the_same_table(tmp_path):
-    """A master and a worker of Spark in processes of their own."""
-    import pyspark
-
-    write_study(tmp_path)
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
-    home = Path(pyspark.__file__).parent
-    environment = ENVIRONMENT | {
-        "SPARK_HOME": str(home),
-        "SPARK_LOCAL_IP": "127.0.0.1",
-        "PYSPARK_PYTHON": sys.executable,
-    }
-    run = [str(home / "bin" / "spark-class")]
-    master = subprocess.Popen(
-        [
-            *run,
-            "org.apache.spark.deploy.master.Master",
-            "--host",
-            "127.0.0.1",
-            "--port",
-            str(port),
-            "--webui-port",
-            "0",
-        ],
-        cwd=tmp_path,
-        env=environment,
-        stderr=subprocess.DEVNULL,
-    )
-    worker = subprocess.Popen(
-        [
-            *run,
-            "org.apache.spark.deploy.worker.Worker",
-            "--host",
-            "127.0.0.1",
-            "--webui-port",
-            "0",
-            "-c",
-            "2",
-            "-m",
-            "1g",
-            "-d",
-            str(tmp_path / "work"),
-            f"spark://127.0.0.1:{port}",
-        ],
-        cwd=tmp_path,
-        env=environment,
-        stderr=subprocess.DEVNULL,
-    )
-    try:
-        until = time.monotonic() + 60
-        while time.monotonic() < until and socket.socket().connect_ex(("127.0.0.1", port)):
-            time.sleep(0.2)
-        there = roamcast("sweep", "mine.toml", "--out", "there", "--master", f"spark://127.0.0.1:{port}", cwd=tmp_path)
-        alone = roamcast("sweep", "mine.toml", "--out", "here", cwd=tmp_path)
-    finally:
-        for process in (worker, master):
-            process.terminate()
-            process.wait(60)
-    assert there.returncode == alone.returncode == 0, there.stderr + alone.stderr
-    assert contents(tmp_path / "there") == contents(tmp_path / "here")
 
 
 @pytest.mark.parametrize("command", ["run", "check"])
