@@ -70,7 +70,11 @@ def check_time_span(key: str, first: float, last: float, duration: float) -> Ite
 
 def check_disagreements(table: pa.Table) -> Iterator[Diagnostic]:
     """Summarize the table `disagreements`, without its counts by message type."""
-    for what, rows in sorted(_group(table.to_pylist(), "what").items()):
+    # A crash loses the node's last traffic record, so a surplus of frames is normal under churn.
+    unexpected = (
+        row for row in table.to_pylist() if row["frames"] < row["records"] or not row["what"].endswith("sent")
+    )
+    for what, rows in sorted(_group(unexpected, "what").items()):
         if not what.endswith(("messages sent", "bytes sent")):
             records, frames = _sum(rows, "records"), _sum(rows, "frames")
             message = f"frames and records disagree about {what} (nodes {_nodes(rows, 'node')})"

@@ -7,10 +7,11 @@ import shutil
 from pathlib import Path
 
 import pandas as pd
+import pyarrow as pa
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.captures import commands, store, tables
+from roamcast.analysis.captures import checks, commands, store, tables
 from roamcast.analysis.captures.pcap import FILE_HEADER
 from roamcast.analysis.io.warehouse import Warehouse
 from roamcast.emulation import runner
@@ -83,6 +84,12 @@ def test_missing_frames_are_reported(ingested, output):
     assert set(output("damaged", "disagreements").node) == {4}
     for warning in ("datagrams sent (nodes 4)", "events delivered from other hosts (nodes 4)", "frames are malformed"):
         assert ingested.stderr.count(warning) == 1
+
+
+@pytest.mark.parametrize(("frames", "warnings"), [(9, 1), (11, 0)])
+def test_frames_sent_after_the_last_traffic_record_give_no_warning(frames, warnings):
+    table = pa.Table.from_pylist([{"node": 1, "what": "datagrams sent", "records": 10, "frames": frames}])
+    assert len(list(checks.check_disagreements(table))) == warnings
 
 
 @pytest.mark.extended
