@@ -167,8 +167,3 @@ def no_bytecode(monkeypatch):
 def quick_disk(monkeypatch):
     """For a field node's records in this process. They note a slow sync, and other tests can keep the disk busy."""
     monkeypatch.setattr("roamcast.node.host.logs.time", SimpleNamespace(monotonic=lambda: 0.0))
-
-
-@pytest.fixture(scope="session")
-def spark_session(spark):
-    return spark

@@ -12,6 +12,7 @@ import re
 import threading
 import time
 import uuid
+import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, suppress
@@ -123,11 +124,19 @@ def _connect(url: str) -> SparkSession:
         from pyspark.sql.connect.client.retries import DefaultPolicy
     except ImportError:
         raise AnalysisError("Spark Connect's client is not installed; run pip install 'roamcast[connect]'") from None
+    warnings.filterwarnings("ignore", r"\[RETRIES_EXCEEDED\]")  # an error follows
     with translate_errors():
         spark = SparkSession.builder.remote(url).create()
         spark.client.set_retry_policies([DefaultPolicy(max_retries=CONNECT_RETRIES)])
-        for key, value in driver.SQL_SETTINGS.items():
-            spark.conf.set(key, value)
+        try:
+            for key, value in driver.SQL_SETTINGS.items():
+                spark.conf.set(key, value)
+        except PySparkException:  # later calls must not find this session
+            spark.client.set_retry_policies([])
+            spark.stop()
+            if not _connections:
+                os.environ.pop("SPARK_CONNECT_MODE_ENABLED", None)
+            raise
     _connections[url] = spark
     return spark
 

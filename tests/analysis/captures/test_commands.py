@@ -41,7 +41,7 @@ def folder(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def ingested(spark_session, folder):
+def ingested(spark, folder):
     result = here("ingest", "plain", "damaged", cwd=folder)
     assert result.returncode == 0, result.stderr
     return result
@@ -107,23 +107,23 @@ def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
 
 
 @pytest.mark.extended
-def test_the_airtime_view_equals_the_full_analysis(spark_session, folder, output):
+def test_the_airtime_view_equals_the_full_analysis(spark, folder, output):
     ids = {
         captures.run.path.name: captures.run_id
         for captures in commands.find_capture_sets([folder / run for run in RUNS])
     }
-    view = tables.view(spark_session, "airtime", {ids[run]: folder / run for run in RUNS}).toPandas()
+    view = tables.view(spark, "airtime", {ids[run]: folder / run for run in RUNS}).toPandas()
     for run in RUNS:
         actual = view[view.run_id == ids[run]].drop(columns="run_id").set_index("type")
         pd.testing.assert_frame_equal(actual, output(run, "airtime").set_index("type"), check_like=True)
 
 
 @pytest.mark.extended
-def test_the_number_of_jobs_does_not_grow_with_the_runs(spark_session, folder):
-    context, jobs = spark_session.sparkContext, []
+def test_the_number_of_jobs_does_not_grow_with_the_runs(spark, folder):
+    context, jobs = spark.sparkContext, []
     for count in (2, 40):
         context.setJobGroup(f"airtime of {count}", "")
-        view = tables.view(spark_session, "airtime", {str(index): folder / "limited" for index in range(count)})
+        view = tables.view(spark, "airtime", {str(index): folder / "limited" for index in range(count)})
         assert len({row.run_id for row in view.collect()}) == count
         jobs.append(len(context.statusTracker().getJobIdsForGroup(f"airtime of {count}")))
     assert jobs[0] == jobs[1] > 0

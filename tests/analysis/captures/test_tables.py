@@ -169,10 +169,10 @@ def write_case(folder, name, case) -> CaptureSet:
 
 
 @pytest.fixture(scope="module")
-def summaries(spark_session, tmp_path_factory):
+def summaries(spark, tmp_path_factory):
     cases = CASES | {name: case[0] for name, case in (HIDDEN | WARNINGS).items()}
     sets = [write_case(tmp_path_factory.mktemp("case"), name, case) for name, case in cases.items()]
-    return dict(zip(cases, summarize(spark_session, sets), strict=True))
+    return dict(zip(cases, summarize(spark, sets), strict=True))
 
 
 @pytest.fixture

@@ -18,11 +18,11 @@ def reader(**options):
 
 
 @pytest.mark.extended
-def test_spark_reads_a_folder(spark_session, tmp_path):
+def test_spark_reads_a_folder(spark, tmp_path):
     (tmp_path / "0.pcap").write_bytes(build.pcap([build.ethernet(1, build.hello(1, 1))]))
     (tmp_path / "roof.pcapng.gz").write_bytes(gzip.compress(build.pcapng([build.radiotap(2, build.hello(2, 1))], 127)))
-    pcap_source.register(spark_session)
-    frames = spark_session.read.format("pcap").load(tmp_path.as_uri())
+    pcap_source.register(spark)
+    frames = spark.read.format("pcap").load(tmp_path.as_uri())
     rows = frames.select("capture", "link", "sender", "messages.type").collect()
     assert sorted(map(tuple, rows)) == [("0", "ethernet", 1, ["HELLO"]), ("roof", "radiotap", 2, ["HELLO"])]
 

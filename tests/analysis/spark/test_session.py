@@ -23,10 +23,10 @@ def call_in_task(spark, function, argument):
 
 
 @pytest.mark.extended
-def test_a_running_session_is_reused_and_never_replaced(spark_session):
+def test_a_running_session_is_reused_and_never_replaced(spark):
     with pytest.raises(AnalysisError, match="already uses local"):
         get_session(master="local[99]")
-    assert get_session() is spark_session
+    assert get_session() is spark
 
 
 @pytest.mark.extended
@@ -40,38 +40,38 @@ def test_a_running_session_is_reused_and_never_replaced(spark_session):
         (os._exit, 1, "a Spark worker died"),
     ],
 )
-def test_a_failed_task_is_one_line(spark_session, function, argument, message):
-    with pytest.raises(AnalysisError, match=f"^{message}.*$"), running_jobs(spark_session):
-        call_in_task(spark_session, function, argument)
+def test_a_failed_task_is_one_line(spark, function, argument, message):
+    with pytest.raises(AnalysisError, match=f"^{message}.*$"), running_jobs(spark):
+        call_in_task(spark, function, argument)
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize(("query", "message"), [("SELEC 1", "'SELEC'"), ("SELECT x", "`x`"), ("SELECT 1/0", "by zero")])
-def test_bad_sql_is_one_line(spark_session, capfd, query, message):
-    with pytest.raises(AnalysisError, match=f"^.*{message}.*$"), running_jobs(spark_session):
-        spark_session.sql(query).collect()
+def test_bad_sql_is_one_line(spark, capfd, query, message):
+    with pytest.raises(AnalysisError, match=f"^.*{message}.*$"), running_jobs(spark):
+        spark.sql(query).collect()
     assert capfd.readouterr().err == ""
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("quiet", [False, True])
-def test_a_terminal_shows_progress(spark_session, capsys, monkeypatch, quiet):
+def test_a_terminal_shows_progress(spark, capsys, monkeypatch, quiet):
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
-    with verbosity(quiet), running_jobs(spark_session, 0.05):
-        call_in_task(spark_session, time.sleep, 1)
+    with verbosity(quiet), running_jobs(spark, 0.05):
+        call_in_task(spark, time.sleep, 1)
     assert ("0 of 1 tasks done" in capsys.readouterr().err) != quiet
 
 
 @pytest.mark.extended
-def test_cancel_spares_other_jobs(spark_session):
+def test_cancel_spares_other_jobs(spark):
     def job(tag, seconds):
-        with translate_errors(), tagged(spark_session, tag):
-            return call_in_task(spark_session, time.sleep, seconds)
+        with translate_errors(), tagged(spark, tag):
+            return call_in_task(spark, time.sleep, seconds)
 
     with ThreadPoolExecutor() as pool:
         ours, theirs = pool.submit(job, "ours", 120), pool.submit(job, "theirs", 2)
         while not (ours.done() and theirs.done()):
-            cancel(spark_session, "ours")
+            cancel(spark, "ours")
             time.sleep(0.2)
     assert "cancelled" in str(ours.exception()) and len(theirs.result()) == 1
 
