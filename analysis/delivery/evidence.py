@@ -47,8 +47,13 @@ class EventTrace:
         self.unsent = "publication_dropped" in event.kinds  # by a roaming publisher
 
     def remaining(self, path: list[Hop]) -> list[Hop]:
-        """Return the path from the first hop whose far host has no record of the event."""
-        return next((path[index:] for index, hop in enumerate(path) if hop.far not in self.seen), [])
+        """Return the path from the first hop that the event did not cross."""
+        for index, (near, far, link) in enumerate(path):
+            _, reason = self.dropped.get((near, link), (math.nan, ""))
+            # A host may overhear an event that was dropped on the way to it. It then delivers but does not forward it.
+            if far not in self.seen or (reason == "congestion" and all(host != far for host, _ in self.queued)):
+                return path[index:]
+        return []
 
 
 class Rejections(NamedTuple):

@@ -69,3 +69,18 @@ def test_causes(tmp_path):
 @pytest.mark.extended
 def test_runs_without_load_records_keep_their_causes(tmp_path):
     assert classify(tmp_path, [("link_lost", "radio_overflow", "")]) == ["link_broke"]
+
+
+@pytest.mark.extended
+def test_a_relay_that_only_overheard_a_dropped_event_is_not_blamed(tmp_path):
+    log = Log(3, 30.0)
+    log.up(0, 1, 2)
+    for host in (2, 1):
+        log.contact(host - 1, host, 0.0)
+        link = log.link(host - 1, host, 1.0)
+        log.subscribe(host, 1.0, "app", [], "00")
+    log.publish(0, 5.0, "0.1.1", {})
+    log.add(0, 5.0, "forwarded", event="0.1.1", to=[link], **{"from": None})
+    log.add(0, 7.0, "event_dropped", event="0.1.1", link=link, reason="congestion")
+    log.deliver(1, 6.0, "0.1.1", 1, 5.0)
+    assert analyse_run(log.write(tmp_path / "run")).numbers["lost_congestion"] == 1
