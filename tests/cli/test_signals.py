@@ -37,7 +37,7 @@ except BaseException as error:
 
 def start(tmp_path: Path, *words: str, first: Path | None = None) -> subprocess.Popen:
     (tmp_path / "two.toml").write_text(SCENARIO)
-    paths = os.pathsep.join(map(str, [*([first] if first else []), ROOT]))
+    paths = os.pathsep.join(map(str, [*([first] if first else []), ROOT / "src"]))
     return subprocess.Popen(
         [sys.executable, "-P", "-m", "roamcast.cli", *words],
         cwd=tmp_path,
