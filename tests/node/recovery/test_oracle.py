@@ -61,6 +61,19 @@ def test_a_thousand_histories(recovery):
     assert sum(check_history(RecoveryWorld, recovery, seed) for seed in range(1000)) > 1000
 
 
+@pytest.mark.parametrize(
+    ("recovery", "seed"),
+    [
+        pytest.param("subscriber_pull", 114, id="the only holder has unsubscribed"),
+        pytest.param("publisher_pull", 689, id="subscribed during a partition"),
+        pytest.param("combined", 309, id="broken route and no other holder"),
+    ],
+)
+@pytest.mark.extended
+def test_histories_at_the_limits_of_pull(recovery, seed):
+    check_history(RecoveryWorld, recovery, seed)
+
+
 def partitioned(recovery: str, exclusive: int = 0, make=Broker, **config) -> RecoveryWorld:
     """Partition six publishing brokers for a minute. `exclusive` events have one subscriber, in the other half."""
     world = RecoveryWorld(6, recovery, make=make, seed=3, **config)

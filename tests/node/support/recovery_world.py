@@ -13,6 +13,7 @@ from tests.node.support.radio_world import RadioWorld
 
 KINDS = ("a", "b", "c")
 SETTLED = 12.0  # s in which a tree is made and subscriptions spread
+PROPAGATION = 1.0  # s in which a subscription crosses the tree and the counters return
 
 
 class RecoveryWorld(RadioWorld):
@@ -151,17 +152,47 @@ def has_route(world, node, publisher):
     return route is not None and all(b in world.hears[a] for a, b in pairwise(route))
 
 
+def shared_a_tree(world, node, other, start, end):
+    """Return whether tree links joined two nodes for PROPAGATION consecutive seconds between `start` and `end`."""
+    changes = [record for record in world.records if record["kind"] in ("link_gained", "link_lost")]
+    link_ends, joined_at = set(), None
+    for change, following in pairwise([*changes, {"t": end}]):
+        update = link_ends.add if change["kind"] == "link_gained" else link_ends.discard
+        update((change["node"], change["neighbor"]))
+        tree = {node}
+        for _ in world.hears:
+            tree |= {b for a, b in link_ends if a in tree and (b, a) in link_ends}
+        if other not in tree:
+            joined_at = None
+            continue
+        joined_at = change["t"] if joined_at is None else joined_at
+        if min(following["t"], end) - max(joined_at, start) >= PROPAGATION:
+            return True
+    return False
+
+
+def is_recoverable(world, recovery, event_id, node):
+    """Return whether the algorithm's preconditions hold for a lost event (costa-epidemic-reliability, section 4.2)."""
+    if recovery == "push":
+        return True
+    published_at, kind, publisher = world.published[event_id]
+    subscribed_at = {
+        host: [since for since, until in world._spans(host, kind) if until is None] for host in world.hears
+    }
+    # A publisher numbers its events only for the filters that have reached it.
+    if not shared_a_tree(world, node, publisher, min(subscribed_at[node]), published_at):
+        return False
+    from_subscriber = any(event[:3] == event_id and subscribed_at[host] for _, host, event in world.got)
+    if recovery != "publisher_pull" and from_subscriber:
+        return True
+    return recovery != "subscriber_pull" and has_route(world, node, publisher)
+
+
 def check_history(world_class, recovery, seed, **config):
     """Run one history against the oracle, and return the number of recovered events."""
     world = world_class(5, recovery, seed=seed, loss=0.05, retransmission=bool(seed % 2), **config)
     run_history(world, list(random_steps(seed)), quiet=30.0)
     assert world.violations() == [], f"seed {seed}"
-    missing = world.missing()
-    if recovery == "subscriber_pull":  # it needs another subscriber that has the event
-        subscribers = {node for (node, _), spans in world.subscriptions.items() if spans and spans[-1][1] is None}
-        available = {event[:3] for _, node, event in world.got if node in subscribers}
-        missing = [(name, node) for name, node in missing if name in available]
-    if recovery == "publisher_pull":  # it needs the route of that publisher's last event to be intact
-        missing = [(name, node) for name, node in missing if has_route(world, node, name.source)]
+    missing = [pair for pair in world.missing() if is_recoverable(world, recovery, *pair)]
     assert missing == [], f"seed {seed}"
     return len(world.of_kind("event_recovered"))
