@@ -125,7 +125,12 @@ class Pull(Gossip):
     def _resolve_loss(self, event: AnyEvent) -> Loss | None:
         if type(event) is not wire.TaggedEvent or (loss := self.lost.resolve(tags_of(event))) is None:
             return None
-        self._update_counters(event, None)
+        for key, number in event.counters:
+            counter = key, event.source, event.epoch
+            # A recovered event is not forwarded, so the other subscribers learn its numbers only from COUNTERS.
+            if self._latest.update(counter, number) is not None:
+                self._announcer.announce(counter, None)
+            self._detect_losses(counter, number, received=True)
         self._reset_backoff()
         return loss
 

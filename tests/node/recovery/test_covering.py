@@ -109,3 +109,8 @@ def test_the_set_of_patterns_is_bounded(monkeypatch):
 @pytest.mark.extended_after(1)
 def test_random_histories_deliver_every_lost_event_once(recovery, histories):
     assert sum(check_history(NestedRangesWorld, recovery, seed) for seed in range(histories)) > histories
+
+
+def test_the_numbers_of_a_recovered_event_reach_the_other_subscribers():
+    """In this history, a relay recovers events by one pattern before it hears the numbers of another."""
+    check_history(NestedRangesWorld, "subscriber_pull", seed=103)
