@@ -32,6 +32,7 @@ from roamcast.node.interfaces import (
     TreeStatus,
 )
 from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.link.quality import QualityEstimator
@@ -48,6 +49,7 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.overhearing import Overhearing
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
@@ -55,7 +57,7 @@ from roamcast.node.schema.config import enabled_features
 from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.wire.events import AnyEvent, id_of, untagged
+from roamcast.node.wire.events import AnyEvent, id_of, untagged, unwrap_event
 
 # The replaceable components, by their names in schema/config.toml.
 TREES: dict[str, Callable[[overlay.Context], Tree]] = implementations("tree")
@@ -88,18 +90,20 @@ class Broker:
         for conflict in config.conflicts():
             raise ValueError("{}: found {}; {}".format(*conflict))
         self.config = config
-        self.env = env
+        self.env = env  # in real time; the components use the endpoint's, which follows `time_scale`
         self._features = enabled_features(asdict(config))
 
         # Link layer
         self.endpoint = endpoint = Endpoint(node, epoch, config, env, decode, keys, self.is_established)
         endpoint.work.budget = work_budget
         self.local = endpoint.local
-        self.neighbors = Neighbors(endpoint, self, self._is_attached)
+        self._monitor = monitor = CongestionMonitor(endpoint.config.data_rate)
+        self.neighbors = Neighbors(endpoint, self, monitor, self._is_attached)
         self.signatures = Signatures(endpoint, signing) if config.signatures else None
-        self.relay = Relay(endpoint, self.neighbors)
+        self.relay = Relay(endpoint, self.neighbors, monitor)
+        self.relay.on_timeout = endpoint.fallback.timed_out
         self.source_router = SourceRouter(endpoint, self.relay, self)
-        self.links = self.channel_manager_class(endpoint, self.neighbors, self)
+        self.links = self.channel_manager_class(endpoint, self.neighbors, self, monitor)
         self.qualities = QualityEstimator(endpoint, self.neighbors, self.links)
         self.settings_check = SettingsCheck(endpoint, self.links, check_diameter="renewals" in self._features)
 
@@ -120,6 +124,7 @@ class Broker:
         advertiser = self.routing if config.advertisements == "on" else None
         self.clients = LocalClients(endpoint, router, advertiser, self.signatures)
         self.sessions = Sessions(endpoint, self.neighbors, self.links, router, self.tree, self.signatures)
+        self.overhearing = self._create_overhearing(seen)
 
         self._injector: Injector | None = None
         self._register_handlers()
@@ -168,6 +173,18 @@ class Broker:
         tree = self.tree
         assert isinstance(tree, Maodv), "required by config.toml"
         return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, self.exchange)
+
+    def _create_overhearing(self, seen: SeenEvents) -> Overhearing | None:
+        config = self.config
+        if not config.overhearing or (config.strategy, config.recovery, config.order) != (
+            "subscription",
+            "none",
+            "none",
+        ):
+            return None
+        overhearing = Overhearing(self.endpoint, seen, self._deliver_overheard)
+        self.links.on_overheard = partial(self._overheard, overhearing)
+        return overhearing
 
     def _register_handlers(self) -> None:
         """Merge the components' handler tables. Each component defines only the tables that it needs."""
@@ -241,6 +258,7 @@ class Broker:
         if accepted is None:
             return False
         sender, _, messages = accepted
+        self._monitor.count(len(datagram))
         if signal is not None:
             self.qualities.heard(sender.node, signal)
         for message in messages:
@@ -358,6 +376,7 @@ class Broker:
             self.tree.link_failed(link, reason)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
+        self.endpoint.fallback.timed_out(link.other_end(self.local.node))
         self.neighbors.unanswered(link.other_end(self.local.node), since)
 
     def link_pending(self, link: LinkId) -> bool:
@@ -428,8 +447,24 @@ class Broker:
             return False
         if published_at is not None and not self.clients.was_subscribed(client, event.attributes, published_at):
             return False
+        if self.overhearing is not None and self.overhearing.was_delivered(event, published_at):
+            return False
         self.clients.deliver(client, untagged(event), recovered=published_at is not None)
         return True
+
+    def _overheard(self, overhearing: Overhearing, sender: NodeId, message: wire.Message) -> None:
+        now = self.endpoint.env.now()
+        heard = unwrap_event(message, now)
+        if heard is None or not self.clients.subscribers(heard.event.attributes, now):
+            return
+        if overhearing.is_new(heard.event) and (self.signatures is None or self.signatures.verify(message, sender)):
+            overhearing.hold(heard.event, now if heard.published_at is None else heard.published_at)
+
+    def _deliver_overheard(self, event: wire.Event, published_at: float) -> None:
+        if self.signatures is not None:
+            published_at = self.signatures.clamp_publication_time(published_at)
+        for client in self.clients.subscribers(event.attributes, published_at):
+            self.clients.deliver(client, event, recovered=True)
 
     def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
         _, clients = self.routing.table.match(event.attributes)

@@ -48,6 +48,7 @@ SEGMENT_OVERHEAD = 200  # bytes that each queued segment adds to that total
 
 # Events
 BACKFILL_BYTES = 256 << 10  # recent events, kept for new links
+OVERHEARD_BYTES = 256 << 10  # overheard events that wait for the tree's copy
 SEEN_SOURCES = 4096  # publishers in the duplicate filter
 SEEN_EVENTS = 1 << 23  # two bytes each, for all publishers together
 

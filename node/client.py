@@ -74,6 +74,7 @@ class Client:
         `timeout` (s) applies to connecting and to each request. `on_lost` is called with each count of lost events.
         """
         self.lost = self.unrecorded = 0
+        self.congested = False
         self.denied: list[str] = []
         self._on_lost = on_lost
         self._path = path
@@ -166,6 +167,8 @@ class Client:
         node loses no event, but a power cut may lose the last second. With `synced`, it returns when the record is on
         disk; concurrent publications share one sync. Neither means that anybody received the event. If this raises
         because the node went away or did not answer, the event may or may not have been published.
+
+        Afterwards, `congested` tells whether events are piling up at the node. If so, publish more slowly.
         """
         for name in (name for name in attributes if not isinstance(name, str)):
             raise ClientError(f"attribute's name: found {name!r}; expected text")
@@ -176,6 +179,7 @@ class Client:
             request["synced"] = True
         answer = self._request(request)
         self.unrecorded += not answer.get("recorded", True)
+        self.congested = answer.get("congested", False)
         return str(answer["event"])
 
     def receive(self, timeout: float | None = None) -> Received | None:

@@ -83,6 +83,12 @@ class Neighborhood(Protocol):
     def two_way(self) -> Mapping[NodeId, Peer]:
         """The two-way radio neighbors: a live view."""
 
+    def heard_at(self, node: NodeId) -> float:
+        """Return the arrival time (s) of the node's latest datagram, or minus infinity."""
+
+    def etx(self, node: NodeId) -> float:
+        """Return the expected number of transmissions per datagram to the node, at least 1."""
+
 
 class HopRelay(Protocol):
     def send(
@@ -94,6 +100,12 @@ class HopRelay(Protocol):
         tries: int = ...,
     ) -> None:
         """Send a message to a radio neighbor outside the channels, retrying until acknowledged (link/relay.py)."""
+
+    def was_quiet(self) -> bool:
+        """Return whether there has been too little traffic lately to explain lost beacons."""
+
+    def slowdown(self) -> float:
+        """Return the factor, at least 1, by which congestion lengthens a handshake."""
 
 
 class SourceRouting(Protocol):
@@ -108,7 +120,7 @@ class Channels(Protocol):
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None: ...
     def sent_position(self, link: LinkId) -> int:
-        """Return the number of segments queued so far."""
+        """Return the number of segments queued so far, without events that can still be overtaken."""
 
     def received_position(self, link: LinkId) -> int:
         """Return the number of segments delivered, including the message that is being handled."""

@@ -57,6 +57,7 @@ class LocalClients:
         self._limiter = endpoint.limiter
         self._routing = routing
         self._signer = signer
+        self._time_scale = endpoint.config.time_scale
         self._must_advertise = advertiser is not None
         self.advertising = LocalAdvertisements(endpoint, advertiser)
         self._callbacks: dict[str, tuple[Deliver, Deliver]] = {}  # for timely events and for late ones
@@ -194,7 +195,7 @@ class LocalClients:
             )
         self._sequence += 1
         event_id = EventId(*self._local, self._sequence)
-        event = wire.Event(*event_id, self._env.now(), 0, checked, payload)
+        event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload)
         self._env.record(
             "published",
             client=client,
@@ -208,6 +209,10 @@ class LocalClients:
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s)."""
         return any(cast(float, since) <= published_at for since in self._time_index[client].match(attributes))
+
+    def subscribers(self, attributes: Attributes, published_at: float) -> list[str]:
+        """Return the clients with a matching subscription that existed at `published_at` (s)."""
+        return [client for client in self._callbacks if self.was_subscribed(client, attributes, published_at)]
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Pass an event to the client's callback, and record the outcome."""

@@ -76,8 +76,12 @@ def run(args: Arguments) -> int:
     try:
         with Client(control_of(args)) as client:
             _advertise(client, args.advertise)
+            warned = False
             for attributes in read_events(common, sys.stdin) if args.lines else (common,):
                 _publish(client, attributes, args)
+                if client.congested and not warned:
+                    warn("the node is congested and may drop events; publish more slowly")
+                    warned = True
     except ClientError as error:
         raise UserError(describe_client_error(args, error)) from None
     return 0

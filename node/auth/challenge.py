@@ -153,7 +153,8 @@ class Challenges:
         now, recent = self._env.now(), self._recently_heard(sender)
         state = recent if recent and now - recent.verified_at <= VERIFIED_LIFETIME * self._scale else None
         if state is not None and not state.accept(counter, source, now):
-            self._endpoint.dropped("stale")
+            if type(messages[-1]) is not wire.Addressed:  # else a second copy is normal
+                self._endpoint.dropped("stale")
             return None
         if (challenged_at := self._take_reply(datagram, source)) is not None:
             state = state or self._verify(sender, counter, source, challenged_at)

@@ -37,6 +37,7 @@ from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.fsm import State, Transitions, transition
 
+BACKFILL = frozenset({wire.Late, wire.BackfillOffer, wire.BackfillRequest})  # unaffected by an exchange
 TABLE_UPDATES = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})
 REQUEST_BACKFILL = wire.Sub((), 0)  # relayed to a new end: request a backfill over the new link
 SEND_BACKFILL = wire.Sub((), MAX_SINCE)  # relayed to a new end: send a backfill over the new link
@@ -131,7 +132,7 @@ class Participant:
         if isinstance(message, wire.AnyEvent):
             self.colors.send(links, message)
             return
-        allowed = [link for link in links if type(message) is wire.Late or not self._is_events_only(link)]
+        allowed = [link for link in links if type(message) in BACKFILL or not self._is_events_only(link)]
         if len(allowed) < len(links) and _requests_backfill(message):
             self._defer_backfill_request()
         if allowed:
@@ -145,7 +146,7 @@ class Participant:
 
     def intercept(self, link: LinkId, message: wire.Message) -> bool:
         """Handle another component's message and return True, or return False if the exchange does not affect it."""
-        if not self.is_on_cycle(link) or type(message) is wire.Late:
+        if not self.is_on_cycle(link) or type(message) in BACKFILL:
             return False
         if isinstance(message, wire.AnyEvent):
             self.colors.received(link, message, marked=False)

@@ -242,7 +242,8 @@ class _Connection:
         _refuse_oversized(self._broker.config, self._broker.local, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
-        return {"event": str(self._broker.publish(self._name, attributes, payload))}
+        event = str(self._broker.publish(self._name, attributes, payload))
+        return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
 
     async def _commit(self, event: str, synced: bool) -> dict[str, Any]:
         """Write the publication's record, and return fields for the reply. Raises ClientError if a sync fails."""

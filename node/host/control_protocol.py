@@ -12,7 +12,8 @@ Each line is a JSON object in UTF-8. Requests are answered in order:
     any request that fails                     {"ok": false, "error": SENTENCE}
 
 A publication is confirmed once its record has been written, or with "synced" once it is on disk. If the write fails,
-the reply has "recorded": false. `settle` waits until all tree neighbors have acknowledged the subscriptions.
+the reply has "recorded": false. It has "congested": true while events pile up at this node, which then soon drops
+the oldest. `settle` waits until all tree neighbors have acknowledged the subscriptions.
 Unknown and repeated keys are errors. Requests are executed even if the program has disconnected since.
 
 The node also sends these lines unprompted:

@@ -135,6 +135,8 @@ class HostEnvironment:
             self._warn_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")
         elif kind == "event_dropped" and fields["reason"] == "overflow":
             self._warn_once("a link's queue is full, so events are lost; publish less, or raise node.channel_queue")
+        elif kind == "event_dropped" and fields["reason"] == "congestion":
+            self._warn_once("the channel is congested, so events are lost; publish less, or raise node.queue_delay")
 
     def _warn_once(self, warning: str) -> None:
         if warning not in self._warnings and len(self._warnings) < MAX_WARNINGS:

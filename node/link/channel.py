@@ -9,25 +9,32 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from contextlib import suppress
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import AckListener, ChannelOwner
+from roamcast.node.link.backlog import Backlog
+from roamcast.node.link.congestion import MIN_WINDOW_BYTES, TARGET_ROUND_TRIP, CongestionMonitor, CongestionWindow
+from roamcast.node.link.segment import DataMessage, Segment
 from roamcast.node.types import LinkId, NodeId
 
 MAX_WINDOW = 64  # sequence numbers in flight: the width of an ACK's `sack`
-MAX_SEGMENT_BYTES = 1024
 SEQUENCE_SPACE = 2**32  # numbers do not wrap; at 1,000 segments per second, the link fails after 50 days
 GRANULARITY = 0.001  # s, G of RFC 6298
 FALSE_FAILURE_PROBABILITY = 2e-4  # of giving up a working link, per segment
 MIN_TRIES, MAX_TRIES = 3, 10
 MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
 ACK_THRESHOLD = 8  # unacknowledged segments that trigger an immediate ACK
-
-DataMessage = wire.Data | wire.Fragment
+CONTROL_ALLOWANCE = 2400  # bytes by which control messages may exceed the congestion window
+# In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
+BUNDLED_WINDOW_BYTES, QUICK_TRIES = 4096, 4
+ACK_MARGIN = 0.03  # s beyond `ack_delay`
+QUICK_ACK_BYTES = 800  # beside this much data an ACK costs little, so it waits less
+ACK_REPEATS = 3  # bundles that carry the same ACK
+MAX_ACK_DELAY = 0xFFFF  # ms
 
 
 class RttEstimator:
@@ -54,31 +61,6 @@ class RttEstimator:
         self.timeout = min(self.timeout * 2, self._max)
 
 
-class Segment:
-    """The content of one DATA or FRAGMENT. All channels that queue a segment share one object."""
-
-    __slots__ = ("data", "droppable", "event_id", "is_fragment", "last", "message", "size")
-
-    def __init__(
-        self, message: wire.Message | None, data: bytes, last: bool, droppable: bool, event_id: str | None
-    ) -> None:
-        """`message` is the decoded `data`, or None for a fragment of a larger message."""
-        self.message = message  # cleared while the segment waits: decoded, it can take 100 times the memory
-        self.is_fragment = message is None
-        self.data = data
-        self.last = last
-        self.size = len(data)
-        self.droppable = droppable
-        self.event_id = event_id
-
-    def to_message(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> DataMessage:
-        """Return the DATA or FRAGMENT for these (node, link token, sequence number) triples."""
-        if not self.is_fragment:
-            with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
-                return wire.Data(recipients, self.message or wire.decode_message(self.data))
-        return wire.Fragment(recipients, self.last, self.data)
-
-
 @dataclass(slots=True, eq=False)
 class SentSegment:
     """A segment that awaits its acknowledgement on one channel."""
@@ -92,10 +74,25 @@ class SentSegment:
     broadcast: bool = False  # whether the first transmission was a broadcast
 
 
+class Head(NamedTuple):
+    """A channel's next segment."""
+
+    priority: tuple[int, float]  # lowest first: retransmissions, the queue, events, backfill; then by age
+    segment: Segment
+
+
 class Channel:
     """The send queue and the reorder buffer of one link incarnation."""
 
-    def __init__(self, link: LinkId, peer: NodeId, config: NodeConfig, owner: ChannelOwner) -> None:
+    def __init__(
+        self,
+        link: LinkId,
+        peer: NodeId,
+        config: NodeConfig,
+        owner: ChannelOwner,
+        monitor: CongestionMonitor,
+        backlog: Backlog,
+    ) -> None:
         self.link = link
         self.peer = peer
         self.owner = owner
@@ -105,11 +102,21 @@ class Channel:
         self._give_up = config.channel_give_up
         # Sender
         self.rtt = RttEstimator(config)
-        self.queue: deque[Segment] = deque()
+        self._monitor = monitor
+        self.congestion = CongestionWindow()
+        self.backlog = backlog
+        self._max_event_bytes = config.channel_queue
+        self.queue: deque[Segment] = deque()  # in their final order
+        self._control_position = 0  # after the last control message
+        self._bytes_in_flight = 0
+        self.bundled = False  # sent by the bundler
+        self.lossy = False  # the link loses beacons although the radio channel is not busy
+        self._ack_delay = config.ack_delay
+        self._timeouts = 0  # since the last acknowledgement
         self.in_flight: dict[int, SentSegment] = {}  # by ascending sequence number
         self.lost: list[SentSegment] = []  # in flight, and due for retransmission
         self.next_sequence = 0
-        self.queued_bytes = 0  # waiting and in flight
+        self.queued_bytes = 0  # in `queue` and in flight
         self.control_bytes = 0  # the share of `queued_bytes` that is not droppable
         self.transmissions = 0
         self.broadcast_loss = 0.0  # moving average
@@ -124,7 +131,10 @@ class Channel:
         self.reorder_buffer: dict[int, wire.Fragment] = {}  # encoded, to save memory
         self._reassembly = bytearray()
         self.unacknowledged = 0  # segments received since our last ACK
+        self._unacknowledged_bytes = 0
+        self._received_at = 0.0
         self.ack_now = False
+        self.ack_repeats = 0
         self.ack_timer: Timer | None = None
         self.gap_timer: Timer | None = None
         self.idle_timer: Timer | None = None
@@ -136,7 +146,7 @@ class Channel:
             if timer is not None:
                 timer.cancel()
         self.retransmit_timer = self.ack_timer = self.gap_timer = self.idle_timer = None
-        for buffer in (self.queue, self.in_flight, self.lost, self.reorder_buffer, self._reassembly):
+        for buffer in (self.backlog, self.queue, self.in_flight, self.lost, self.reorder_buffer, self._reassembly):
             buffer.clear()
 
     # ---- sender -----------------------------------------------------------------------------
@@ -148,7 +158,8 @@ class Channel:
     @property
     def memory(self) -> int:
         """The approximate memory use of the send queue, in bytes."""
-        return self.queued_bytes + capacity.SEGMENT_OVERHEAD * (len(self.queue) + len(self.in_flight))
+        count = len(self.backlog) + len(self.queue) + len(self.in_flight)
+        return self.backlog.bytes + self.queued_bytes + capacity.SEGMENT_OVERHEAD * count
 
     def acknowledged_position(self) -> int:
         """Return the lowest unacknowledged sequence number."""
@@ -160,16 +171,67 @@ class Channel:
         self.queued_bytes += size
         if not segments[0].droppable:
             self.control_bytes += size
+            self._control_position = self.position
 
-    def take_new(self) -> list[SentSegment]:
-        """Number and return the queued segments that fit the window. Call `on_sent` for each."""
-        oldest = self.acknowledged_position()
-        taken = []
-        while self.queue and self.next_sequence - oldest < self._window:
-            sent = self.in_flight[self.next_sequence] = SentSegment(self.queue.popleft(), self.next_sequence)
-            self.next_sequence += 1
+    def make_room(self, size: int, backfill: bool) -> bool:
+        """Drop the oldest waiting events until `size` more bytes fit `channel_queue`. Return whether they do."""
+        limit = self._max_event_bytes - size - (self.queued_bytes - self.control_bytes)
+        while self.backlog.bytes > limit:
+            if limit < 0 or not self.backlog.evict(backfill):
+                return False
+        return True
+
+    def advance_backlog(self, now: float) -> None:
+        """Move the backlog's next message to the queue."""
+        if waiting := self.backlog.pop(now):
+            self.enqueue(waiting.segments, waiting.size)
+
+    @property
+    def has_control(self) -> bool:
+        """Whether a control message is queued."""
+        return self.next_sequence < self._control_position
+
+    def may_send(self) -> bool:
+        """Return whether a new segment waits and the windows admit it. After timeouts, events wait for an ACK."""
+        if not (self.queue or self.backlog.bytes) or self.next_sequence - self.acknowledged_position() >= self._window:
+            return False
+        window = BUNDLED_WINDOW_BYTES if self.bundled else self.congestion.size
+        if self.has_control:
+            return self._bytes_in_flight < window + CONTROL_ALLOWANCE
+        return self._bytes_in_flight < window and self._timeouts < (QUICK_TRIES if self.bundled or self.lossy else 1)
+
+    def peek(self) -> Head | None:
+        """Return the segment to send next, if any may be sent."""
+        if self.lost:
+            return Head((0, self.lost[0].sent_at), self.lost[0].segment)
+        if not self.may_send():
+            return None
+        if self.queue:
+            return Head((1, 0.0), self.queue[0])
+        waiting = (self.backlog.events or self.backlog.backfill)[0]
+        return Head((2 if self.backlog.events else 3, waiting.queued_at), waiting.segments[0])
+
+    def take_new(self, now: float, max_bytes: int) -> list[SentSegment]:
+        """Number and return the next segment, and further ones up to `max_bytes`. Call `on_sent` for each."""
+        taken: list[SentSegment] = []
+        while True:
+            if not self.queue and self.backlog.bytes:
+                self.advance_backlog(now)
+            if not self.queue:
+                return taken
+            max_bytes -= self.queue[0].max_size(1)
+            if (taken and max_bytes < 0) or (sent := self.take_next()) is None:
+                return taken
             taken.append(sent)
-        return taken
+
+    def take_next(self) -> SentSegment | None:
+        """Number and return the first queued segment, if the peer can buffer it. Call `on_sent` for it."""
+        if not self.queue or self.next_sequence - self.acknowledged_position() >= self._window:
+            return None
+        sent = self.in_flight[self.next_sequence] = SentSegment(self.queue.popleft(), self.next_sequence)
+        self.next_sequence += 1
+        self._bytes_in_flight += sent.segment.size
+        return sent
 
     def take_lost(self) -> list[SentSegment]:
         """Return the segments to retransmit. Call `on_sent` for each."""
@@ -185,8 +247,8 @@ class Channel:
         sent.last_transmission, sent.sent_at = self.transmissions, now
         sent.tries += 1
 
-    def on_ack(self, cumulative_ack: int, sack: int, now: float) -> bool:
-        """Process an ACK and detect losses. Return whether it acknowledged anything new."""
+    def on_ack(self, cumulative_ack: int, sack: int, now: float, ack_delay: float = 0.0) -> bool:
+        """Process an ACK that the peer delayed by `ack_delay`, and detect losses. Return whether it had news."""
         acked = [
             n
             for n in self.in_flight
@@ -194,11 +256,13 @@ class Channel:
         ]
         if not acked:
             return False
-        rtt = None
+        rtt, before = None, self._bytes_in_flight
+        latest = max([self.in_flight[sequence].sent_at for sequence in acked])
         for sequence in acked:
             sent = self.in_flight.pop(sequence)
             segment = sent.segment
             self.queued_bytes -= segment.size
+            self._bytes_in_flight -= segment.size
             if not segment.droppable:
                 self.control_bytes -= segment.size
             if sequence > cumulative_ack and segment.event_id is not None:
@@ -218,6 +282,13 @@ class Channel:
         self._timer_started_at = self._progress_at = now
         # A single hop does not reorder, so everything sent before an acknowledged transmission is lost.
         self.lost = [sent for sent in self.in_flight.values() if sent.last_transmission < self._newest_acked]
+        self._timeouts = 0
+        round_trip = now - latest - ack_delay  # a lower bound after a retransmission
+        self._monitor.sample(round_trip, now)
+        if round_trip > TARGET_ROUND_TRIP or any(not sent.broadcast for sent in self.lost):
+            self.congestion.on_congestion(latest, now)
+        elif before >= self.congestion.size:
+            self.congestion.on_acknowledged(before - self._bytes_in_flight)
         return True
 
     def is_out_of_sync(self, cumulative_ack: int, sack: int, now: float) -> bool:
@@ -228,15 +299,31 @@ class Channel:
 
     def deadline(self) -> float | None:
         """Return the time of the retransmission timeout, or None if nothing is in flight."""
-        return self._timer_started_at + self.rtt.timeout if self.in_flight else None
+        return self._timer_started_at + self._timeout() if self.in_flight else None
 
-    def on_timeout(self, now: float, max_bytes: int) -> bool:
-        """Back off, and mark the oldest segments as lost, up to `max_bytes`. Return False to give up the link."""
+    def _ack_delay_for(self, size: int) -> float:
+        return self._ack_delay / 4 if size >= QUICK_ACK_BYTES else self._ack_delay
+
+    def _timeout(self) -> float:
+        short = self._ack_delay_for(self._bytes_in_flight) + ACK_MARGIN
+        if self.bundled:
+            return min(short * (1 + self._timeouts / 2), self.rtt.timeout)
+        if self.lossy:  # backing off does not help against a weak signal
+            return min(self.rtt.timeout, short + self._monitor.timeout(self._timer_started_at))
+        return self.rtt.timeout
+
+    def on_timeout(self, now: float, max_bytes: int, grace: float = 0.0) -> bool:
+        """Back off, and mark the oldest segments as lost, up to `max_bytes`. Return False to give up the link.
+
+        `grace` extends `channel_give_up`.
+        """
         oldest = next(iter(self.in_flight.values()))
-        if now - self._progress_at >= self._give_up - 1e-9 and oldest.tries >= self._tries_before_failure():
+        if now - self._progress_at >= self._give_up + grace - 1e-9 and oldest.tries >= self._tries_before_failure():
             return False
-        overdue_before = now - self.rtt.timeout
+        overdue_before = now - self._timeout()
         self.rtt.back_off()
+        self.congestion.on_congestion(oldest.sent_at, now)
+        self._timeouts += 1
         self._timer_started_at = now
         self.lost = []
         for sent in self.in_flight.values():
@@ -248,6 +335,8 @@ class Channel:
 
     def _tries_before_failure(self) -> int:
         """Return how many unanswered tries distinguish a dead link from random loss."""
+        if self.bundled:
+            return MAX_TRIES
         loss = min(max(1 - self._unicast_success, 1e-6), 0.5)
         return min(max(math.ceil(math.log(FALSE_FAILURE_PROBABILITY) / math.log(loss)), MIN_TRIES), MAX_TRIES)
 
@@ -255,6 +344,7 @@ class Channel:
         """Return the ids of the events that the peer may not have delivered, in order and without duplicates."""
         numbered = self._sacked_events | {n: sent.segment.event_id for n, sent in self.in_flight.items()}
         events = [numbered[n] for n in sorted(numbered)] + [segment.event_id for segment in self.queue]
+        events += [waiting.segments[0].event_id for waiting in (*self.backlog.events, *self.backlog.backfill)]
         return list(dict.fromkeys(event for event in events if event is not None))
 
     # ---- receiver ---------------------------------------------------------------------------
@@ -263,10 +353,18 @@ class Channel:
         """Whether buffered segments wait for a missing one."""
         return bool(self.reorder_buffer) and self.next_expected not in self.reorder_buffer
 
-    def on_data(self, sequence: int, content: DataMessage) -> bool:
+    @property
+    def ack_delay(self) -> float:
+        """How long the next ACK may wait."""
+        return self._ack_delay_for(self._unacknowledged_bytes)
+
+    def on_data(self, sequence: int, content: DataMessage, now: float) -> bool:
         """Accept a DATA or FRAGMENT. Return True if it is next in order; otherwise it is buffered or ignored."""
         ahead = sequence - self.next_expected
         self.unacknowledged += 1
+        self.ack_repeats = ACK_REPEATS
+        self._unacknowledged_bytes += wire.encoded_size(content)
+        self._received_at = now
         in_order = not ahead and sequence not in self.reorder_buffer
         if in_order:
             self.next_expected += 1
@@ -275,7 +373,8 @@ class Channel:
                 content = wire.Fragment((), True, wire.encode_message(content.message))
             self.reorder_buffer[sequence] = content
         # A duplicate means that our ACK was lost. After a gap, an ACK lets the peer retransmit at once.
-        if not in_order or self.unacknowledged >= ACK_THRESHOLD:
+        window_may_be_full = self.unacknowledged >= ACK_THRESHOLD or self._unacknowledged_bytes >= MIN_WINDOW_BYTES
+        if not in_order or window_may_be_full:
             self.ack_now = True
         return in_order
 
@@ -302,11 +401,13 @@ class Channel:
         self._reassembly.clear()
         return wire.decode_message(encoded)
 
-    def take_ack(self) -> wire.Ack:
+    def take_ack(self, now: float) -> wire.Ack:
         """Return an ACK for everything received so far. The caller must send it."""
-        self.unacknowledged, self.ack_now = 0, False
+        self.unacknowledged, self._unacknowledged_bytes, self.ack_now = 0, 0, False
+        self.ack_repeats = max(self.ack_repeats - 1, 0)
         sack = 0
         for sequence in self.reorder_buffer:
             if sequence > self.next_expected:
                 sack |= 1 << (sequence - self.next_expected - 1)
-        return wire.Ack(self.peer, self.link.link_token, self.next_expected, sack)
+        delay = min(max(round((now - self._received_at) * 1000), 0), MAX_ACK_DELAY)
+        return wire.Ack(self.peer, self.link.link_token, self.next_expected, sack, delay)

@@ -6,7 +6,11 @@ nothing leaks from a dead incarnation into the next. Data with an unknown token 
 Messages queued in the same instant leave together, and share datagrams with each other and with pending ACKs. A message
 for several neighbors is broadcast if that saves airtime. Retransmissions are unicast.
 
-Flow control: events are dropped when `channel_queue` is full. Control messages always wait, and the routing stops
+Each flush gives every channel one datagram of new segments, as far as its congestion window and the node's pacer allow
+(congestion.py). Events wait in a backlog, from which the oldest are dropped under overload (backlog.py).
+On a busy channel, the bundler sends in place of the flush (bundler.py).
+
+Flow control: control messages are never dropped, and the routing stops
 computing subscription changes while too many do (`accepts_control`).
 
 A forged DATA or ACK can leave the two ends with different sequence numbers. The link then fails as `out_of_sync`, and
@@ -16,32 +20,38 @@ the tree replaces it. An idle receiver repeats its ACK, so that this happens bef
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TypeVar
 
 from roamcast.node import capacity, wire
 from roamcast.node.interfaces import AckListener, ChannelOwner, HopHandlers, LinkListener, Neighborhood, Radio
-from roamcast.node.link.airtime import broadcast_is_cheaper
-from roamcast.node.link.channel import (
-    MAX_SEGMENT_BYTES,
-    MAX_WINDOW,
-    SEQUENCE_SPACE,
-    Channel,
+from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
+from roamcast.node.link.backlog import BACKFILL, URGENT, Backlog, Waiting
+from roamcast.node.link.bundler import Bundler
+from roamcast.node.link.channel import MAX_WINDOW, SEQUENCE_SPACE, Channel, SentSegment
+from roamcast.node.link.congestion import CongestionMonitor, Pacer
+from roamcast.node.link.queue_stats import QueueStats
+from roamcast.node.link.segment import (
+    ACK_BYTES,
+    DROPPABLE,
+    MAX_BATCH_BYTES,
+    MAX_RECIPIENTS,
+    RECIPIENT_BYTES,
     DataMessage,
     Segment,
-    SentSegment,
+    aggregate_bytes,
+    split,
 )
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
-MAX_BATCH_BYTES = wire.MAX_BODY - 2  # more than 23 messages need a longer array header
-DATA_HEADER_BYTES, RECIPIENT_BYTES, ACK_BYTES = 7, 16, 27  # upper bounds of the encoded sizes
-MAX_RECIPIENTS = 16  # of one DATA
-# Messages whose loss leaves the routing state consistent.
-DROPPABLE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
+HEARD_GRACE, BUNDLED_GRACE = 0.5, 8.0  # s beyond `channel_give_up` for a peer that is still heard
+MAX_BROADCAST_PENALTY = 2  # the ratio of the rates up to which bundles pay on a busy channel
+LOSSY_ETX = 1.2
+LONG_QUEUE_BYTES = 2048
 SHORT_QUEUE = 128  # segments
 STEPS_PER_BYTE = 4  # in the work queue, for decoding and handling a message
 MAX_RECENT_RESETS = 64
@@ -58,7 +68,9 @@ Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean
 class ChannelManager:
     """Runs the channels of a node. The position and count queries return 0 for a link that is not open."""
 
-    def __init__(self, endpoint: Radio, neighbors: Neighborhood, listener: LinkListener) -> None:
+    def __init__(
+        self, endpoint: Radio, neighbors: Neighborhood, listener: LinkListener, monitor: CongestionMonitor
+    ) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._config = endpoint.config
@@ -69,6 +81,15 @@ class ChannelManager:
         self._by_token: dict[tuple[NodeId, int], Channel] = {}  # by peer and link token
         self._reordering = Lane(endpoint.work)  # delivers buffered segments once their gap is filled
         self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_RECENT_RESETS)
+        self._monitor = monitor
+        self._bundler = Bundler(endpoint, self._links.values(), self._monitor, self._set_retransmit_timer)
+        self.on_overheard: Callable[[NodeId, wire.Message], None] | None = None  # gets the sender and others' DATA
+        self._pacer = Pacer(monitor)
+        self._paced: dict[Channel, None] = {}  # waiting for the pacer's timer
+        self._aggregate_bytes = aggregate_bytes(self._config.data_rate)
+        self._stats = QueueStats(
+            self._env, self._config.traffic_interval, lambda: sum(len(one.backlog) for one in self._links.values())
+        )
         # Work for the next flush. Dicts serve as ordered sets.
         self._flush_scheduled = False
         self._ready: dict[Channel, None] = {}
@@ -90,7 +111,10 @@ class ChannelManager:
             self._fail(existing, "superseded")  # the peer chooses the link token, and may reuse that of a session
         if link in self._links:
             return
-        channel = Channel(link, link.other_end(self._local), self._config, owner or self._listener)
+        backlog = Backlog(self._config.queue_delay, self._stats.waited, partial(self._on_backlog_drop, link))
+        channel = Channel(
+            link, link.other_end(self._local), self._config, owner or self._listener, self._monitor, backlog
+        )
         channel.ack_listener = ack_listener
         self._links[link] = self._by_token[channel.peer, link.link_token] = channel
         self._set_idle_timer(channel)
@@ -113,22 +137,23 @@ class ChannelManager:
         With `retransmission = false`, a DROPPABLE message that fits a datagram bypasses the channel, in a ONCE.
         """
         try:
-            segments = _split(message)
+            segments = split(message)
         except wire.TooLong:
             for link in links:
                 if link in self._links:
                     self._overflow(self._links[link], message)
             return
-        first, size = segments[0], sum(segment.size for segment in segments)
+        kind, first, size = type(message), segments[0], sum(segment.size for segment in segments)
         unreliable = first.droppable and not self._config.retransmission and not first.is_fragment
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
                 self._record_drop(link, first.event_id, "link_lost")
                 continue
-            if first.droppable:
-                queued = self._unreliable_bytes if unreliable else channel.queued_bytes - channel.control_bytes
-                full = queued + size > self._config.channel_queue
+            if unreliable:
+                full = self._unreliable_bytes + size > self._config.channel_queue
+            elif first.droppable:
+                full = not channel.make_room(size, kind in BACKFILL)
             else:
                 full = channel.control_bytes + size > max(capacity.CONTROL_BYTES, self._config.channel_queue)
             if full or channel.position + len(segments) > SEQUENCE_SPACE - MAX_WINDOW:
@@ -137,10 +162,22 @@ class ChannelManager:
             if unreliable:
                 self._unreliable.setdefault(first, []).append(channel)
                 self._unreliable_bytes += size
+            elif first.droppable or kind in BACKFILL:
+                channel.backlog.add(Waiting(segments, size, self._env.now()), kind in BACKFILL)
             else:
+                while kind not in URGENT and channel.backlog.bytes:
+                    channel.advance_backlog(self._env.now())
                 channel.enqueue(segments, size)
-                self._decoded.append(first)
+            self._decoded.append(first)
             self._schedule_flush(channel)
+
+    def is_congested(self) -> bool:
+        """Return whether a backlog is halfway to dropping events, by its delay or by its size."""
+        now, config = self._env.now(), self._config
+        return any(
+            2 * channel.backlog.delay(now) > config.queue_delay or 2 * channel.backlog.bytes > config.channel_queue
+            for channel in self._links.values()
+        )
 
     def accepts_control(self, link: LinkId) -> bool:
         """Return whether the channel can take subscription changes. If not, record that they must wait."""
@@ -155,7 +192,8 @@ class ChannelManager:
         channel = self._links.get(link)
         if channel is None:
             return False
-        return len(channel.queue) < SHORT_QUEUE and 2 * channel.queued_bytes <= self._config.channel_queue
+        count, size = len(channel.queue) + len(channel.backlog), channel.queued_bytes + channel.backlog.bytes
+        return count < SHORT_QUEUE and 2 * size <= self._config.channel_queue
 
     def is_open(self, link: LinkId) -> bool:
         return link in self._links
@@ -165,7 +203,7 @@ class ChannelManager:
         return link in self._links and self._links[link].ack_listener is None
 
     def sent_position(self, link: LinkId) -> int:
-        """Return the number of segments queued so far."""
+        """Return the number of segments queued so far, without the backlog."""
         return channel.position if (channel := self._links.get(link)) else 0
 
     def received_position(self, link: LinkId) -> int:
@@ -191,6 +229,10 @@ class ChannelManager:
     def _record_drop(self, link: LinkId, event_id: str | None, reason: str) -> None:
         if event_id is not None:
             self._env.record("event_dropped", event=event_id, link=str(link), reason=reason)
+
+    def _on_backlog_drop(self, link: LinkId, event_id: str | None, reason: str) -> None:
+        self._stats.dropped()
+        self._record_drop(link, event_id, reason)
 
     def _overflow(self, channel: Channel, message: wire.Message) -> None:
         self._env.record("queue_overflow", link=str(channel.link), message=message.name)
@@ -219,30 +261,54 @@ class ChannelManager:
         overflowed, self._overflowed = self._overflowed, {}
         for channel in overflowed:
             self._fail(channel, "overflow")
-        ready, self._ready = [channel for channel in self._ready if not channel.closed], {}
+        ready, self._ready = list(self._ready), {}
+        if any(channel.queued_bytes + channel.backlog.bytes > LONG_QUEUE_BYTES for channel in ready):
+            self._limit_total_memory()
+        ready = self._hand_to_bundler([channel for channel in ready if not channel.closed])
         outbox: Outbox = {}
         self._collect_segments(outbox, ready)
         if self._unreliable:
             self._collect_unreliable(outbox)
-        _collect_acks(outbox, ready)
+        _collect_acks(outbox, ready, self._env.now())
         for recipients, outgoing in outbox.items():
             self._transmit(recipients, outgoing)
         for channel in ready:
             self._set_retransmit_timer(channel)
+            if channel.may_send():
+                self._send_after_pause(channel)
         while self._decoded:
             self._decoded.pop().message = None
-        if any(channel.queue for channel in ready):
-            self._limit_total_memory()
+
+    def _hand_to_bundler(self, ready: list[Channel]) -> list[Channel]:
+        """Decide which channels the bundler serves, and return the others."""
+        config = self._config
+        busy = config.data_rate <= MAX_BROADCAST_PENALTY * config.base_rate and self._monitor.is_busy(self._env.now())
+        for channel in ready:
+            channel.bundled = config.multicast and busy and channel.ack_listener is None
+            if channel.bundled:
+                self._bundler.schedule()
+        return [channel for channel in ready if not channel.bundled]
+
+    def _send_after_pause(self, channel: Channel) -> None:
+        if not self._paced:
+            self._env.call_later(self._pacer.pause(self._env.now()), self._on_pacer_timer)
+        self._paced[channel] = None
+
+    def _on_pacer_timer(self) -> None:
+        paced, self._paced = self._paced, {}
+        for channel in paced:
+            self._schedule_flush(channel)
 
     def _collect_segments(self, outbox: Outbox, ready: Iterable[Channel]) -> None:
         """Add the retransmissions, and then the new segments."""
         new: dict[Segment, list[Transmission]] = {}
+        paused = self._pacer.pause(self._env.now()) > 0
         for channel in ready:
             if channel.lost:
                 for sent in channel.take_lost():
                     _add_segment(outbox, sent.segment, [(channel, sent)])
-            if channel.queue:
-                for sent in channel.take_new():
+            if channel.may_send() and (not paused or channel.has_control):
+                for sent in channel.take_new(self._env.now(), self._aggregate_bytes):
                     new.setdefault(sent.segment, []).append((channel, sent))
         for segment, transmissions in new.items():
             for group in self._group_recipients(segment, transmissions):
@@ -255,7 +321,7 @@ class ChannelManager:
             for group in self._group_recipients(segment, targets):
                 message = wire.Once(tuple((channel.peer, token) for channel, token in group), segment.message)
                 peers = tuple(channel.peer for channel, _ in group)
-                outbox.setdefault(peers, []).append((message, _max_size(segment, len(group)), []))
+                outbox.setdefault(peers, []).append((message, segment.max_size(len(group)), []))
         self._unreliable, self._unreliable_bytes = {}, 0
 
     def _group_recipients(self, segment: Segment, targets: list[tuple[Channel, T]]) -> list[list[tuple[Channel, T]]]:
@@ -264,8 +330,8 @@ class ChannelManager:
         if count > 1 and config.multicast:
             losses = [channel.broadcast_loss for channel, _ in targets]
             bystanders = max(len(self._neighbors.two_way) - count, 0)
-            if broadcast_is_cheaper(_max_size(segment, count), losses, bystanders, config.base_rate, config.data_rate):
-                group_size = min(MAX_RECIPIENTS, (MAX_BATCH_BYTES - _max_size(segment, 0)) // RECIPIENT_BYTES)
+            if broadcast_is_cheaper(segment.max_size(count), losses, bystanders, config.base_rate, config.data_rate):
+                group_size = min(MAX_RECIPIENTS, (MAX_BATCH_BYTES - segment.max_size(0)) // RECIPIENT_BYTES)
                 return [targets[i : i + group_size] for i in range(0, count, group_size)]
         return [[target] for target in targets]
 
@@ -284,6 +350,11 @@ class ChannelManager:
             for channel, sent in transmissions:
                 channel.on_sent(sent, now, broadcast)
         send(*batch)
+        if total := sum([size for _, size, transmissions in outgoing if transmissions]):
+            base_rate, data_rate = self._config.base_rate, self._config.data_rate
+            airtime = broadcast_cost(total, base_rate) if broadcast else unicast_cost(total, base_rate, data_rate)
+            self._monitor.count(total)
+            self._pacer.on_sent(airtime, now)
 
     # ---- receiving --------------------------------------------------------------------------
     def _on_data(self, sender: Peer, message: DataMessage) -> None:
@@ -292,6 +363,8 @@ class ChannelManager:
                 if channel := self._incoming_channel(sender.node, link_token):
                     self._receive(channel, sequence, message)
                 return
+        if self.on_overheard is not None and type(message) is wire.Data:
+            self.on_overheard(sender.node, message.message)
 
     def _on_once(self, sender: Peer, message: wire.Once) -> None:
         for node, link_token in message.recipients:
@@ -311,8 +384,8 @@ class ChannelManager:
         now = self._env.now()
         if channel.is_out_of_sync(ack.cumulative_ack, ack.sack, now):
             self._fail(channel, "out_of_sync")
-        elif channel.on_ack(ack.cumulative_ack, ack.sack, now):
-            if channel.lost or channel.queue:
+        elif channel.on_ack(ack.cumulative_ack, ack.sack, now, ack.delay / 1000):
+            if channel.lost or channel.queue or channel.backlog:
                 self._schedule_flush(channel)
             else:
                 self._set_retransmit_timer(channel)
@@ -341,7 +414,7 @@ class ChannelManager:
         return None
 
     def _receive(self, channel: Channel, sequence: int, content: DataMessage) -> None:
-        if channel.on_data(sequence, content):
+        if channel.on_data(sequence, content, self._env.now()):
             self._deliver(channel, content)
             if channel.next_expected in channel.reorder_buffer:
                 self._reordering.submit(self._deliver_buffered(channel), channel)
@@ -385,11 +458,20 @@ class ChannelManager:
             return
         if now < deadline - 1e-9:
             self._set_retransmit_timer(channel)
-        elif channel.on_timeout(now, MAX_BATCH_BYTES - DATA_HEADER_BYTES - RECIPIENT_BYTES):
+        elif channel.on_timeout(now, self._aggregate_bytes, self._grace(channel)):
+            weak = channel.peer in self._neighbors.two_way and self._neighbors.etx(channel.peer) > LOSSY_ETX
+            channel.lossy = weak and not self._monitor.is_busy(now)
             channel.owner.link_unanswered(channel.link, channel.lost[0].sent_at)
             self._schedule_flush(channel)
         else:
             self._fail(channel, "channel")
+
+    def _grace(self, channel: Channel) -> float:
+        """Return how long to keep trying beyond `channel_give_up`, in s."""
+        now = self._env.now()
+        grace = self._monitor.grace(now)
+        heard = now - self._neighbors.heard_at(channel.peer) < self._config.channel_give_up + grace
+        return grace + (BUNDLED_GRACE if channel.bundled else HEARD_GRACE) if heard else grace
 
     def _schedule_ack(self, channel: Channel) -> None:
         if channel.closed:
@@ -401,7 +483,7 @@ class ChannelManager:
             self._schedule_flush(channel)
         elif channel.ack_timer is None:
             # Jitter: the receivers of a broadcast are often hidden from each other, so their ACKs would collide.
-            delay = self._config.ack_delay * self._env.random.uniform(0.5, 1.0)
+            delay = channel.ack_delay * self._env.random.uniform(0.5, 1.0)
             channel.ack_timer = self._env.call_later(delay, lambda: self._on_ack_timer(channel))
 
     def _on_ack_timer(self, channel: Channel) -> None:
@@ -428,35 +510,20 @@ class ChannelManager:
 
     def _on_idle_timer(self, channel: Channel, expected_before: int) -> None:
         if channel.next_expected == expected_before and not channel.reorder_buffer and not channel.closed:
-            self._endpoint.unicast(channel.peer, channel.take_ack())
+            self._endpoint.unicast(channel.peer, channel.take_ack(self._env.now()))
         self._set_idle_timer(channel)
-
-
-def _split(message: wire.Message) -> list[Segment]:
-    event_id, encoded = carried_event_id(message), wire.encode_message(message)
-    size, droppable = len(encoded), type(message) in DROPPABLE
-    if size <= MAX_SEGMENT_BYTES:
-        return [Segment(message, encoded, True, droppable, event_id)]
-    return [
-        Segment(None, encoded[i : i + MAX_SEGMENT_BYTES], i + MAX_SEGMENT_BYTES >= size, droppable, event_id)
-        for i in range(0, size, MAX_SEGMENT_BYTES)
-    ]
-
-
-def _max_size(segment: Segment, recipients: int) -> int:
-    return segment.size + DATA_HEADER_BYTES + RECIPIENT_BYTES * recipients
 
 
 def _add_segment(outbox: Outbox, segment: Segment, group: list[Transmission]) -> None:
     recipients = tuple([(channel.peer, channel.link.link_token, sent.sequence) for channel, sent in group])
     peers = tuple([channel.peer for channel, _ in group])
-    outbox.setdefault(peers, []).append((segment.to_message(recipients), _max_size(segment, len(group)), group))
+    outbox.setdefault(peers, []).append((segment.to_message(recipients), segment.max_size(len(group)), group))
 
 
-def _collect_acks(outbox: Outbox, ready: Iterable[Channel]) -> None:
+def _collect_acks(outbox: Outbox, ready: Iterable[Channel], now: float) -> None:
     """Piggyback pending ACKs on other messages to their peers. An ACK goes alone only if it is due."""
     for channel in ready:
         if channel.unacknowledged:
             shared = next((peers for peers in outbox if channel.peer in peers), None) if outbox else None
             if shared or channel.ack_now:
-                outbox.setdefault(shared or (channel.peer,), []).append((channel.take_ack(), ACK_BYTES, []))
+                outbox.setdefault(shared or (channel.peer,), []).append((channel.take_ack(now), ACK_BYTES, []))

@@ -9,6 +9,8 @@ from roamcast.node.auth.challenge import Challenges
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
+from roamcast.node.link.fallback import RateFallback
+from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
 from roamcast.node.link.traffic import Traffic
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
@@ -16,6 +18,7 @@ from roamcast.node.util.workqueue import WorkQueue
 
 COUNTER_LIMIT = "datagram_counter"  # name of the limit in `limit_reached`
 MAX_DATAGRAMS = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
+ACKNOWLEDGED = frozenset({wire.Data, wire.Fragment, wire.Ack, wire.Relay, wire.RelayAck})  # and their ACKs
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, source address)
@@ -38,12 +41,15 @@ class Endpoint:
 
         `is_established(node)` returns whether replies to that node are exempt from the rate limit.
         """
+        if config.time_scale != 1:
+            config, env = scaled_config(config), ScaledEnvironment(env, config.time_scale)
         self.local = Peer(node, epoch)
         self.config = config
         self.env = env
         self.limiter = RateLimiter(env)
         self.work = WorkQueue(env, self.limiter)
         self.traffic = Traffic(config, env)
+        self.fallback = RateFallback(config, env)
         self.counter = 0  # datagrams sent by this incarnation
         self.running = False
         self._decode = decode  # the simulator passes a caching decoder
@@ -92,9 +98,16 @@ class Endpoint:
                 return None
             decoded = wire.Datagram(sender, counter, admitted)
         if not accept(sender, counter, source):
-            self.dropped("own" if sender.node == self.local.node else "stale")
+            if type(messages[-1]) is not wire.Addressed:  # else a second copy is normal
+                self.dropped("own" if sender.node == self.local.node else "stale")
             return None
         self.traffic.received(messages, len(datagram))
+        if decoded.messages and type(marker := decoded.messages[-1]) is wire.Addressed:
+            if marker.recipient != self.local.node:
+                return wire.Datagram(sender, counter, ())
+            if marker.timed_out:
+                self.fallback.asked(sender.node)
+            return wire.Datagram(sender, counter, decoded.messages[:-1])
         return decoded
 
     def mac_error(self, datagram: bytes, source: bytes) -> str | None:
@@ -120,7 +133,13 @@ class Endpoint:
 
     def unicast(self, destination: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
-        if datagram := self._encode(messages, destination):
+        marker = self.fallback.marker(destination, messages) if type(messages[0]) in ACKNOWLEDGED else None
+        if marker is not None:
+            if datagram := self._encode((*messages, marker), None):
+                self.traffic.sent((*messages, marker), len(datagram))
+                self.env.broadcast(datagram)
+                self.env.unicast(destination, datagram)  # the replay window discards the second copy
+        elif datagram := self._encode(messages, destination):
             self.env.unicast(destination, datagram)
 
     def reply(self, destination: NodeId, message: wire.Message) -> bool:

@@ -69,6 +69,7 @@ class Neighbor:
         self.two_way = False
         self.first_heard_at = self.heard_at = self.beacon_at = now
         self.probed_silence = now  # the `heard_at` of the last silence that was reported as suspect
+        self.unanswered, self.unanswered_silence = 0, now  # timeouts during the silence that began at this `heard_at`
         self.timer: Timer | None = None
         self.decoder = BeaconDecoder()
         # Evidence of a duplicate id (binding.py)
@@ -111,7 +112,7 @@ class Neighbor:
         self.max_unlisted = 0  # at this count, the link is one-way
         self.timeout = self.probe_after = MAX_MISSED_BEACONS * self.interval  # of silence
         self.probes = MAX_PROBES
-        self.low_loss = False  # a single missing beacon or ACK justifies a probe
+        self.misses_before_probe = MAX_MISSED_BEACONS  # beacons or ACKs
 
     def count_beacon(self, sequence: int, interval: float, min_missed: int) -> None:
         """Count a beacon and the ones missed before it, and update the loss and the timeouts."""
@@ -124,7 +125,7 @@ class Neighbor:
         self.timeout = (beacons_until_timeout(self.loss, min_missed) + JITTER_MARGIN) * interval
         missed, self.probes = probe_schedule(self.loss)
         self.probe_after = (missed + JITTER_MARGIN) * interval
-        self.low_loss = missed == 1
+        self.misses_before_probe = missed
 
     def expand_sequence(self, truncated: int, now: float) -> int | None:
         """Return the full sequence number of a NEWS or BEAT, or None if a later beacon has overtaken it."""

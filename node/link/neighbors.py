@@ -14,6 +14,7 @@ from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers, NeighborListener, Radio
 from roamcast.node.link.binding import Binding
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.hello import BeaconEncoder, HeardList, is_partial
 from roamcast.node.link.neighbor import (
     BEACON_HISTORY,
@@ -24,9 +25,12 @@ from roamcast.node.link.neighbor import (
     clamp_interval,
 )
 from roamcast.node.types import NodeId, Peer
+from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.util.timers import DriftFreeSchedule
 
 MAX_NEIGHBORS = 256  # table entries, not counting attached devices
+TRIGGERED_BEACONS, TRIGGER_DELAY = Rate(burst=3, per_second=0.2), 0.1  # the delay is in beacon intervals
+MAX_ETX = 16.0
 ENTRY_LIFETIME = 600.0  # s of silence
 MAX_UNDECODED = 16  # consecutive undecodable beacons after which they count as not listing us
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
@@ -38,7 +42,11 @@ class Neighbors:
     """Sends beacons and maintains the neighbor table."""
 
     def __init__(
-        self, endpoint: Radio, listener: NeighborListener, attached: Callable[[Peer], bool] = lambda peer: False
+        self,
+        endpoint: Radio,
+        listener: NeighborListener,
+        monitor: CongestionMonitor,
+        attached: Callable[[Peer], bool] = lambda peer: False,
     ) -> None:
         """`attached(peer)` returns whether the peer is a device with a channel to this node."""
         self._endpoint = endpoint
@@ -47,6 +55,7 @@ class Neighbors:
         self._local = endpoint.local
         self._listener = listener
         self._attached = attached
+        self._monitor = monitor
         self._table: dict[NodeId, Neighbor] = {}
         self._binding = Binding(endpoint, lambda entry: entry.two_way or attached(entry.peer))
         self._sequence = 0
@@ -55,6 +64,7 @@ class Neighbors:
         self._missed: dict[NodeId, None] = {}  # for our next MISSED
         self._timer: Timer | None = None
         self._schedule = DriftFreeSchedule(self._env)
+        self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.two_way: dict[NodeId, Peer] = {}
         self.piggyback: Callable[[], tuple[wire.Message, ...]] = tuple  # returns further messages for a beacon
@@ -87,6 +97,23 @@ class Neighbors:
         """Return a two-way neighbor's average beacon loss, from 0 to 1."""
         return self._table[node].loss
 
+    def heard_at(self, node: NodeId) -> float:
+        """Return the arrival time (s) of the node's latest datagram, or minus infinity."""
+        entry = self._table.get(node)
+        return -math.inf if entry is None else entry.heard_at
+
+    def etx(self, node: NodeId) -> float:
+        """Return the expected transmission count of the link to a node, from 1 to MAX_ETX.
+
+        De Couto et al., MobiCom 2003. We assume equal loss in both directions, and count overdue beacons double,
+        because the neighbor may have left.
+        """
+        entry = self._table.get(node)
+        if entry is None:
+            return MAX_ETX
+        delivery = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
+        return min(1 / max(delivery**2, 1 / MAX_ETX) + 2 * self._overdue(entry), MAX_ETX)
+
     def beacons(self, node: NodeId) -> list[bool]:
         """Return whether each of a neighbor's recent beacons arrived, oldest first, including overdue ones."""
         entry = self._table.get(node)
@@ -102,9 +129,17 @@ class Neighbors:
             self._down(self._table[node], "channel")
 
     def unanswered(self, node: NodeId, since: float) -> None:
-        """Suspect a neighbor on a low-loss link that has been silent since we sent it data at `since` (s)."""
-        if node in self.two_way and (entry := self._table[node]).low_loss and entry.heard_at < since:
+        """Note that data sent at `since` (s) has timed out. If the neighbor is silent, that is like a missed beacon."""
+        if node not in self.two_way or (entry := self._table[node]).heard_at >= since:
+            return
+        entry.unanswered = 1 + (entry.unanswered if entry.unanswered_silence == entry.heard_at else 0)
+        entry.unanswered_silence = entry.heard_at
+        if entry.unanswered + self._overdue(entry) >= entry.misses_before_probe:
             self._suspect(entry)
+
+    def _overdue(self, entry: Neighbor) -> int:
+        """Return the number of beacons that the neighbor's silence has lasted."""
+        return int((self._env.now() - entry.heard_at) / entry.interval - JITTER_MARGIN)
 
     # ---- the table --------------------------------------------------------------------------
     def _add_entry(self, old: Neighbor | None, sender: Peer, counter: int, source: bytes) -> bool:
@@ -153,7 +188,9 @@ class Neighbors:
         extra = self.piggyback()
         free_bytes -= sum(map(wire.encoded_size, extra))
         heard = [
-            entry.peer for entry in self._table.values() if entry.beacons and now - entry.heard_at <= entry.timeout
+            entry.peer
+            for entry in self._table.values()
+            if entry.beacons and (entry.two_way or now - entry.heard_at <= entry.timeout)
         ]
         status = self._listener.tree_status()
         hello = wire.Hello(
@@ -234,6 +271,23 @@ class Neighbors:
                 self._down(entry, "one_way")
         if entry.two_way and hello is not None:
             self._listener.hello_received(entry.peer, hello)
+        if entry.beacons < 1 << self._config.hello_up and self._ends_partition(entry):
+            self._trigger_beacon()
+
+    def _ends_partition(self, entry: Neighbor) -> bool:
+        """Return whether a newly heard node seems to be in another tree. After a start, that is true of all nodes."""
+        if self._config.tree != "maodv" or self._sequence < BEACON_HISTORY:
+            return False
+        if (hello := entry.decoder.hello) is None:
+            return not self.two_way
+        return hello.sequence >= BEACON_HISTORY and hello.leader != self._listener.tree_status().leader
+
+    def _trigger_beacon(self) -> None:
+        """Send the next beacon early, like a triggered HELLO of RFC 6130, so that the link comes up sooner."""
+        if self._timer is not None and self._triggers.try_consume(1, self._env.now()):
+            self._timer.cancel()
+            delay = TRIGGER_DELAY * self._config.hello_interval * self._env.random.uniform(0.5, 1.0)
+            self._timer = self._env.call_later(self._schedule.first_delay(delay), self._send_beacon)
 
     def _lists_us(self, heard: HeardList) -> bool:
         local_node, local_epoch = self._local
@@ -274,9 +328,16 @@ class Neighbors:
 
     def _set_silence_timer(self, entry: Neighbor) -> None:
         """Set the timer to the earliest deadline. Checking then is cheaper than moving a timer at every datagram."""
-        silence = entry.timeout if entry.probed_silence == entry.heard_at else min(entry.probe_after, entry.timeout)
+        if entry.probed_silence == entry.heard_at or entry.probe_after >= entry.timeout:
+            silence = self._timeout(entry)
+        else:
+            silence = entry.probe_after
         delay = max(min(entry.heard_at + silence, self._beacon_deadline(entry)) - self._env.now(), 0.0)
         entry.timer = self._env.call_later(delay, lambda: self._on_silence_timer(entry))
+
+    def _timeout(self, entry: Neighbor) -> float:
+        """Return the silence (s) after which a neighbor is gone. The measured beacon loss lags behind congestion."""
+        return max(entry.timeout, 2 * self._monitor.grace(self._env.now()))
 
     def _beacon_deadline(self, entry: Neighbor) -> float:
         """Return the time by which a beacon must arrive. A tree link also shows that the peer is a broker."""
@@ -286,7 +347,9 @@ class Neighbors:
 
     def _on_silence_timer(self, entry: Neighbor) -> None:
         silence = self._env.now() - entry.heard_at + 1e-9
-        if silence >= entry.timeout or self._env.now() + 1e-9 >= self._beacon_deadline(entry):
+        if (
+            silence >= entry.timeout and silence >= self._timeout(entry)
+        ) or self._env.now() + 1e-9 >= self._beacon_deadline(entry):
             self._down(entry, "silent")
             return
         if silence >= entry.probe_after:

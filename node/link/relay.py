@@ -2,6 +2,7 @@
 
 Repairs cannot use the reliable channels: they cross hops that are not tree links, and must not wait behind events.
 Each message carries its own route. The relay retries at short intervals and suppresses duplicates, but may reorder.
+On a busy channel it waits longer, and it does not give up quickly on a neighbor that it still hears.
 """
 
 from __future__ import annotations
@@ -12,10 +13,13 @@ from dataclasses import dataclass
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers, Neighborhood, Radio
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
-ACK_TIMEOUTS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s, for each try
+ACK_TIMEOUTS = (0.035, 0.035, 0.04, 0.05, 0.06)  # s, for each try on an idle channel
+EXTRA_TIMEOUT = 0.15  # s, for each further try to a neighbor that may only be busy
+HEARD_GRACE = 1.0  # s of tries to a neighbor that is still heard
 MAX_IN_FLIGHT = 128  # messages
 DUPLICATE_WINDOW = 64  # message numbers per neighbor
 MAX_PEERS = 256
@@ -30,6 +34,8 @@ class _SentMessage:
     envelope: wire.Relay
     failed: Callable[[], None] | None
     timeouts: tuple[float, ...]
+    first_sent_at: float
+    sent_at: float = 0.0
     tries: int = 0
     timer: Timer | None = None
 
@@ -37,12 +43,14 @@ class _SentMessage:
 class Relay:
     """Sends and receives RELAY messages."""
 
-    def __init__(self, endpoint: Radio, neighbors: Neighborhood) -> None:
+    def __init__(self, endpoint: Radio, neighbors: Neighborhood, monitor: CongestionMonitor) -> None:
+        self._monitor = monitor
         self._endpoint = endpoint
         self._env = endpoint.env
         self._neighbors = neighbors
         self._handlers: HopHandlers = {}
         self._on_unhandled: Handler | None = None
+        self.on_timeout: Callable[[NodeId], None] = lambda node: None
         self._number = 0
         self._in_flight: dict[int, _SentMessage] = {}
         self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(MAX_PEERS)
@@ -68,7 +76,9 @@ class Relay:
         too long or beyond MAX_IN_FLIGHT, because the caller might then close a working link.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
-        sent = _SentMessage(destination, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries])
+        sent = _SentMessage(
+            destination, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries], self._env.now()
+        )
         if not wire.fits(sent.envelope):
             self._endpoint.dropped("oversize")
         elif destination not in self._neighbors.two_way and not force:
@@ -79,6 +89,14 @@ class Relay:
         else:
             self._in_flight[self._number] = sent
             self._transmit(sent)
+
+    def was_quiet(self) -> bool:
+        """Return whether there has been too little traffic lately to explain lost beacons."""
+        return self._monitor.was_quiet(self._env.now())
+
+    def slowdown(self) -> float:
+        """Return the factor by which congestion lengthens a handshake."""
+        return self._monitor.slowdown(self._env.now())
 
     def has_in_flight(self, neighbor: NodeId) -> bool:
         """Return whether a message to this neighbor awaits its acknowledgement."""
@@ -91,8 +109,10 @@ class Relay:
         self._timeouts.pop(neighbor, None)
 
     def _transmit(self, sent: _SentMessage) -> None:
-        timeout = sent.timeouts[sent.tries] * self._env.random.uniform(0.85, 1.15)  # jitter avoids repeated collisions
-        sent.tries += 1
+        timeout = sent.timeouts[sent.tries] if sent.tries < len(sent.timeouts) else EXTRA_TIMEOUT
+        timeout += self._monitor.timeout(self._env.now())
+        timeout *= self._env.random.uniform(0.85, 1.15)  # jitter avoids repeated collisions
+        sent.tries, sent.sent_at = sent.tries + 1, self._env.now()
         sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
         responsive = self._timeouts.get(sent.destination, 0) <= UNRESPONSIVE_AFTER
         if responsive or self._endpoint.limiter.allow("relay_retries", sent.destination):
@@ -100,10 +120,21 @@ class Relay:
 
     def _on_timeout(self, sent: _SentMessage) -> None:
         self._timeouts.put(sent.destination, self._timeouts.get(sent.destination, 0) + 1)
-        if sent.tries < len(sent.timeouts):
+        if sent.tries > 1:  # one timeout is usually a collision
+            self.on_timeout(sent.destination)
+        heard_at = self._neighbors.heard_at(sent.destination)
+        if heard_at > sent.first_sent_at and type(sent.envelope.message) is wire.Probe:
+            self._remove(sent)  # any datagram is a sign of life
+        elif sent.tries < len(sent.timeouts) or (sent.failed is not None and self._may_be_busy(sent, heard_at)):
             self._transmit(sent)
         else:
             self._fail(sent)
+
+    def _may_be_busy(self, sent: _SentMessage, heard_at: float) -> bool:
+        now = self._env.now()
+        if heard_at > sent.first_sent_at:
+            return now - sent.first_sent_at < self._monitor.grace(now) + HEARD_GRACE
+        return now - heard_at < self._monitor.grace(now)
 
     def _remove(self, sent: _SentMessage) -> None:
         self._in_flight.pop(sent.envelope.number, None)
@@ -120,6 +151,7 @@ class Relay:
         if sent is not None and sent.destination == sender.node:
             self._remove(sent)
             self._timeouts.pop(sender.node, None)
+            self._monitor.sample(self._env.now() - sent.sent_at, self._env.now())  # a lower bound after a retry
 
     def _on_relay(self, sender: Peer, envelope: wire.Relay) -> None:
         if sender.node not in self._neighbors.two_way:

@@ -5,6 +5,7 @@ Like `Broker`, a `Device` does no I/O and has the same inputs, so it runs in eve
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import auto
@@ -19,6 +20,7 @@ from roamcast.node.environment import Environment
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import HopHandlers
 from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.roaming.broker_selection import BrokerSelector
@@ -89,6 +91,12 @@ class NoNeighbors:
 
     two_way: Mapping[NodeId, Peer] = {}
 
+    def heard_at(self, node: NodeId) -> float:
+        return -math.inf
+
+    def etx(self, node: NodeId) -> float:
+        return 1.0
+
 
 class Device:
     """One incarnation of a device. It has the inputs of `Broker`, plus `move_out` and `move_in`."""
@@ -109,12 +117,13 @@ class Device:
         if len(token) != TOKEN_BYTES:
             raise ValueError(f"a session token has {TOKEN_BYTES} bytes, not {len(token)}")
         self.config = config
-        self.env = env
         self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.is_established)
-        self.local = self.endpoint.local
+        self.env, self.local = self.endpoint.env, self.endpoint.local
         self._token = token
         self._suspended = False  # from `move_out` until `move_in`
-        self.links = ChannelManager(self.endpoint, NoNeighbors(), self)
+        self.links = ChannelManager(
+            self.endpoint, NoNeighbors(), self, CongestionMonitor(self.endpoint.config.data_rate)
+        )
         self.uplink = Uplink(self.endpoint, self.links, self)
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
         self.clients = LocalClients(self.endpoint, self.uplink, signer=self.signatures)

@@ -4,6 +4,8 @@ Our addition; costa-epidemic-reliability recovers the same losses by gossip. A S
 filters may have missed events. It travels to the publishers, or to brokers that received all those events
 (cugola-frey-murphy-picco-dynamic-topology, observation 1). Each broker on the way answers from its cache. This also
 recovers the events that the broken link left unacknowledged.
+
+The peer has seen most of these events, so a broker offers their ids first, as in NNTP's IHAVE (RFC 3977).
 """
 
 from __future__ import annotations
@@ -12,16 +14,15 @@ import math
 from collections import deque
 from collections.abc import Callable, Collection
 
-from roamcast.node import capacity
-from roamcast.node.environment import Runtime, Timer
+from roamcast.node import capacity, wire
+from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter, Index
 from roamcast.node.interfaces import Channels
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import AnyEvent, id_of, size_of
 
-MAX_EVENTS_IN_FLIGHT, MAX_BYTES_IN_FLIGHT = 64, 16384  # per link
-POLL_INTERVAL = 0.1  # s between checks for the acknowledgement; equals the longest ACK delay
+MAX_OFFERED_EVENTS, MAX_OFFERED_BYTES = 32, 16384  # in one offer; the bytes are those of the events
 
 
 class CachedEvent:
@@ -93,17 +94,17 @@ class RecentEvents:
 class _Transfer:
     """The backfill in progress on one link."""
 
-    __slots__ = ("bytes", "events", "position", "timer", "waiting")
+    __slots__ = ("offered", "waiting")
 
     def __init__(self) -> None:
         self.waiting: deque[CachedEvent] = deque()  # oldest first
-        self.events, self.bytes, self.position = 0, 0, 0  # in flight; the channel position after them
-        self.timer: Timer | None = None
+        self.offered: list[CachedEvent] = []  # in the unanswered offer
 
 
 class Backfill:
-    """Sends cached events with `forward` in batches, each after the previous batch is acknowledged.
+    """Offers the ids of cached events in batches, and sends the requested events with `forward`.
 
+    Each offer follows the events of the previous one through the channel, so one batch at most waits there.
     Events that leave the cache while they wait are dropped, and counted in the record `replayed`.
     """
 
@@ -121,51 +122,47 @@ class Backfill:
         self._links: dict[LinkId, _Transfer] = {}
 
     def start(self, link: LinkId, filters: Collection[Filter], since: float) -> None:
-        """Send the matching events that arrived since `since` (s) and have not crossed the link."""
+        """Offer the matching events that arrived since `since` (s) and have not crossed the link."""
         transfer = self._links.setdefault(link, _Transfer())
         transfer.waiting.extend(self._recent.missed(link, filters, since))
-        if transfer.waiting and transfer.timer is None:
-            self._send_batch(link, transfer)
+        self._recent.expire(self._env.now())
+        if not any(entry.cached for entry in transfer.offered):  # an unanswered offer must not block the link forever
+            self._offer(link, transfer)
+
+    def request_received(self, link: LinkId, message: wire.BackfillRequest) -> None:
+        """Send the requested events, and offer the next batch."""
+        if (transfer := self._links.get(link)) is None:
+            return
+        self._recent.expire(self._env.now())
+        wanted = [entry for index, entry in enumerate(transfer.offered) if message.wanted >> index & 1]
+        self._record(link, wanted, 0)
+        for entry in wanted:
+            self._forward(entry.event, None, [link], entry.published_at)
+        self._offer(link, transfer)
 
     def is_pending(self, link: LinkId) -> bool:
         """Return whether events still wait to be sent over the link."""
-        return link in self._links and bool(self._links[link].waiting)
+        return link in self._links and bool(self._links[link].offered)
 
     def remove_link(self, link: LinkId) -> None:
         """Drop a closed link's waiting events. Its replacement will request them again."""
         self._recent.remove_link(link)
-        transfer = self._links.pop(link, None)
-        if transfer is not None and transfer.timer is not None:
-            transfer.timer.cancel()
-            self._record(link, [], len(transfer.waiting))
+        if (transfer := self._links.pop(link, None)) is not None:
+            self._record(link, [], len(transfer.offered) + len(transfer.waiting))
 
-    def _send_batch(self, link: LinkId, transfer: _Transfer) -> None:
-        transfer.timer = None
-        if self._channels.acknowledged_position(link) >= transfer.position:
-            transfer.events, transfer.bytes = 0, 0
-        self._recent.expire(self._env.now())
-        cached = [entry for entry in transfer.waiting if entry.cached]
-        dropped, transfer.waiting = len(transfer.waiting) - len(cached), deque(cached)
-        batch = []
-        while transfer.waiting and self._fits(transfer, transfer.waiting[0]):
-            entry = transfer.waiting.popleft()
-            transfer.events, transfer.bytes = transfer.events + 1, transfer.bytes + entry.size
-            batch.append(entry)
-        self._record(link, batch, dropped)
-        for entry in batch:
-            self._forward(entry.event, None, [link], entry.published_at)
+    def _offer(self, link: LinkId, transfer: _Transfer) -> None:
+        waiting = deque(entry for entry in transfer.waiting if entry.cached)
+        self._record(link, [], len(transfer.waiting) - len(waiting))
+        batch: list[CachedEvent] = []
+        size = 0
+        while waiting and len(batch) < MAX_OFFERED_EVENTS:
+            size += waiting[0].size
+            if batch and size > MAX_OFFERED_BYTES:
+                break
+            batch.append(waiting.popleft())
+        transfer.waiting, transfer.offered = waiting, batch
         if batch:
-            transfer.position = self._channels.sent_position(link)
-        if transfer.waiting:
-            transfer.timer = self._env.call_later(POLL_INTERVAL, lambda: self._send_batch(link, transfer))
-
-    @staticmethod
-    def _fits(transfer: _Transfer, entry: CachedEvent) -> bool:
-        return (
-            not transfer.events
-            or transfer.events < MAX_EVENTS_IN_FLIGHT
-            and transfer.bytes + entry.size <= MAX_BYTES_IN_FLIGHT
-        )
+            self._channels.send([link], wire.BackfillOffer(tuple(entry.event[:4] for entry in batch)))
 
     def _record(self, link: LinkId, batch: list[CachedEvent], dropped: int) -> None:
         if batch or dropped:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
-from roamcast.node import capacity
+from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
 from roamcast.node.routing.announced import WILDCARD
 from roamcast.node.routing.backfill import Backfill, RecentEvents
@@ -39,6 +39,7 @@ class PropagatingStrategy(Strategy):
         if self._window:
             self._recent = RecentEvents(self._window, ctx.endpoint.limiter)
             self._backfill = Backfill(self._env, ctx.channels, self._recent, self._forward)
+            self.link_handlers[wire.BackfillRequest] = self._backfill.request_received
 
     def start(self) -> None:
         self._started_at = self._env.now()

@@ -78,6 +78,7 @@ class Strategy:
         self.link_handlers: LinkHandlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
             wire.Late: self._late_received,
+            wire.BackfillOffer: self._offer_received,
         }
         self.hop_handlers: HopHandlers = {}
 
@@ -197,6 +198,13 @@ class Strategy:
     def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         """Return the tree links and local clients that get this event. `in_link` may be among them."""
         raise NotImplementedError
+
+    def _offer_received(self, link: LinkId, message: wire.BackfillOffer) -> None:
+        if link not in self.links:
+            self._endpoint.dropped("dead_link")
+            return
+        wanted = sum(1 << index for index, event in enumerate(message.events) if not self._seen.has(*event))
+        self._channels.send([link], wire.BackfillRequest(wanted))
 
     def _late_received(self, link: LinkId, message: wire.Late) -> None:
         event = message.event

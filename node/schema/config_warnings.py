@@ -8,6 +8,7 @@ from typing import Any
 from roamcast.node.schema import config, secret
 
 ConfigWarning = tuple[str, str]  # key, message
+MIN_BITS_PER_BEACON = 50_000  # that the radio can send in one beacon interval
 MIN_TRIES = 3  # of a message before its link is given up, as in node/link/channel.py
 
 
@@ -28,6 +29,12 @@ def check(values: Mapping[str, Any], roaming: bool) -> Iterator[ConfigWarning]:
 
 
 def _links(values: Mapping[str, Any]) -> Iterator[ConfigWarning]:
+    if values["base_rate"] * values["time_scale"] * values["hello_interval"] < MIN_BITS_PER_BEACON:
+        yield (
+            "time_scale",
+            f"{values['time_scale']:g}, but at {values['base_rate']:g} bit/s beacons and retries would fill the "
+            f"channel; use about {MIN_BITS_PER_BEACON * 10 / values['hello_interval'] / values['base_rate']:.0f}",
+        )
     if values["ack_delay"] >= values["rto_max"]:
         yield (
             "ack_delay",

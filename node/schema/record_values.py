@@ -60,6 +60,7 @@ LINK_LOST = {
     "unanswered": "the peer did not answer a relayed message or a probe",
     "left": "the peer reported that it closed the link",
     "overflow": "the channel held more changes of filters than the peer would take soon",
+    "lossy": "the link to the parent lost many beacons, and a much better neighbor was in range",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",
     "no_channel": "a forged message gave the link the channel of a device or of an exchange, which was then closed",
     "other_end": "the peer is already looking for a replacement for this link",
@@ -175,7 +176,7 @@ def message_families() -> dict[str, str]:
 def enumerations() -> dict[str, dict[str, frozenset[str]]]:
     """Return the allowed values by record kind and field. `a.b` is the field b of each item in the list a."""
     allowed: dict[str, dict[str, str | Collection[str]]] = {
-        "event_dropped": {"reason": "link_lost overflow hops"},
+        "event_dropped": {"reason": "link_lost overflow congestion hops"},
         "event_rejected": {"reason": REJECTIONS},
         "neighbor_down": {"reason": _NEIGHBOR},
         "link_lost": {"reason": LINK_LOST},

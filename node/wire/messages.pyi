@@ -23,6 +23,8 @@ __all__ = [
     "Unsub",
     "Event",
     "Late",
+    "BackfillOffer",
+    "BackfillRequest",
     "Resync",
     "Snapshot",
     "Owned",
@@ -69,6 +71,7 @@ __all__ = [
     "RecAck",
     "Broken",
     "PathRefused",
+    "Addressed",
     "Flood",
     "TaggedEvent",
     "PushGossip",
@@ -155,6 +158,7 @@ class _Ack(NamedTuple):
     link_token: int  # token of the link
     cumulative_ack: int  # next sequence number expected; all lower ones have arrived
     sack: int  # bit i: cumulative_ack + 1 + i has also arrived (a sender keeps at most 64 in flight)
+    delay: int  # ms: time since the latest segment arrived, which the peer subtracts from the round trip
 
 class Ack(_Ack, Message):
     """Cumulative and selective acknowledgement for one channel. It names its recipient because it may be piggybacked on a broadcast."""
@@ -238,6 +242,18 @@ class _Late(NamedTuple):
 
 class Late(_Late, Message):
     """Backfill: an earlier event, sent again for subscribers that may have missed it while the tree changed."""
+
+class _BackfillOffer(NamedTuple):
+    events: tuple[tuple[NodeId, Epoch, int, float], ...]  # source, epoch, sequence and publication time, as in EVENT
+
+class BackfillOffer(_BackfillOffer, Message):
+    """Backfill: the ids of cached events that the receiver may have missed. It answers with BACKFILL_REQUEST."""
+
+class _BackfillRequest(NamedTuple):
+    wanted: int  # bit i: the event at index i of the offer
+
+class BackfillRequest(_BackfillRequest, Message):
+    """Backfill: selects the events of the last BACKFILL_OFFER that the sender has not seen. They follow as LATE."""
 
 class _Resync(NamedTuple):
     position: int  # channel position of the comparison; the request is void if filters were sent after it, unless it is 2^32 - 1
@@ -400,7 +416,7 @@ class _Rreq(NamedTuple):
     crossing: int | None  # index in `route` of the node after the non-tree link
 
 class Rreq(_Rreq, Message):
-    """An orphan's route request: broadcast within its fragment and once across a non-tree link, then relayed up the tree."""
+    """An orphan's route request: broadcast within its fragment and once across a non-tree link, then relayed up the tree. Or relayed to a likely parent."""
 
 class _Rrep(NamedTuple):
     request: int  # request number at the requester, which is first in `route`
@@ -409,6 +425,7 @@ class _Rrep(NamedTuple):
     depth: int  # depth of the replier
     path: tuple[NodeId, ...]  # root path of the replier, itself first, up to where it meets the requester's former one
     seeking: bool  # the replier's fragment has no leader either
+    cost: int  # of the non-tree link, in hops: 1 for a flawless link, and more by its ETX
 
 class Rrep(_Rrep, Message):
     """Route reply; retraces the hops of its request."""
@@ -464,6 +481,7 @@ class _Offer(NamedTuple):
     depth: int  # depth of the neighbor in the other tree
     neighbor: NodeId  # the neighbor in the other tree
     route: tuple[NodeId, ...]  # nodes visited, from the one that found the other tree to the sender
+    cost: int  # of the link to the neighbor, as in RREP
 
 class Offer(_Offer, Message):
     """A node found another tree whose leader takes precedence. Travels up to the node's own leader."""
@@ -591,6 +609,13 @@ class _PathRefused(NamedTuple):
 
 class PathRefused(_PathRefused, Message):
     """From the initiator to the far old end: the path could not be reserved, so fall back to informed link activation."""
+
+class _Addressed(NamedTuple):
+    recipient: NodeId  # the destination of the unicast
+    timed_out: bool  # the sender has missed acknowledgements, so the recipient should reply in the same way
+
+class Addressed(_Addressed, Message):
+    """Ends a datagram that is sent both as a unicast and as a broadcast, which reaches further. Other nodes ignore its messages."""
 
 class _Flood(NamedTuple):
     event: Message  # EVENT

@@ -139,7 +139,7 @@ class Join:
         return node in links or can_add_link(self._endpoint, len(links) - 1 if parent else len(links))
 
     def _timeout(self, hops: int) -> float:
-        return self._config.join_wait * max(1.0, hops / HOPS_PER_TIMEOUT)
+        return self._config.join_wait * self._relay.slowdown() * max(1.0, hops / HOPS_PER_TIMEOUT)
 
     def _finish(self, join: _Outgoing, outcome: str) -> None:
         if join is self.pending:

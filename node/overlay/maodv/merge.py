@@ -15,13 +15,14 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.join import Join
-from roamcast.node.overlay.maodv.repair import DENSE_CELL, random_backoff
-from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState
+from roamcast.node.overlay.maodv.repair import DENSE_CELL, link_cost, random_backoff
+from roamcast.node.overlay.maodv.state import MAX_PATH, NeighborStatus, TreeNode, TreeState
 from roamcast.node.types import NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.fsm import State, Transitions, transition
 
 DEPTH_LIMIT = MAX_PATH - 2  # only shallower nodes send offers, so that the route fits in a JOIN
+LOSSY_COST = 3  # hops from which a link is a last resort
 MAX_OFFERS = 16
 MAX_FAILURES = 3  # failed joins per merge, apart from busy retries
 MAX_BUSY_RETRIES = 6
@@ -46,19 +47,12 @@ TRANSITIONS: Transitions[Phase] = {
 }
 
 
-class NeighborStatus(NamedTuple):
-    """The tree fields of a neighbor's latest HELLO."""
-
-    leader: NodeId
-    depth: int
-    seeking: bool
-
-
 class Offer(NamedTuple):
     """A possible link to another tree. Better offers sort first."""
 
+    lossy: bool
     leader: NodeId  # of the other tree
-    distance: int  # hops between the two leaders
+    distance: int  # hops between the two leaders; a lossy link counts as several
     route: Route  # this leader, ..., near end, far end
 
     @property
@@ -73,9 +67,10 @@ class Merge:
         self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
         self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
         self._tree, self._join = tree, join
-        self._statuses: dict[NodeId, NeighborStatus] = {}
+        self._statuses = tree.neighbor_statuses
         self._windows: BoundedDict[NodeId, tuple[float, int]] = BoundedDict(MAX_WINDOWS)  # leader -> start, offers
         self._leader: NodeId | None = None  # at the last `tree_changed`
+        self._former_leader: NodeId | None = None
         self._offers: list[Offer] = []
         self._phase = Phase.IDLE
         self._failures = self._busy_retries = 0
@@ -93,8 +88,11 @@ class Merge:
         leader = self._tree.leader if self._tree.has_leader else None
         if leader != self._leader:
             self._leader = leader
-            for node in list(self._statuses):
+            # Neighbors that name the former leader have probably changed trees with this node.
+            for node in [node for node, other in self._statuses.items() if other.leader != self._former_leader]:
                 self._check_neighbor(node)
+            if leader is not None:
+                self._former_leader = leader
 
     # ---- step 1: offers
     def _check_neighbor(self, node: NodeId) -> None:
@@ -103,7 +101,16 @@ class Merge:
             return
         should_join = other.leader < tree.leader or other.depth >= DEPTH_LIMIT
         if should_join and tree.depth < DEPTH_LIMIT and node in self._neighbors.two_way:
-            self._submit(wire.Offer(leader=other.leader, depth=other.depth, neighbor=node, route=()), 1)
+            cost = self._cost(node)
+            if cost < LOSSY_COST or not self._has_better_link(other.leader, cost):
+                self._submit(wire.Offer(leader=other.leader, depth=other.depth, neighbor=node, route=(), cost=cost), 1)
+
+    def _cost(self, node: NodeId) -> int:
+        return link_cost(self._neighbors.etx(node)) if self._config.parent_selection == "etx" else 1
+
+    def _has_better_link(self, leader: NodeId, cost: int) -> bool:
+        """Return whether another neighbor in that tree is reached at less than half the cost."""
+        return any(other.leader == leader and 2 * self._cost(node) < cost for node, other in self._statuses.items())
 
     def on_offer(self, sender: Peer, message: wire.Offer) -> None:
         if (
@@ -138,7 +145,7 @@ class Merge:
 
     def _to_offer(self, message: wire.Offer) -> Offer:
         route = (self._local, *reversed(message.route), message.neighbor)
-        return Offer(message.leader, len(route) - 1 + message.depth, route)
+        return Offer(message.cost >= LOSSY_COST, message.leader, len(route) - 2 + message.cost + message.depth, route)
 
     # ---- steps 2 and 3, at the leader
     def _collect(self, offer: Offer) -> None:

@@ -13,6 +13,13 @@ Differences from the paper:
 - A leaderless subtree replies to orphans with a higher id. When a leader fails, its children therefore gather under
   the lowest id, which elects itself early. This replaces the protocol of section 5.1.2.
 - Dense cells suppress replies and delay retries at random. Otherwise congestion would keep breaking further links.
+
+With `parent_selection = "etx"`, the search costs fewer frames and yields shorter paths:
+
+- The orphan first asks only the neighbors that look best by their beacons. If they fail, it broadcasts.
+- The far end of a candidate replies itself, at any depth. Descendants forward only replies that improve on earlier
+  ones, as in AODV (RFC 3561, section 6.7).
+- The orphan selects by its new depth, in which a lossy link counts as several hops.
 """
 
 from __future__ import annotations
@@ -23,11 +30,11 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.environment import Runtime, Timer
-from roamcast.node.overlay import Context
+from roamcast.node.overlay import MAX_DEPTH, Context
 from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.state import MAX_PATH, SEEKING, TreeNode, TreeState
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index
-from roamcast.node.util.containers import ExpiringSet
+from roamcast.node.util.containers import BoundedDict, ExpiringSet
 from roamcast.node.util.fsm import State, Transitions, transition
 
 MAX_REQUEST_ROUTE = 18  # nodes that a request visits in both trees
@@ -40,6 +47,12 @@ RECEIVERS_PER_TOKEN, MAX_RESPONSE_COST = 4, 8
 BACKOFF_SLOT, MAX_BACKOFF = 0.03, 3.0  # s
 FORWARD_JITTER = 0.004  # s
 REPLY_WINDOW = 0.03  # s from the first reply to the selection
+LIKELY_PARENTS = 2  # asked before a broadcast
+HOPS_PER_ETX = 4  # the cost of one more expected transmission: a lossy link is also likely to break
+MAX_LIKELY_COST = 8  # hops
+POOR_COST, SWITCH_GAIN = 6, 3  # a link that costs this many hops is given up for one that is this many times cheaper
+SPARE_REPLIES = 2  # forwarded per request even if they are no improvement
+BUSY_BACKOFF = 0.05  # s, after a refusal by a root that is being repaired itself
 
 
 class Phase(State):
@@ -62,6 +75,7 @@ class Candidate(NamedTuple):
     far_path: Route  # a prefix of the far end's root path
     far_depth: int
     seeking: bool  # the far end has no leader either
+    cost: int  # of the link, in hops
 
 
 def reconfiguration_path(old_path: Route, route: Route, far_path: Route) -> Route | None:
@@ -86,6 +100,11 @@ def path_to_common_ancestor(root_path: Route, ancestors: Route) -> Route:
     return root_path
 
 
+def link_cost(etx: float) -> int:
+    """Return the number of flawless hops that a link with this ETX is worth."""
+    return 1 + round(HOPS_PER_ETX * (etx - 1))
+
+
 def response_cost(receivers: int) -> int:
     """Return the rate-limit tokens for responding to a broadcast, all of whose receivers may respond."""
     return min(math.ceil(max(receivers, 1) / RECEIVERS_PER_TOKEN), MAX_RESPONSE_COST)
@@ -106,6 +125,8 @@ class Repair:
         self._tree, self._join = tree, join
         self._request = self._first_request = self._env.random.getrandbits(31)  # the current repair's range
         self._seen: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(MAX_SEEN_REQUESTS)
+        self._by_etx = self._config.parent_selection == "etx"
+        self._forwarded: BoundedDict[tuple[NodeId, int], list[tuple[bool, int]]] = BoundedDict(MAX_SEEN_REQUESTS)
         self._phase = Phase.IDLE
         self._lost: LinkId | None = None
         self._old_path: Route = ()
@@ -113,6 +134,7 @@ class Repair:
         self._started_at = 0.0
         self._heard_higher_orphan = False
         self._attempt = 0
+        self._asked = 0  # likely parents
         # The state of the current attempt:
         self._joins = 0
         self._candidates: list[Candidate] = []
@@ -128,13 +150,28 @@ class Repair:
         self._first_request = (self._request + 1) & 0xFFFFFFFF
         self._started_at = self._env.now()
         self._env.record("repair_started", rid=str(lost) if lost else None, cause="repair")
-        self._next_attempt()
+        if self._by_etx and (likely := self._likely_parents(old_depth, old_path, MAX_LIKELY_COST)):
+            self._ask(likely)
+        else:
+            self._next_attempt()
 
     def cancel(self) -> None:
         """End the repair, if any, because another root's ACTIVATE has given this node a parent."""
         if self._phase is not Phase.IDLE:
             self._join.cancel()
             self._abandon("joined")
+
+    def has_better_parent(self, parent: NodeId) -> bool:
+        """Return whether the link to the parent is so lossy that a repair pays. Congestion must not be the cause."""
+        tree, cost = self._tree, link_cost(self._neighbors.etx(parent))
+        if (
+            not self._by_etx
+            or cost < POOR_COST
+            or self._config.make_before_break == "on"
+            or not self._relay.was_quiet()
+        ):
+            return False
+        return tree.has_leader and bool(self._likely_parents(tree.depth, tree.root_path, cost / SWITCH_GAIN))
 
     def neighbor_up(self) -> None:
         """Repeat an unanswered request for the new neighbor."""
@@ -145,8 +182,31 @@ class Repair:
         self._phase = transition(TRANSITIONS, self._phase, phase)
 
     # ---- step 1: request
+    def _likely_parents(self, depth: int, root_path: Route, max_cost: float) -> list[NodeId]:
+        """Return the best of the neighbors that are too shallow to be descendants."""
+        ranked = sorted(
+            (status.depth + cost, node)
+            for node, status in self._tree.neighbor_statuses.items()
+            if status.depth <= depth + 1
+            and not status.seeking
+            and node not in self._tree.links
+            and node not in root_path[:2]
+            and (cost := link_cost(self._neighbors.etx(node))) <= max_cost
+        )
+        return [node for _, node in ranked[:LIKELY_PARENTS]]
+
+    def _ask(self, neighbors: list[NodeId]) -> None:
+        """Send a request to these neighbors alone. This counts as attempt 0."""
+        self._joins, self._candidates, self._asked = 0, [], len(neighbors)
+        request = self._new_request()
+        for node in neighbors:
+            self._relay.send(node, request, tries=2)
+        self._select_after(self._config.request_wait / 2 * self._relay.slowdown())
+
     def _next_attempt(self) -> None:
-        only_orphans = (self._heard_higher_orphan or self._join.granted_as_orphan) and not self._found_leader
+        only_orphans = (
+            self._attempt and (self._heard_higher_orphan or self._join.granted_as_orphan) and not self._found_leader
+        )
         if not self._neighbors.two_way or only_orphans or self._attempt == self._config.request_attempts:
             self._elect_self()
             return
@@ -156,13 +216,16 @@ class Repair:
         self._candidates = []
         self._found_leader = False
         self._send_request()
-        self._select_after(self._config.request_wait * 2 ** (self._attempt - 1) * self._env.random.uniform(1.0, 1.2))
+        wait = self._config.request_wait * max(2 ** (self._attempt - 1), self._relay.slowdown())
+        self._select_after(wait * self._env.random.uniform(1.0, 1.2))
 
     def _send_request(self) -> None:
+        self._endpoint.broadcast(self._new_request())
+
+    def _new_request(self) -> wire.Rreq:
         self._request = (self._request + 1) & 0xFFFFFFFF
-        self._endpoint.broadcast(
-            wire.Rreq(self._lost, self._request, self._attempt, self._old_depth, self._old_path, (self._local,), None)
-        )
+        depth = MAX_DEPTH if self._by_etx else self._old_depth
+        return wire.Rreq(self._lost, self._request, self._attempt, depth, self._old_path, (self._local,), None)
 
     def on_broadcast_rreq(self, sender: Peer, message: wire.Rreq) -> None:
         """Rebroadcast a request from the parent, or handle one that has just crossed a non-tree link."""
@@ -178,7 +241,7 @@ class Repair:
         if tree.parent == sender.node:
             if self._admit(message) and len(route) <= self._config.request_hops:
                 forwarded = message._replace(route=(*route, self._local))
-                jitter = self._env.random.random() * FORWARD_JITTER
+                jitter = self._env.random.random() * FORWARD_JITTER * self._relay.slowdown() ** 2
                 self._env.call_later(jitter, lambda: self._endpoint.broadcast(forwarded))
         elif sender.node not in tree.links:
             self._reply_or_forward(message, len(route))
@@ -201,9 +264,12 @@ class Repair:
 
     # ---- step 2: reply
     def on_relayed_rreq(self, sender: Peer, message: wire.Rreq) -> None:
-        """Handle a request that travels up this tree."""
+        """Handle a request that travels up this tree, or that an orphan has sent to this node as a likely parent."""
         crossing = message.crossing or 0
-        if not self._is_valid(sender, message) or not 0 < crossing < len(message.route):
+        if message.crossing is None and message.attempt == 0 and message.route == (sender.node,):
+            if sender.node not in self._tree.links:
+                self._reply_or_forward(message, 1)
+        elif not self._is_valid(sender, message) or not 0 < crossing < len(message.route):
             self._endpoint.dropped("bad_route")
         elif self._tree.is_child(sender.node):
             self._reply_or_forward(message, crossing)
@@ -220,7 +286,7 @@ class Repair:
             self._heard_higher_orphan = True
         if seeking and orphan < tree.leader:
             return
-        receivers = len(self._neighbors.two_way) if message.crossing is None else 1
+        receivers = len(self._neighbors.two_way) if message.crossing is None and message.attempt else 1
         if receivers > DENSE_CELL and self._suppress_reply(receivers):
             return
         if tree.depth > message.depth and message.attempt <= 1 and not seeking:
@@ -228,7 +294,8 @@ class Repair:
                 tree.relay_to_parent(message._replace(route=route, crossing=crossing), sender, receivers)
         elif self._endpoint.limiter.allow("route_replies", sender, response_cost(receivers)):
             path = path_to_common_ancestor(tree.root_path, message.former[1:])
-            self._relay.send(sender, wire.Rrep(message.request, route, crossing, tree.depth, path, seeking))
+            cost = link_cost(self._neighbors.etx(sender)) if message.crossing is None else 1
+            self._relay.send(sender, wire.Rrep(message.request, route, crossing, tree.depth, path, seeking, cost))
         else:
             self._endpoint.dropped("many_requests")
 
@@ -245,19 +312,31 @@ class Repair:
         if not hops_back or not 0 < crossing < len(route) or message.path[:1] != route[-1:]:
             self._endpoint.dropped("bad_route")
         elif index > 0:
-            self._relay.send(route[index - 1], message)
+            if not self._by_etx or self._is_among_best(message):
+                self._relay.send(route[index - 1], message)
         elif self._phase is Phase.IDLE or not self._is_current(message.request):
             self._endpoint.dropped("late")
         elif len(self._candidates) >= MAX_CANDIDATES:
             self._endpoint.dropped("many_replies")
-        elif self._local not in message.path:
+        elif self._local not in message.path and (self._attempt or not message.seeking):
             far_path = (*route[crossing:], *message.path[1:])[:MAX_PATH]
             far_depth = message.depth + len(route) - 1 - crossing
-            self._candidates.append(Candidate(route[: crossing + 1], far_path, far_depth, message.seeking))
+            self._candidates.append(
+                Candidate(route[: crossing + 1], far_path, far_depth, message.seeking, message.cost)
+            )
             if not message.seeking and not self._found_leader:
                 self._found_leader = True
                 if self._phase is Phase.COLLECTING:
                     self._select_after(REPLY_WINDOW)
+            if self._phase is Phase.COLLECTING and not self._attempt and len(self._candidates) == self._asked:
+                self._select_after(0.0)
+
+    def _is_among_best(self, reply: wire.Rrep) -> bool:
+        """Return whether to forward a reply, and remember its rank."""
+        key, rank = (reply.route[0], reply.request), (reply.seeking, reply.depth + reply.cost + len(reply.route))
+        best = self._forwarded.get(key, [])
+        self._forwarded.put(key, sorted([*best, rank])[:SPARE_REPLIES])
+        return len(best) < SPARE_REPLIES or rank < best[0]
 
     def _is_current(self, request: int) -> bool:
         return (request - self._first_request) & 0xFFFFFFFF <= (self._request - self._first_request) & 0xFFFFFFFF
@@ -288,7 +367,10 @@ class Repair:
         return self._started_at + collecting + config.request_attempts * JOINS_PER_ATTEMPT * config.join_wait
 
     def _rank(self, candidate: Candidate) -> tuple[int, int, int, Route]:
-        """Sort the old tree first, by distance to the former parent; then other trees, then orphans, by depth."""
+        """Return a sort key. The paper puts the old tree first, by distance to the former parent. Orphans come last."""
+        if self._by_etx:
+            hops = len(candidate.route)
+            return candidate.seeking, candidate.far_depth + candidate.cost + hops, hops, candidate.route
         path = reconfiguration_path(self._old_path, candidate.route, candidate.far_path)
         if path is None or candidate.seeking:
             return 1 + candidate.seeking, candidate.far_depth, len(candidate.route), candidate.route
@@ -299,6 +381,8 @@ class Repair:
             self._finish(outcome)
         elif outcome in ("timeout", "gone") and (neighbors := len(self._neighbors.two_way)) > DENSE_CELL:
             self._select_after(random_backoff(neighbors, self._env))
+        elif outcome == "busy" and self._by_etx:
+            self._select_after(BUSY_BACKOFF * self._relay.slowdown())
         else:
             self._select()
 

@@ -18,7 +18,7 @@ from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.merge import Merge
 from roamcast.node.overlay.maodv.repair import Repair, response_cost
 from roamcast.node.overlay.maodv.reroot import Reroot
-from roamcast.node.overlay.maodv.state import MAX_PATH, SEEKING, TRANSITIONS, TreeState
+from roamcast.node.overlay.maodv.state import MAX_PATH, SEEKING, TRANSITIONS, NeighborStatus, TreeState
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.fsm import transition
@@ -40,6 +40,7 @@ class Maodv:
         self._channels, self._listener = ctx.channels, ctx.listener
         self._env, self._config, self.local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
         self.links: dict[NodeId, LinkId] = {}
+        self.neighbor_statuses: dict[NodeId, NeighborStatus] = {}
         self.state = TreeState.LEADER
         self.has_leader = True
         self.parent: NodeId | None = None
@@ -168,7 +169,11 @@ class Maodv:
         del self.links[peer]
         self._lost_links.add_if_new(link)
         if notify:
-            self._relay.send(peer, wire.Leave(link.link_token), force=True)
+            leave = wire.Leave(link.link_token)
+            if reason == "unanswered":  # the peer has probably left, and the radio repeats each try
+                self._relay.send(peer, leave, force=True, tries=1)
+            else:
+                self._relay.send(peer, leave, force=True)
         if self.parent != peer:
             self._listener.lost(link, reason)
             return
@@ -232,6 +237,8 @@ class Maodv:
             self._originate_beacon()
         elif self._env.now() - self._leader_heard_at > self._leader_timeout():
             self.link_failed(self.links[self.parent], "no_leader")
+        elif self.repair.has_better_parent(self.parent):
+            self.link_failed(self.links[self.parent], "lossy")
 
     def _leader_timeout(self) -> float:
         # Deeper nodes wait longer, so that only the topmost one repairs. The jitter breaks a cycle at a single link.

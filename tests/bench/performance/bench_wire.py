@@ -45,7 +45,7 @@ def samples() -> dict[str, wire.Message]:
             digests=((4, 99, 7, bytes(16)),),
         ),
         "DATA with SUB of one filter": wire.Data(((18, 123456789, 78),), wire.Sub((told,), None)),
-        "ACK": wire.Ack(18, 123456789, 79, 0),
+        "ACK": wire.Ack(18, 123456789, 79, 0, 0),
     }
 
 

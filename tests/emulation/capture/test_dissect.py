@@ -37,7 +37,7 @@ HELLO = wire.Hello(
     digests=((18, 99, 4, bytes(8)),),
 )
 SUB = wire.Sub((filters.parse('kind = "temp" and x in [1, true, 0x00] and z exists'), filters.parse("*")), None)
-ACK = wire.Ack(18, 99, 5, 2**64 - 1)
+ACK = wire.Ack(18, 99, 5, 2**64 - 1, 0)
 MESSAGES = [HELLO, wire.Data(((18, 99, 1),), EVENT), ACK, wire.Data((), SUB)]
 
 

@@ -218,7 +218,7 @@ def test_forged_counters_epochs_and_acknowledgements_do_nothing():
     (link,) = world.sim.brokers[0].routing.links
     for key in (None, NEW, Key(OLD.number, NEW.secret)):
         for sender in (victim, Peer(1, 2**32 - 1)):
-            for message in (wire.Reset(link.link_token), wire.Ack(0, link.link_token, 1000, 0)):
+            for message in (wire.Reset(link.link_token), wire.Ack(0, link.link_token, 1000, 0, 0)):
                 assert not forge(world, sender, 2**32 - 1, message, key=key, at=world.sim.sources[1])
     world.run(2.0)
     assert not world.state_changes(began) and world.delivers()

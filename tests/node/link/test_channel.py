@@ -8,16 +8,17 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.link.backlog import Backlog
 from roamcast.node.link.channel import (
     ACK_THRESHOLD,
-    MAX_SEGMENT_BYTES,
     MAX_TRIES,
     MAX_WINDOW,
     MIN_TRIES,
     Channel,
     RttEstimator,
-    Segment,
 )
+from roamcast.node.link.congestion import CongestionMonitor
+from roamcast.node.link.segment import MAX_SEGMENT_BYTES, Segment
 from roamcast.node.types import LinkId
 from tests.node.support.lossy_air import event
 
@@ -25,7 +26,8 @@ CONFIG = NodeConfig()
 
 
 def channel(queued: int = 0, **config) -> Channel:
-    end = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config), owner=None)
+    backlog = Backlog(CONFIG.queue_delay, lambda delay: None, lambda event, reason: None)
+    end = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config), None, CongestionMonitor(24e6), backlog)
     for n in range(queued):
         end.queue.append(Segment(event(n), bytes(50), True, True, f"1.1.{n}"))
         end.queued_bytes += 50
@@ -33,7 +35,7 @@ def channel(queued: int = 0, **config) -> Channel:
 
 
 def send(end: Channel, now: float) -> list:
-    segments = end.take_new()
+    segments = list(iter(end.take_next, None))
     for sent in segments:
         end.on_sent(sent, now, broadcast=False)
     return segments
@@ -154,14 +156,14 @@ def test_ack_of_unsent_segments_is_out_of_sync(cumulative_ack, sack, expected):
 def test_ack_leaves_out_a_buffered_segment_that_is_next_in_order():
     end = channel()
     for sequence in (1, 2, 0):
-        end.on_data(sequence, data(sequence))
-    assert end.take_ack() == wire.Ack(2, 7, 1, 0b1)
+        end.on_data(sequence, data(sequence), 0.0)
+    assert end.take_ack(0.0) == wire.Ack(2, 7, 1, 0b1, 0)
 
 
 def test_the_window_bounds_the_reorder_buffer():
     end = channel()
     for sequence in (0, 0, MAX_WINDOW, MAX_WINDOW + 1):
-        end.on_data(sequence, data(sequence))
+        end.on_data(sequence, data(sequence), 0.0)
     assert list(end.reorder_buffer) == [MAX_WINDOW]
 
 
@@ -174,13 +176,13 @@ def test_receiver_delivers_once_in_order_and_buffers_at_most_a_window(sequences)
         if sequence < expected + MAX_WINDOW:
             seen.add(sequence)
         content = wire.Data((), event(sequence))
-        if end.on_data(sequence, content):
+        if end.on_data(sequence, content, 0.0):
             delivered += [end.reassemble(each).sequence for each in (content, *iter(end.take_buffered, None))]
         while expected in seen:
             expected += 1
         assert delivered == list(range(expected)) and end.next_expected == expected
         assert len(end.reorder_buffer) < MAX_WINDOW
-        ack = end.take_ack()
+        ack = end.take_ack(0.0)
         assert ack.cumulative_ack == expected
         sacked = {expected + 1 + i for i in range(64) if ack.sack >> i & 1}
         assert sacked == {s for s in seen if s > expected}
@@ -219,5 +221,5 @@ def test_ack_threshold_triggers_an_immediate_ack():
     end = channel()
     for sequence in range(ACK_THRESHOLD):
         assert not end.ack_now
-        end.on_data(sequence, data(sequence))
+        end.on_data(sequence, data(sequence), 0.0)
     assert end.ack_now

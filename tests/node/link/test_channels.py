@@ -72,7 +72,7 @@ def test_a_thousand_histories_deliver_once_in_order():
 
 def test_an_acknowledgement_of_an_unsent_message_fails_the_link():
     a, b, link = pair(Air())
-    a.links.hop_handlers[wire.Ack](b.local, wire.Ack(a.local.node, link.link_token, 5, 0))
+    a.links.hop_handlers[wire.Ack](b.local, wire.Ack(a.local.node, link.link_token, 5, 0, 0))
     assert [failure[-1] for failure in a.failed] == ["out_of_sync"]
 
 
@@ -105,7 +105,7 @@ def exchange(
 ) -> tuple[Host, Host, LinkId]:
     """Two hosts that have sent each other COUNT events, `burst` of them every 0.1 s."""
     air = Air(seed, loss, (0.001, slowest), duplication)
-    a, b, link = pair(air)
+    a, b, link = pair(air, queue_delay=3600.0)  # test_backlog.py covers the drops
     for n in range(COUNT):
         payload = b"x" * large if n % 17 == 3 else b"y" * (n % 50)
         air.call_at(
@@ -118,7 +118,7 @@ def exchange(
 
 def busy(host: Host, link: LinkId) -> bool:
     state = host.links._links.get(link)
-    return state is not None and bool(state.in_flight or state.queue)
+    return state is not None and bool(state.in_flight or state.queue or state.backlog)
 
 
 def open_links(host: Host) -> set[LinkId]:
@@ -130,7 +130,7 @@ def open_links(host: Host) -> set[LinkId]:
 @example(seed=204, size=9997, loss=0.2)
 def test_large_messages_round_trip(seed, size, loss):
     air = Air(seed, loss, (0.001, 0.01))
-    a, b, link = pair(air, channel_give_up=30.0)  # by default, a channel may give up on a run of bad luck
+    a, b, link = pair(air, channel_give_up=30.0, queue_delay=30.0)  # the defaults allow for less bad luck
     payload = air.random.randbytes(size)
     sent = [event(0), event(1, payload), event(2)]
     for message in sent:
@@ -158,7 +158,7 @@ def test_oversize_field_raises():
 def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, second):
     """The ends change over at different moments, with datagrams of the old link in the air."""
     air = Air(seed, loss, (0.001, slowest), 0.2)
-    a, b, old = pair(air)
+    a, b, old = pair(air, queue_delay=3600.0)
     new = LinkId.between(1, 2, 8)
     late = {1: None, 2: None}
 
@@ -230,7 +230,7 @@ def test_a_third_party_changes_nothing():
     a.links.send([link], event(1))  # stays in flight
     air.run(1.6)
     c.unicast(1, wire.Reset(7))
-    c.unicast(1, wire.Ack(1, 7, 2, 0))
+    c.unicast(1, wire.Ack(1, 7, 2, 0, 0))
     c.unicast(2, wire.Data(((2, 7, 1),), event(66)))
     c.unicast(2, wire.Fragment(((2, 7, 1),), True, b"x"))
     air.run(2.0)
@@ -264,7 +264,7 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     state = a.links._links[link]
     assert len(state.reorder_buffer) < MAX_WINDOW and a.received == {} and not a.failed
     for _ in range(100):
-        b.unicast(1, wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)))
+        b.unicast(1, wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64), 0))
     air.run(2.0)
     assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "out_of_sync")]
     air = Air()

@@ -8,6 +8,7 @@ from functools import cached_property
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.relay import ACK_TIMEOUTS, MAX_IN_FLIGHT, MAX_PEERS, Relay
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
@@ -27,9 +28,14 @@ class StubEndpoint:
         self.drops = []
         self.limits = []
         self.neighbors = {1: Peer(1, 1), 2: Peer(2, 1)}
+        self.monitor = CongestionMonitor(24e6)
+        self.time, self.heard = 0.0, float("-inf")
 
     def now(self):
-        return 0.0
+        return self.time
+
+    def heard_at(self, node):
+        return self.heard
 
     def call_later(self, delay, action):
         timer = Action(action)
@@ -69,7 +75,7 @@ def endpoint():
 
 def make_relay(endpoint):
     got = []
-    relay = Relay(endpoint, endpoint)
+    relay = Relay(endpoint, endpoint, endpoint.monitor)
     relay.start({wire.Leave: lambda sender, message: got.append((sender, message))})
     return relay, got
 

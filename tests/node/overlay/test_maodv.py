@@ -443,14 +443,14 @@ def test_the_largest_messages_fit_a_datagram():
     ids = (far,) * MAX_WALK
     largest = [
         wire.Rreq(reconfiguration_id, far, 255, 255, ids[:MAX_PATH], ids[:18], 17),
-        wire.Rrep(far, ids[:18], 17, 255, ids[:MAX_PATH], True),
+        wire.Rrep(far, ids[:18], 17, 255, ids[:MAX_PATH], True, 1),
         wire.Join(far, reconfiguration_id, ids[:MAX_PATH], ids[:MAX_PATH], ()),
         wire.Join(far, reconfiguration_id, (), ids[:MAX_PATH], ids),
         wire.Grant(far, ids[:MAX_PATH], ids, far),
         wire.Refuse(far, ids[:MAX_PATH], ids, "busy"),
         wire.Activate(reconfiguration_id, ids[:MAX_PATH], ids[:MAX_PATH], far, far),
         wire.Replaced(reconfiguration_id, reconfiguration_id, ids[:MAX_PATH]),
-        wire.Offer(far, 255, far, ids[:63]),
+        wire.Offer(far, 255, far, ids[:63], 1),
         wire.Leave(far),
         wire.Probe(far),
     ]
@@ -503,7 +503,7 @@ def test_a_flood_of_joins_and_offers_is_bounded():
     peer = world.nodes[1].local
     for i in range(3000):
         handlers[wire.Relay](peer, wire.Relay(10**6 + i, wire.Join(i, None, (), (1, 2), ())))
-        handlers[wire.Relay](world.nodes[3].local, wire.Relay(10**6 + i, wire.Offer(i, 1, 9, (3,))))
+        handlers[wire.Relay](world.nodes[3].local, wire.Relay(10**6 + i, wire.Offer(i, 1, 9, (3,), 1)))
         handlers[wire.Rreq](peer, wire.Rreq(None, i, 1, 9, (), (1,), None))
     assert sum(map(len, tree.join._incoming.values())) <= 32
     assert len(tree.merge._windows) <= 64 and len(tree.repair._seen) <= 128

@@ -178,7 +178,7 @@ def test_a_reply_to_an_earlier_repair_is_late():
     _, core, broadcasts = seeking()
     request = broadcasts[0][1].request
     for number in (request - 1, request):
-        receives(core, 9, wire.Rrep(number, (2, 9), 1, 1, (9,), False))
+        receives(core, 9, wire.Rrep(number, (2, 9), 1, 1, (9,), False, 1))
     assert core.drops["late"] == 1 and len(core.tree.repair._candidates) == 1
 
 
@@ -264,13 +264,13 @@ def test_offers_must_come_from_children_and_are_rate_limited():
     world = converged(LINE)
     core = world.nodes[1]
     found = offers(core)
-    receives(core, 0, wire.Offer(7, 1, 9, (0,)))
+    receives(core, 0, wire.Offer(7, 1, 9, (0,), 1))
     assert not found and core.drops["bad_route"] == 1
     for far in range(10, 12 + OFFERS_PER_WINDOW):
-        receives(core, 2, wire.Offer(7, 1, far, (2,)))
+        receives(core, 2, wire.Offer(7, 1, far, (2,), 1))
     assert len(found) == OFFERS_PER_WINDOW
     world.run(world.now + OFFER_WINDOW + 0.01)
-    receives(core, 2, wire.Offer(7, 1, 9, (2,)))
+    receives(core, 2, wire.Offer(7, 1, 9, (2,), 1))
     assert len(found) == OFFERS_PER_WINDOW + 1
 
 

@@ -135,7 +135,7 @@ def test_parent_lost_while_a_new_parent_is_activated():
 OUTGROWN = {
     "a full datagram to relay": lambda: datagram_filling(lambda pad: wire.Relay(1, wire.Routed((2, 1, 0), event(pad)))),
     "the longest walk": lambda: wire.Relay(1, wire.Join(1, None, (), (7, INVENTED_IDS[0]), (*INVENTED_IDS[:127], 2))),
-    "the longest offer": lambda: wire.Relay(1, wire.Offer(8, 0, 7, (*INVENTED_IDS[:62], 1))),
+    "the longest offer": lambda: wire.Relay(1, wire.Offer(8, 0, 7, (*INVENTED_IDS[:62], 1), 1)),
 }
 
 

@@ -44,7 +44,7 @@ def test_forged_datagram_is_rejected_and_changes_only_a_counter(key, reason, rec
     link_token = attacker.links[0, receiver].link_token
     for message in (
         wire.Reset(link_token),
-        wire.Ack(receiver, link_token, 1000, 0),
+        wire.Ack(receiver, link_token, 1000, 0, 0),
         wire.Challenge(bytes(8)),
         hello(1000),
     ):

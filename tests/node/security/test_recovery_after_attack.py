@@ -77,7 +77,7 @@ def acknowledge_jammed_events(attacker, directions, cumulative, selective):
         for _ in range(2):
             network.brokers[victim].publish("app", {"x": 0})
         network.run(0.01)
-        attacker.spoof(sender, victim, wire.Ack(victim, link_token, expected + cumulative, selective))
+        attacker.spoof(sender, victim, wire.Ack(victim, link_token, expected + cumulative, selective, 0))
         network.link(sender, victim)
 
 

@@ -78,4 +78,4 @@ class Intruder:
 
     def acknowledge(self, link: LinkId) -> None:
         if (channel := self.broker.links._links.get(link)) is not None and channel.in_flight:
-            self.say(link.other_end(self.node), wire.Ack(self.node, link.link_token, channel.next_sequence, 0))
+            self.say(link.other_end(self.node), wire.Ack(self.node, link.link_token, channel.next_sequence, 0, 0))

@@ -12,6 +12,7 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.interfaces import TreeStatus
 from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
@@ -105,8 +106,9 @@ class Host:
         self.pending: set[LinkId] = set()
         self.beacon_digests: list[tuple] = []  # digests for the beacons
         self.on_message: Callable[[LinkId, wire.Message], None] = lambda link, message: None
-        self.neighbors = Neighbors(self, self)
-        self.links = ChannelManager(self, self.neighbors, self)
+        self.monitor = CongestionMonitor(self.config.data_rate)
+        self.neighbors = Neighbors(self, self, self.monitor)
+        self.links = ChannelManager(self, self.neighbors, self, self.monitor)
         self.handlers = {**self.neighbors.hop_handlers, **self.links.hop_handlers}
         air.hosts[node] = self
 

@@ -18,6 +18,7 @@ from functools import cached_property
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.relay import Relay
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.state import SEEKING
@@ -57,7 +58,7 @@ class Core:
         self.neighbors = {}
         self.drops = {}
         self.listener = []
-        self.relay = Relay(self, self)
+        self.relay = Relay(self, self, CongestionMonitor(self.config.data_rate))
         self.tree = Maodv(Context(self, self, self.relay, self, self))
         self.relay.start(self.tree.relay_handlers)
         self.handlers = {**self.relay.hop_handlers, **self.tree.hop_handlers}
@@ -77,6 +78,12 @@ class Core:
         self.world.records.append((self.world.now, self.local.node, kind, fields))
 
     # services
+    def heard_at(self, node):
+        return self.heard[node][2] if node in self.heard else float("-inf")
+
+    def etx(self, node):
+        return 1.0
+
     @property
     def two_way(self):
         return self.neighbors

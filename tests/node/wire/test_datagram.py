@@ -78,7 +78,9 @@ def test_every_message_has_its_class_and_its_names():
 
 
 def test_messages_are_values():
-    assert wire.Ack(1, 2, 3, 4) == wire.Ack(1, 2, 3, 4) and hash(wire.Ack(1, 2, 3, 4)) == hash(wire.Ack(1, 2, 3, 4))
+    assert wire.Ack(1, 2, 3, 4, 0) == wire.Ack(1, 2, 3, 4, 0) and hash(wire.Ack(1, 2, 3, 4, 0)) == hash(
+        wire.Ack(1, 2, 3, 4, 0)
+    )
     assert (
         wire.Sub((), None) != wire.Unsub(())
         and not wire.Sub((), None) == wire.Unsub(())

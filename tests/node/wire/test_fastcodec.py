@@ -59,7 +59,7 @@ def test_messages_for_fragments(message):
 @pytest.mark.extended
 def test_every_byte_changed_to_every_value():
     valid = [
-        wire.encode(LOCAL, 1, [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 2**64 - 1)]),
+        wire.encode(LOCAL, 1, [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 2**64 - 1, 0)]),
         wire.encode(LOCAL, 2, [wire.Hello(1, 1000, ((18, 1), (19, 2**20)), 2, 17, 0, False, ((18, 99, 4, bytes(8)),))]),
     ]
     for datagram in valid:
@@ -105,7 +105,7 @@ def test_length_boundaries(length):
 
 @pytest.mark.parametrize("number", [0, 23, 24, 255, 256, 65535, 65536, 2**32 - 1, 2**32, 2**53])
 def test_integer_boundaries(number):
-    both_paths(wire.encode, LOCAL, 1, [wire.Ack(number, 1, 2, number)])
+    both_paths(wire.encode, LOCAL, 1, [wire.Ack(number, 1, 2, number, 0)])
     message = wire.Data((), EVENT._replace(attributes={"n": number, "m": -number}))
     assert both_paths(wire.decode, wire.encode(LOCAL, 1, [message])).messages == (message,)
 
@@ -126,5 +126,5 @@ def test_common_messages_take_the_fast_path():
         filters = any(field.type.contains("filter") for field in table.fields)
         assert (cls in codec._HOP_WRITERS) == (table.scope == "hop" and not filters and bool(table.fields))
     with mock.patch.object(codec, "_pack", side_effect=AssertionError), mock.patch.object(codec, "_loads"):
-        datagram = wire.encode(LOCAL, 1, [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 0)])
+        datagram = wire.encode(LOCAL, 1, [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 0, 0)])
         assert wire.decode(datagram).messages[0].message == EVENT

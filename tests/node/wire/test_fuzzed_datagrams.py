@@ -44,7 +44,7 @@ SAMPLES = [
         2,
         [
             wire.Hello(1, 1000, ((18, 1), (19, 7)), 2, 17, 0, False, ((18, 99, 4, bytes(8)),)),
-            wire.Ack(18, 99, 5, 2**64 - 1),
+            wire.Ack(18, 99, 5, 2**64 - 1, 0),
         ],
     ),
     wire.encode(LOCAL, 3, [wire.Data((), wire.Sub((filters.parse('kind = "temp" and x in [1, true, 0x00]'),), None))]),

@@ -1,0 +1,112 @@
+"""The events that wait for a channel: their priority, and which of them are dropped under overload.
+
+A message in the backlog has no sequence number yet, so it can still be overtaken or dropped. The messages of a
+channel fall into four classes:
+
+    urgent      control messages whose meaning does not depend on earlier events; they overtake the backlog
+    fence       all other control messages; they follow everything that was sent before them
+    event       first in, first out
+    backfill    sent only while no event waits
+"""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from collections.abc import Callable
+from typing import NamedTuple
+
+from roamcast.node import wire
+from roamcast.node.link.segment import Segment
+
+URGENT = frozenset(
+    {wire.Leader, wire.Sub, wire.Unsub, wire.Owned, wire.Resync, wire.Snapshot, wire.Flush, wire.SubFlush}
+    | {wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
+)
+BACKFILL = frozenset({wire.Late, wire.BackfillOffer})
+BURST_TOLERANCE = 8  # times the target: how long the delay may stay at twice the target
+BACKFILL_TOLERANCE = 6  # times the target of events
+
+
+class Waiting(NamedTuple):
+    """One message in the backlog."""
+
+    segments: list[Segment]
+    size: int  # bytes
+    queued_at: float  # s
+
+
+class DelayControl:
+    """Tells a standing queue from a burst by the waiting time, as CoDel does (RFC 8289).
+
+    CoDel then drops a few packets and relies on TCP to slow down. Publishers need not slow down, so we drop the
+    oldest events until the delay is well below `target` (s).
+    """
+
+    def __init__(self, target: float) -> None:
+        self._target = target
+        self._excess = 0.0  # s², the delay above the target, integrated over time as in PIE (RFC 8033)
+        self._checked_at = -math.inf
+
+    def should_drop(self, delay: float, now: float) -> bool:
+        """Return whether to drop the message at the head, which has waited for `delay` seconds."""
+        elapsed = min(now - self._checked_at, delay)
+        self._checked_at = now
+        if delay <= self._target / 3:
+            self._excess = 0.0
+        else:
+            self._excess = max(self._excess + (delay - elapsed / 2 - self._target) * elapsed, 0.0)
+        return self._excess > BURST_TOLERANCE * self._target**2
+
+
+class Backlog:
+    """The waiting events and backfill of one channel."""
+
+    def __init__(
+        self, target: float, on_sent: Callable[[float], None], on_drop: Callable[[str | None, str], None]
+    ) -> None:
+        """`on_sent` takes a message's waiting time (s). `on_drop` takes the id of its event, if any, and a reason."""
+        self._on_sent, self._on_drop = on_sent, on_drop
+        self.events: deque[Waiting] = deque()
+        self.backfill: deque[Waiting] = deque()
+        self.bytes = 0
+        self._queues = (self.events, DelayControl(target)), (self.backfill, DelayControl(BACKFILL_TOLERANCE * target))
+
+    def __len__(self) -> int:
+        return len(self.events) + len(self.backfill)
+
+    def add(self, waiting: Waiting, backfill: bool) -> None:
+        (self.backfill if backfill else self.events).append(waiting)
+        self.bytes += waiting.size
+
+    def delay(self, now: float) -> float:
+        """Return how long the oldest event has waited, in s."""
+        return now - self.events[0].queued_at if self.events else 0.0
+
+    def pop(self, now: float) -> Waiting | None:
+        """Remove and return the next message to send. Overdue ones before it are dropped."""
+        for queue, control in self._queues:
+            while queue:
+                waiting = queue.popleft()
+                self.bytes -= waiting.size
+                if not control.should_drop(now - waiting.queued_at, now) or not waiting.segments[0].droppable:
+                    self._on_sent(now - waiting.queued_at)
+                    return waiting
+                self._on_drop(waiting.segments[0].event_id, "congestion")
+        return None
+
+    def evict(self, backfill_only: bool) -> bool:
+        """Drop the oldest droppable message of the lowest priority. Return False if there is none."""
+        for queue in (self.backfill,) if backfill_only else (self.backfill, self.events):
+            for index, waiting in enumerate(queue):
+                if waiting.segments[0].droppable:
+                    del queue[index]
+                    self.bytes -= waiting.size
+                    self._on_drop(waiting.segments[0].event_id, "overflow")
+                    return True
+        return False
+
+    def clear(self) -> None:
+        self.events.clear()
+        self.backfill.clear()
+        self.bytes = 0

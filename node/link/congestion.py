@@ -1,0 +1,124 @@
+"""Congestion detection and control. Times are in seconds, and sizes in bytes.
+
+A UDP socket reveals neither the radio's queue nor its retries. Both lengthen the round trip of an acknowledged
+datagram, so the round trip is the measure of congestion, as in TCP Vegas and LEDBAT (RFC 6817).
+"""
+
+from __future__ import annotations
+
+import math
+
+from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
+
+MAX_SAMPLE = 0.5  # s; a longer round trip is a paused process or a forgery
+DECAY_TIME = 4.0  # s without a sample in which the estimate falls to 1/e
+GRACE_ROUND_TRIPS = 70
+BUSY_GRACE, MAX_GRACE = 0.7, 3.0  # s
+IDLE_ROUND_TRIP, MAX_SLOWDOWN = 0.005, 4.0  # s for which the protocols' timers are chosen; factor
+
+MIN_WINDOW_BYTES, INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES = 1800, 3600, 65536
+WINDOW_INCREASE = 500  # bytes per window that is acknowledged
+TARGET_ROUND_TRIP = 0.02  # s
+
+PACING_ROUND_TRIP = 0.005  # s at which a node pauses for as long as it has sent
+MAX_PAUSE_RATIO = 4.0
+MIN_PAUSE = 0.001  # s; a host's timers are no finer
+
+LOAD_INTERVAL = 0.5  # s
+QUIET_TIME = 4.0  # s
+BUSY_LOAD, IDLE_LOAD, QUIET_LOAD = 0.1, 0.05, 0.012  # shares of the time
+
+
+class CongestionMonitor:
+    """Measures the load of the radio channel, and the round trip to the neighbors without their ACK delay.
+
+    All links share one estimate, because they share the radio: a quiet link suffers from the load on the others.
+    """
+
+    def __init__(self, rate: float) -> None:
+        """`rate` is the radio's, in bit/s."""
+        self._rate = rate
+        self._bytes, self._counted_since = 0, 0.0
+        self._busy = False
+        self._loaded_at = -math.inf
+        self._smoothed = 0.0
+        self._sampled_at = -math.inf
+
+    def count(self, size: int) -> None:
+        """Count a datagram that this node has sent or heard."""
+        self._bytes += size + OVERHEAD_BYTES
+
+    def is_busy(self, now: float) -> bool:
+        """Return whether those datagrams take much of the time, with hysteresis."""
+        if now - self._counted_since >= LOAD_INTERVAL:
+            load = 8 * self._bytes / self._rate / (now - self._counted_since)
+            self._busy = load > (IDLE_LOAD if self._busy else BUSY_LOAD)
+            if load > QUIET_LOAD:
+                self._loaded_at = now
+            self._bytes, self._counted_since = 0, now
+        return self._busy
+
+    def was_quiet(self, now: float) -> bool:
+        """Return whether there has been too little traffic lately to explain lost beacons."""
+        return not self.is_busy(now) and now - self._loaded_at > QUIET_TIME
+
+    def sample(self, round_trip: float, now: float) -> None:
+        smoothed = self.round_trip(now)
+        self._smoothed = smoothed + (min(max(round_trip, 0.0), MAX_SAMPLE) - smoothed) / 8
+        self._sampled_at = now
+
+    def round_trip(self, now: float) -> float:
+        return self._smoothed * math.exp(min(self._sampled_at - now, 0.0) / DECAY_TIME)
+
+    def timeout(self, now: float) -> float:
+        """Return how long to wait for an immediate reply."""
+        return min(4 * self.round_trip(now), MAX_SAMPLE)
+
+    def grace(self, now: float) -> float:
+        """Return the longest silence that congestion explains. Hidden terminals can mask a sender for that long."""
+        return min(max(GRACE_ROUND_TRIPS * self.round_trip(now), BUSY_GRACE * self.is_busy(now)), MAX_GRACE)
+
+    def slowdown(self, now: float) -> float:
+        """Return the factor, at least 1, by which to lengthen the timers of a handshake over several hops."""
+        return min(max(self.round_trip(now) / IDLE_ROUND_TRIP, 1.0), MAX_SLOWDOWN)
+
+
+class CongestionWindow:
+    """The limit on one channel's bytes in flight: additive increase, multiplicative decrease (RFC 5681).
+
+    A small window keeps the backlog out of the radio's queue, where nothing can overtake it. It also limits the
+    frames for a departed neighbor, each of which the radio tries eight times.
+    """
+
+    def __init__(self) -> None:
+        self.size: float = INITIAL_WINDOW_BYTES
+        self._decreased_at = -math.inf
+
+    def on_acknowledged(self, size: int) -> None:
+        """Grow. Call this only while the window limits the sender (RFC 7661)."""
+        self.size = min(self.size + WINDOW_INCREASE * size / self.size, MAX_WINDOW_BYTES)
+
+    def on_congestion(self, sent_at: float, now: float) -> None:
+        """Halve the window for a lost or delayed segment, at most once per round trip (RFC 9002, section 7.3.2)."""
+        if sent_at >= self._decreased_at:
+            self.size, self._decreased_at = max(self.size / 2, MIN_WINDOW_BYTES), now
+
+
+class Pacer:
+    """Spaces a node's transmissions, the more the busier the channel is.
+
+    The pauses let hidden terminals finish their frames, and let waiting events fill a datagram.
+    """
+
+    def __init__(self, monitor: CongestionMonitor) -> None:
+        self._monitor = monitor
+        self._resume_at = -math.inf
+
+    def on_sent(self, airtime: float, now: float) -> None:
+        ratio = min(self._monitor.round_trip(now) / PACING_ROUND_TRIP, MAX_PAUSE_RATIO)
+        self._resume_at = max(self._resume_at, now) + airtime * ratio
+
+    def pause(self, now: float) -> float:
+        """Return the time until events may be sent again, or 0."""
+        remaining = self._resume_at - now
+        return remaining if remaining >= MIN_PAUSE else 0.0

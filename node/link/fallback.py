@@ -1,0 +1,55 @@
+"""Rate fallback for gray zones, in which a neighbor receives our beacons but not our faster unicasts.
+
+Lundgren, Nordström and Tschudin, WoWMoM 2002. A UDP socket cannot choose a frame's rate, but broadcasts use the base
+rate. After a timeout, the endpoint therefore also broadcasts its datagrams for that neighbor, marked with ADDRESSED.
+"""
+
+from __future__ import annotations
+
+import math
+
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.ratelimit import Rate, TokenBucket
+
+DURATION = 3.0  # s after a timeout
+REPLY_DURATION = 0.3  # s after the neighbor has asked for the fallback
+AIRTIME = Rate(burst=0.03, per_second=0.03)  # s of copies, because congestion causes timeouts too
+MAX_PEERS = 256
+
+
+class RateFallback:
+    """Decides which unicasts get a copy at the base rate."""
+
+    def __init__(self, config: NodeConfig, env: Runtime) -> None:
+        self._config, self._env = config, env
+        self._timed_out_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)
+        self._asked_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)
+        self._airtime = TokenBucket(AIRTIME, env.now())
+
+    def timed_out(self, node: NodeId) -> None:
+        """Note that a unicast to the node was not acknowledged."""
+        if self._config.multicast and self._config.data_rate > self._config.base_rate:
+            self._timed_out_at.put(node, self._env.now())
+
+    def asked(self, node: NodeId) -> None:
+        """Note that the node has had a timeout, possibly because our replies are lost."""
+        self._asked_at.put(node, self._env.now())
+
+    def marker(self, node: NodeId, messages: tuple[wire.Message, ...]) -> wire.Addressed | None:
+        """Return the ADDRESSED to append to these messages for the node, or None for a plain unicast."""
+        now = self._env.now()
+        timed_out = now - self._timed_out_at.get(node, -math.inf) < DURATION
+        if not timed_out and now - self._asked_at.get(node, -math.inf) >= REPLY_DURATION:
+            return None
+        marker = wire.Addressed(node, timed_out)
+        try:
+            size = sum(map(wire.encoded_size, (*messages, marker)))
+        except wire.TooLong:
+            return None
+        airtime = broadcast_cost(size, self._config.base_rate)
+        return marker if size < wire.MAX_BODY and self._airtime.try_consume(airtime, now) else None

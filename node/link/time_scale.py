@@ -1,0 +1,61 @@
+"""The setting `time_scale`, which adapts a node to a slow radio by slowing the node's clock.
+
+To the protocols, a radio at 10 kbit/s with `time_scale = 100` looks like one at 1 Mbit/s. Every timer and rate limit
+scales, including those that have no setting. Records and the timestamps of events stay in real seconds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Environment, Timer
+from roamcast.node.types import NodeId
+
+DURATION_FIELDS = ("seconds", "queued_seconds", "away", "mean_delay", "max_delay")  # of records
+
+
+def scaled_config(config: NodeConfig) -> NodeConfig:
+    """Convert the settings that are given in real time to the node's clock."""
+    scale = config.time_scale
+    return replace(
+        config,
+        base_rate=config.base_rate * scale,
+        data_rate=config.data_rate * scale,
+        traffic_interval=config.traffic_interval / scale,
+        # The bounds of self-stabilization are stated in these four.
+        lease=config.lease / scale,
+        refresh=config.refresh / scale,
+        hop_delay_min=config.hop_delay_min / scale,
+        hop_delay_max=config.hop_delay_max / scale,
+    )
+
+
+class ScaledEnvironment:
+    """An `Environment` in which a second lasts `scale` real seconds."""
+
+    def __init__(self, env: Environment, scale: float) -> None:
+        self._env, self._scale = env, scale
+        self.random = env.random
+
+    def now(self) -> float:
+        return self._env.now() / self._scale
+
+    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
+        return self._env.call_later(delay * self._scale, action)
+
+    def record(self, kind: str, **fields: object) -> None:
+        for name in DURATION_FIELDS:
+            if isinstance(duration := fields.get(name), float):
+                fields[name] = round(duration * self._scale, 6)
+        self._env.record(kind, **fields)
+
+    def broadcast(self, datagram: bytes) -> None:
+        self._env.broadcast(datagram)
+
+    def unicast(self, destination: NodeId, datagram: bytes) -> None:
+        self._env.unicast(destination, datagram)
+
+    def source(self) -> bytes:
+        return self._env.source()
