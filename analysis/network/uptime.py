@@ -109,7 +109,8 @@ def _reporting_hosts(run: Run, records: RecordSummary) -> set[int]:
 def traffic_interval(run: Run) -> float:
     """Return the time (s) between a host's traffic records. An idle host reports only after sending a beacon."""
     node = run.scenario.get("node", {})
-    return max((float(node[key]) for key in ("traffic_interval", "hello_interval") if node.get(key)), default=1.0)
+    scales = {"traffic_interval": 1.0, "hello_interval": float(node.get("time_scale", 1))}
+    return max((float(node[key]) * scale for key, scale in scales.items() if node.get(key)), default=1.0)
 
 
 def max_report_gap(run: Run) -> float:

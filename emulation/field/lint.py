@@ -100,7 +100,7 @@ def check_folders(sources: Sequence[Path], logs: Sequence[NodeLog]) -> Iterator[
 def check_ends(logs: Sequence[NodeLog], ends: Mapping[IncarnationId, float], config: NodeConfig) -> Iterator[str]:
     """Report logs that end early without a clean shutdown. `ends` holds the run time (s) of each last record."""
     duration = max(ends.values())
-    max_silence = 2 * max(config.traffic_interval, config.hello_interval)
+    max_silence = 2 * max(config.traffic_interval, config.hello_interval * config.time_scale)
     for log in logs:
         last = next((incarnation for incarnation in reversed(log.incarnations) if incarnation.id in ends), None)
         if last and not last.stopped and ends[last.id] < duration - max_silence:

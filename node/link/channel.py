@@ -123,7 +123,7 @@ class Channel:
         self._unicast_success = 0.6  # moving average, of first tries
         self._sacked_events: dict[int, str] = {}  # in the peer's reorder buffer, so not yet delivered
         self._newest_acked = 0  # a transmission number
-        self._timer_started_at = self._progress_at = 0.0
+        self._timer_started_at = self.progress_at = 0.0
         self.retransmit_timer: Timer | None = None
         self.retransmit_at = 0.0
         # Receiver
@@ -243,7 +243,7 @@ class Channel:
         if sent.tries == 0:
             sent.first_transmission, sent.broadcast = self.transmissions, broadcast
             if sent.sequence == next(iter(self.in_flight)):  # the channel was idle
-                self._timer_started_at = self._progress_at = now
+                self._timer_started_at = self.progress_at = now
         sent.last_transmission, sent.sent_at = self.transmissions, now
         sent.tries += 1
 
@@ -279,7 +279,7 @@ class Channel:
             self._sacked_events = {n: event for n, event in self._sacked_events.items() if n >= cumulative_ack}
         if rtt is not None:
             self.rtt.sample(rtt)
-        self._timer_started_at = self._progress_at = now
+        self._timer_started_at = self.progress_at = now
         # A single hop does not reorder, so everything sent before an acknowledged transmission is lost.
         self.lost = [sent for sent in self.in_flight.values() if sent.last_transmission < self._newest_acked]
         self._timeouts = 0
@@ -295,7 +295,7 @@ class Channel:
         """Return whether an ACK covers unsent segments, or lacks segments that were acknowledged long ago."""
         if cumulative_ack + (sack and sack.bit_length() + 1) > self.next_sequence:
             return True
-        return cumulative_ack < self.next_sequence and not self.in_flight and now - self._progress_at > MAX_REORDERING
+        return cumulative_ack < self.next_sequence and not self.in_flight and now - self.progress_at > MAX_REORDERING
 
     def deadline(self) -> float | None:
         """Return the time of the retransmission timeout, or None if nothing is in flight."""
@@ -308,7 +308,9 @@ class Channel:
         short = self._ack_delay_for(self._bytes_in_flight) + ACK_MARGIN
         if self.bundled:
             return min(short * (1 + self._timeouts / 2), self.rtt.timeout)
-        if self.lossy:  # backing off does not help against a weak signal
+        # Backing off does not help against a weak signal. And behind a full window, no later segment can reveal a
+        # loss, so the first timeout is a tail loss probe (RFC 8985, section 7).
+        if self.lossy or (not self._timeouts and self._bytes_in_flight >= self.congestion.size):
             return min(self.rtt.timeout, short + self._monitor.timeout(self._timer_started_at))
         return self.rtt.timeout
 
@@ -318,7 +320,7 @@ class Channel:
         `grace` extends `channel_give_up`.
         """
         oldest = next(iter(self.in_flight.values()))
-        if now - self._progress_at >= self._give_up + grace - 1e-9 and oldest.tries >= self._tries_before_failure():
+        if now - self.progress_at >= self._give_up + grace - 1e-9 and oldest.tries >= self._tries_before_failure():
             return False
         overdue_before = now - self._timeout()
         self.rtt.back_off()

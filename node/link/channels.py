@@ -287,6 +287,7 @@ class ChannelManager:
             channel.bundled = config.multicast and busy and channel.ack_listener is None
             if channel.bundled:
                 self._bundler.schedule()
+                self._set_retransmit_timer(channel)  # an ACK may leave the bundler nothing to send
         return [channel for channel in ready if not channel.bundled]
 
     def _send_after_pause(self, channel: Channel) -> None:
@@ -461,7 +462,8 @@ class ChannelManager:
         elif channel.on_timeout(now, self._aggregate_bytes, self._grace(channel)):
             weak = channel.peer in self._neighbors.two_way and self._neighbors.etx(channel.peer) > LOSSY_ETX
             channel.lossy = weak and not self._monitor.is_busy(now)
-            channel.owner.link_unanswered(channel.link, channel.lost[0].sent_at)
+            if now - channel.progress_at >= self._config.rto_min - 1e-9:
+                channel.owner.link_unanswered(channel.link, channel.lost[0].sent_at)
             self._schedule_flush(channel)
         else:
             self._fail(channel, "channel")

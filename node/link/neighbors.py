@@ -111,7 +111,8 @@ class Neighbors:
         entry = self._table.get(node)
         if entry is None:
             return MAX_ETX
-        delivery = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
+        recent = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
+        delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history tempers a run of bad luck
         return min(1 / max(delivery**2, 1 / MAX_ETX) + 2 * self._overdue(entry), MAX_ETX)
 
     def beacons(self, node: NodeId) -> list[bool]:

@@ -17,7 +17,7 @@ from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
-ACK_TIMEOUTS = (0.035, 0.035, 0.04, 0.05, 0.06)  # s, for each try on an idle channel
+ACK_TIMEOUTS = (0.035, 0.05, 0.05, 0.05, 0.05)  # s, for each try on an idle channel
 EXTRA_TIMEOUT = 0.15  # s, for each further try to a neighbor that may only be busy
 HEARD_GRACE = 1.0  # s of tries to a neighbor that is still heard
 MAX_IN_FLIGHT = 128  # messages

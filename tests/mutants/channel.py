@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from tests.mutants import Mutant, listed
 
-_STALLED = "now - self._progress_at >= self._give_up - 1e-9"
+_STALLED = "now - self.progress_at >= self._give_up + grace - 1e-9"
 MUTANTS = listed(
     {
         "link/channel": [
             ("cumulative ACK off by one", "if n < cumulative_ack or", "if n <= cumulative_ack or"),
             ("selective ACK off by one", "(n - cumulative_ack - 1)", "(n - cumulative_ack)"),
             ("an ACK of unsent segments counts", "+ 1) > self.next_sequence:", "+ 1) < 0:"),
-            ("send window off by one", "oldest < self._window", "oldest <= self._window"),
+            ("send window off by one", ">= self._window:\n            return None", "> self._window:\n            return None"),
             ("Karn's rule is ignored", "if sent.tries == 1:", "if True:"),
             ("no backoff", "self.timeout = min(self.timeout * 2, self._max)", "pass"),
             ("RTT variation is ignored", "max(GRANULARITY, 4 * self.variation)", "GRANULARITY"),
@@ -20,14 +20,14 @@ MUTANTS = listed(
             ("a link fails despite progress", _STALLED, "True"),
             ("a link fails after too few tries", " and oldest.tries >= self._tries_before_failure()", ""),
             ("a dead link never fails", _STALLED, "False"),
-            ("ACKs do not count as progress", "self._progress_at = now\n        # A", "now\n        # A"),
+            ("ACKs do not count as progress", "self.progress_at = now\n        # A", "now\n        # A"),
             ("acknowledged bytes stay queued", "self.queued_bytes -= segment.size", "pass"),
             ("selectively acknowledged events count as delivered", "self._sacked_events | ", ""),
             ("sent counts as acknowledged", "next(iter(self.in_flight), self.next_sequence)", "self.next_sequence"),
             ("receive window off by one", "0 < ahead < MAX_WINDOW", "0 < ahead <= MAX_WINDOW"),
             ("duplicates are buffered", "0 < ahead < MAX_WINDOW", "ahead < MAX_WINDOW"),
             ("nothing is buffered", "0 < ahead < MAX_WINDOW", "False"),
-            ("no ACK threshold", " or self.unacknowledged >= ACK_THRESHOLD", ""),
+            ("no ACK threshold", "self.unacknowledged >= ACK_THRESHOLD or ", ""),
             ("reassembly is unbounded", "len(self._reassembly) + len(content.data) > wire.MAX_MESSAGE", "False"),
             ("the reassembly buffer is not cleared", "self._reassembly.clear()", "pass"),
             ("DATA between fragments is accepted", "if self._reassembly:", "if False:"),

@@ -39,7 +39,7 @@ _BY_FILE = {
         ("a new neighbor is not asked", "if self._phase is Phase.COLLECTING and not self._candidates:", "if False:"),
         ("the farthest candidate", "min(self._candidates, key=", "max(self._candidates, key="),
         ("one attempt more", "self._attempt == self", "self._attempt > self"),
-        ("no exponential backoff", "* 2 ** (self._attempt - 1) *", "*"),
+        ("no exponential backoff", "2 ** (self._attempt - 1)", "1"),
         ("replies of an earlier repair", " or not self._is_current(message.request)", ""),
         ("the path lacks the common ancestor", "far_path[: up + 1]", "far_path[:up]"),
         ("no hop limit", " and len(route) <= self._config.request_hops", ""),

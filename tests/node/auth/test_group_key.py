@@ -151,7 +151,7 @@ def test_delayed_datagrams_expire():
     assert world.play(capture, to=[2]) == 0
     world, capture = unheard(quiet - 3)  # a trickle keeps the silence from being long enough
     assert world.play(capture[:1], to=[2], origin=ELSEWHERE) == 0
-    assert 0 < world.play(capture * 2, to=[2], pause=0.0) == len(capture)
+    assert 0 < world.play(capture * 2, to=[2], pause=0.0) == len(set(capture))
     accepted = []
     for _ in range(30):
         last = next(one for one in reversed(world.capture) if one[0] == 3 and not one[1][3] & 2)

@@ -375,7 +375,7 @@ def test_full_queue_drops_and_records_events():
         a.links.send([link], event(n, b"x" * 60))
     air.run(10.0)
     dropped = [r["event"] for r in a.recorded("event_dropped") if r["reason"] == "overflow"]
-    assert len(dropped) == len(a.recorded("queue_overflow")) > 50
+    assert len(dropped) > 50 and dropped == [f"1.1.{n}" for n in range(len(dropped))], "the oldest"
     got = numbers(b, link)
     assert sorted([f"1.1.{n}" for n in got] + dropped) == sorted(f"1.1.{n}" for n in range(200))
     assert a.failed == []
@@ -389,11 +389,11 @@ def test_control_message_passes_a_full_event_queue():
     a, b, link = pair(air, channel_queue=1000)
     for n in range(20):
         a.links.send([link], event(n, b"x" * 60))
-    assert a.recorded("queue_overflow")
+    assert a.recorded("event_dropped")
     one = wire.Unsub((bytes(8),) * 20)
     a.links.send([link], one)
     air.run(1.0)
-    assert a.failed == [] and b.received[link][-1] == one
+    assert a.failed == [] and b.received[link][0] == one
 
 
 def test_control_messages_wait_beyond_the_event_queue_until_their_own_limit_fails_the_link(monkeypatch):

@@ -138,7 +138,7 @@ def test_any_datagram_keeps_a_neighbor():
     a, b = hosts(air, 1, 2)
     (link,) = linked(a, b)
     air.run(30.0)
-    b.neighbors._timer.cancel()
+    b.broadcast = lambda *messages: None
     for n in range(60):
         air.call_at(30.0 + n, lambda n=n: b.links.send([link], event(n)))
     air.run(90.0)

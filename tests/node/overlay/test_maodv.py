@@ -60,9 +60,9 @@ C, A, B, D, E, F, G = range(7)
 FIGURE_3 = [(C, A), (A, B), (A, D), (C, E), (E, F), (F, G)]
 
 
-def moved(contacts):
+def moved(contacts, parent_selection="nearest"):
     """Figure 3 when B has moved away from A and has these contacts instead."""
-    world = converged(FIGURE_3)
+    world = converged(FIGURE_3, parent_selection=parent_selection)
     lost = world.nodes[B].tree.links[A]
     world.connect([pair for pair in FIGURE_3 if pair != (A, B)] + contacts)
     world.run(world.now + 8)
@@ -79,6 +79,29 @@ def test_the_candidate_nearest_to_the_former_parent_wins():
     assert reported(world, D, "replaced") == [(lost, new, path, "new_far")]
     assert reported(world, A, "replaced") == [(lost, new, path, "old_far")]
     assert not reported(world, B, "abandoned")
+
+
+@pytest.mark.parametrize(("selection", "parent"), [("nearest", D), ("etx", E)])
+def test_etx_selection_prefers_the_shallower_candidate(selection, parent):
+    world, _ = moved([(B, D), (B, E)], selection)
+    assert world.nodes[B].tree.parent == parent
+
+
+def test_etx_selection_avoids_a_lossy_link(monkeypatch):
+    node_class = type(World(1, 1).nodes[0])
+    monkeypatch.setattr(node_class, "etx", lambda self, node: 2.0 if {self.local.node, node} == {B, E} else 1.0)
+    world, _ = moved([(B, D), (B, E)], "etx")
+    assert world.nodes[B].tree.parent == D
+
+
+@pytest.mark.parametrize(("busy", "parent"), [(False, E), (True, A)])
+def test_a_lossy_parent_is_replaced_unless_congestion_explains_the_loss(busy, parent):
+    world = converged(FIGURE_3)
+    world.connect([*FIGURE_3, (B, E)])
+    world.nodes[B].etx = lambda node: 4.0 if node == A else 1.0
+    world.nodes[B].relay.was_quiet = lambda: not busy
+    world.run(world.now + 8)
+    assert world.nodes[B].tree.parent == parent and world.faults() == []
 
 
 def test_a_deeper_node_forwards_the_request_upstream():
@@ -341,7 +364,7 @@ def test_the_first_message_of_a_pending_link_opens_it():
 def test_a_half_open_link_is_closed():
     world = World(2, 1, merge_wait=1e6, delay=(0.01, 0.01))
     link = granted(world)
-    world.run(world.now + 0.5)
+    world.run(world.now + 2.0)  # the peer's beacons still arrive, so the relay is patient
     assert link not in world.nodes[1].open
     assert [(kind, f.get("reason")) for _, _, kind, f in world.records if f.get("link") == link] == [
         ("link_gained", None),
@@ -352,7 +375,7 @@ def test_a_half_open_link_is_closed():
 def probed(world, node, far):
     """Make `node` probe its link to `far`."""
     world.nodes[node].tree.suspected(world.nodes[far].local, 5)
-    world.run(world.now + 0.45)
+    world.run(world.now + 0.45 * world.nodes[node].relay.slowdown())
 
 
 def test_an_answered_probe_changes_nothing():
@@ -469,13 +492,13 @@ link = st.tuples(some, some, st.integers(0, 3))
 number = st.integers(0, 3)
 arbitrary_messages = st.one_of(
     st.builds(wire.Rreq, st.none() | link, number, number, number, ids, ids, st.none() | some),
-    st.builds(wire.Rrep, number, ids, number, number, ids, st.booleans()),
+    st.builds(wire.Rrep, number, ids, number, number, ids, st.booleans(), number),
     st.builds(wire.Join, number, st.none() | link, ids, ids, ids),
     st.builds(wire.Grant, number, ids, ids, number),
     st.builds(wire.Refuse, number, ids, ids, st.sampled_from(["busy", "", "?" * 16])),
     st.builds(wire.Activate, st.none() | link, ids, ids, number, number),
     st.builds(wire.Replaced, link, link, ids),
-    st.builds(wire.Offer, some, number, some, ids),
+    st.builds(wire.Offer, some, number, some, ids, number),
     st.builds(wire.Leave, number),
     st.builds(wire.Probe, number),
 )

@@ -41,7 +41,7 @@ def non_tree_neighbors():
         (core, other)
         for core in world.nodes.values()
         for other in world.adjacent[core.local.node]
-        if other not in core.tree.links
+        if other not in core.tree.links and core.tree.parent is not None
     )
 
 
@@ -166,7 +166,7 @@ def seeking(**options):
 
 
 def test_an_orphan_retries_with_backoff_and_then_elects_itself():
-    world, core, broadcasts = seeking(request_attempts=3, request_wait=0.2)
+    world, core, broadcasts = seeking(request_attempts=3, request_wait=0.2, delay=(0.001, 0.002))
     world.run(world.now + 3.0)
     assert [message.attempt for _, message in broadcasts] == [1, 2, 3]
     waits = [after - before for (before, _), (after, _) in zip(broadcasts, broadcasts[1:])]
@@ -184,7 +184,7 @@ def test_a_reply_to_an_earlier_repair_is_late():
 
 def test_in_another_tree_the_shallowest_candidate_wins():
     _, core, _ = seeking()
-    shallow, deep = (Candidate((2, 9), (9, 50), depth, False) for depth in (1, 3))
+    shallow, deep = (Candidate((2, 9), (9, 50), depth, False, 1) for depth in (1, 3))
     assert core.tree.repair._rank(shallow) < core.tree.repair._rank(deep)
 
 
@@ -279,7 +279,7 @@ def test_a_leader_limits_offers_selects_the_nearest_and_retries_if_busy():
     core, asked = world.nodes[0], []
     core.tree.join.start = lambda route, reconfiguration_id, path, hops, answered: asked.append((route, answered))
     for number in range(MAX_OFFERS + 1):
-        core.tree.merge._collect(Offer(7, 50 - number, (0, 100 + number)))
+        core.tree.merge._collect(Offer(False, 7, 50 - number, (0, 100 + number)))
     assert len(core.tree.merge._offers) == MAX_OFFERS and core.drops["many_offers"] == 1
     world.run(world.now + 3.0)
     asked[0][1]("busy")
@@ -295,7 +295,7 @@ def test_a_merge_ends_after_max_failures():
         answered("timeout"),
     )
     for number in range(MAX_FAILURES + 2):
-        core.tree.merge._collect(Offer(7, number, (0, 100 + number)))
+        core.tree.merge._collect(Offer(False, 7, number, (0, 100 + number)))
     world.run(world.now + 3.0)
     assert tried == [(0, 100 + number) for number in range(MAX_FAILURES)]
 
@@ -314,7 +314,7 @@ def test_a_merge_ends_after_max_busy_retries():
     world = converged(LINE)
     tree, tried = world.nodes[0].tree, []
     tree.join.start = lambda route, lost, path, hops, done: (tried.append(route), done("busy"))
-    tree.merge._collect(Offer(7, 1, (0, 100)))
+    tree.merge._collect(Offer(False, 7, 1, (0, 100)))
     world.run(world.now + 10)
     assert len(tried) == 1 + MAX_BUSY_RETRIES
 

@@ -159,26 +159,32 @@ def sent_sequences(core):
     ]
 
 
-def test_each_batch_waits_for_the_previous_acknowledgement():
+def batches(core):
+    return [(len(record["events"]), record["left"]) for record in core.env.of_kind("replayed")]
+
+
+def test_each_batch_waits_for_the_answer_to_its_offer():
     world, link = repaired_tree(200)
-    sent = []
     core = world.cores[0]
-    until(world, lambda world: core.env.of_kind("replayed"))
-    assert [len(record["events"]) for record in core.env.of_kind("replayed")] == [backfill.MAX_EVENTS_IN_FLIGHT]
-    for _ in range(5):  # nobody has acknowledged anything: nothing follows
-        core.timers[-1].run()
-    assert len(core.env.of_kind("replayed")) == 1
-    while True:
-        until(world, lambda world: False)
-        sent += sent_sequences(core)
-        if not core.timers:
-            break
-        core.timers[-1].run()
-    assert sent == list(range(1, 201))
-    assert [(len(record["events"]), record["left"]) for record in core.env.of_kind("replayed")] == [(64, 0)] * 3 + [
-        (8, 0)
-    ]
+    until(world, lambda world: batches(core))
+    assert batches(core) == [(backfill.MAX_OFFERED_EVENTS, 0)] and core.routing.is_backfilling(link)
+    until(world, lambda world: False)
+    sent = sent_sequences(core)
+    assert sent == list(range(1, 201)) and not core.routing.is_backfilling(link)
+    assert batches(core) == [(32, 0)] * 6 + [(8, 0)]
     assert sorted(event.sequence for _, event in world.cores[1].delivered) == sent
+
+
+def test_only_the_ids_of_events_that_the_peer_has_seen_are_sent():
+    world, _ = repaired_tree(40)
+    until(world, lambda world: False)
+    lost = world.cut(0, 1)
+    until(world, lambda world: False)
+    world.cores[0].clients.publish("c", {"kind": "a"})
+    world.cores[0].take_sent()
+    world.replace(lost, (0, 0), (1, 1))
+    until(world, lambda world: False)
+    assert sent_sequences(world.cores[0]) == [41]
 
 
 def test_batches_have_a_byte_limit_but_hold_at_least_one_event():
@@ -195,9 +201,8 @@ def test_events_evicted_while_waiting_are_recorded():
     core = world.cores[0]
     until(world, lambda world: core.env.of_kind("replayed"))
     core.env.time += 60.0
-    core.timers[-1].run()
-    assert [(len(record["events"]), record["left"]) for record in core.env.of_kind("replayed")] == [(64, 0), (0, 36)]
-    assert not core.timers
+    until(world, lambda world: False)
+    assert batches(core) == [(32, 0), (32, 0), (0, 36)], "the second batch had been offered"
 
 
 def test_a_closed_links_events_are_recorded_and_use_the_next_link():
@@ -206,7 +211,7 @@ def test_a_closed_links_events_are_recorded_and_use_the_next_link():
     until(world, lambda world: core.env.of_kind("replayed"))
     lost = world.cut(0, 1)
     until(world, lambda world: False)
-    assert [(len(record["events"]), record["left"]) for record in core.env.of_kind("replayed")] == [(64, 0), (0, 36)]
+    assert batches(core) == [(32, 0), (0, 68)]
     world.replace(lost, (0, 0), (1, 1))
     world.settle()
     assert sorted(event.sequence for _, event in world.cores[1].delivered) == list(range(1, 101))

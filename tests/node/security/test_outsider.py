@@ -61,7 +61,7 @@ def test_altered_datagram_is_rejected(receiver):
     network, _ = keyed_network()
     datagrams, source = withhold(network, receiver, 0.6), network.source(0)
     assert len(datagrams) > 1
-    for datagram in datagrams:
+    for datagram in dict.fromkeys(datagrams):  # the rate fallback sends some twice
         flipped = [(int.from_bytes(datagram) ^ 1 << bit).to_bytes(len(datagram)) for bit in range(8 * len(datagram))]
         resized = [datagram[:length] for length in range(len(datagram))] + [datagram + b"\0"]
         assert not any(network.inject(receiver, altered, source) for altered in flipped + resized)

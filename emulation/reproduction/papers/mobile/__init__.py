@@ -20,12 +20,16 @@ SIDE, HOSTS = 600.0, 30  # m: park-30's density, five neighbors a host
 STANDARD: Params = {"hosts": 50, "speed": 2, "publications": 6, "wanted": 10, "protocol": "strawman"}
 
 
+def _as_published(reconciler: str) -> Params:
+    return {"node.reconcile": reconciler, "node.parent_selection": "nearest", "node.overhearing": False}
+
+
 def normalize(given: Params) -> Params:
     """A run's scenario, as dotted keys. Movement and workload depend on the seed, not on the protocol."""
     given = STANDARD | given
     hosts, speed, protocol = given["hosts"], given["speed"], given["protocol"]
     side = round(SIDE * (hosts / HOSTS) ** 0.5, 1)
-    node = {"node.tree": "none", "node.strategy": "flood"} if protocol == FLOOD else {"node.reconcile": protocol}
+    node = {"node.tree": "none", "node.strategy": "flood"} if protocol == FLOOD else _as_published(protocol)
     return {
         "run.duration": 35.0,
         "run.warm_up": 8.0,
@@ -45,7 +49,7 @@ def normalize(given: Params) -> Params:
 
 def baseline(given: Params) -> Params:
     """Strawman's run of the same seed."""
-    return {key: value for key, value in given.items() if not key.startswith("node.")} | {"node.reconcile": "strawman"}
+    return {key: value for key, value in given.items() if not key.startswith("node.")} | _as_published("strawman")
 
 
 def priority(given: Params) -> float:
