@@ -24,6 +24,7 @@ URGENT = frozenset(
     | {wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
 )
 BACKFILL = frozenset({wire.Late, wire.BackfillOffer})
+MIN_STANDING_BYTES = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing
 BURST_TOLERANCE = 8  # times the target: how long the delay may stay at twice the target
 BACKFILL_TOLERANCE = 6  # times the target of events
 
@@ -89,7 +90,8 @@ class Backlog:
             while queue:
                 waiting = queue.popleft()
                 self.bytes -= waiting.size
-                if not control.should_drop(now - waiting.queued_at, now) or not waiting.segments[0].droppable:
+                overdue = control.should_drop(now - waiting.queued_at, now)
+                if not overdue or self.bytes < MIN_STANDING_BYTES or not waiting.segments[0].droppable:
                     self._on_sent(now - waiting.queued_at)
                     return waiting
                 self._on_drop(waiting.segments[0].event_id, "congestion")

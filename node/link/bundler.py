@@ -26,7 +26,7 @@ from roamcast.node.types import NodeId
 
 JITTER = 0.005  # s, because the receivers of one broadcast would otherwise forward it together (RFC 5148)
 AGGREGATION_TIME = 0.03  # s after a bundle that was less than half full
-PAUSE_PER_RETRY, MAX_PAUSE = 10, 16  # in airtimes of the last bundle; the former is divided among the links
+PAUSE_PER_RETRY, MAX_PAUSE = 5, 16  # in airtimes of the last bundle; the former is divided among the links
 
 Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number
 

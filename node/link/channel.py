@@ -30,7 +30,7 @@ MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
 ACK_THRESHOLD = 8  # unacknowledged segments that trigger an immediate ACK
 CONTROL_ALLOWANCE = 2400  # bytes by which control messages may exceed the congestion window
 # In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
-BUNDLED_WINDOW_BYTES, QUICK_TRIES = 4096, 4
+BUNDLED_WINDOW_BYTES, QUICK_TRIES = 6000, 4
 ACK_MARGIN = 0.03  # s beyond `ack_delay`
 QUICK_ACK_BYTES = 800  # beside this much data an ACK costs little, so it waits less
 ACK_REPEATS = 3  # bundles that carry the same ACK

@@ -29,7 +29,7 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.util.timers import DriftFreeSchedule
 
 MAX_NEIGHBORS = 256  # table entries, not counting attached devices
-TRIGGERED_BEACONS, TRIGGER_DELAY = Rate(burst=3, per_second=0.2), 0.1  # the delay is in beacon intervals
+TRIGGERED_BEACONS, TRIGGER_DELAY = Rate(burst=2, per_second=0.05), 0.1  # the delay is in beacon intervals
 MAX_ETX = 16.0
 ENTRY_LIFETIME = 600.0  # s of silence
 MAX_UNDECODED = 16  # consecutive undecodable beacons after which they count as not listing us
@@ -64,6 +64,7 @@ class Neighbors:
         self._missed: dict[NodeId, None] = {}  # for our next MISSED
         self._timer: Timer | None = None
         self._schedule = DriftFreeSchedule(self._env)
+        self._early_beacons = 0  # still to be sent
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.two_way: dict[NodeId, Peer] = {}
@@ -178,7 +179,9 @@ class Neighbors:
     # ---- sending beacons --------------------------------------------------------------------
     def _send_beacon(self) -> None:
         interval, now = self._config.hello_interval, self._env.now()
-        delay = self._schedule.next_delay(interval * self._env.random.uniform(0.9, 1.1))
+        self._early_beacons = max(self._early_beacons - 1, 0)
+        spacing = TRIGGER_DELAY * interval if self._early_beacons else interval
+        delay = self._schedule.next_delay(spacing * self._env.random.uniform(0.9, 1.1))
         self._timer = self._env.call_later(delay, self._send_beacon)
         for node in [n for n, e in self._table.items() if not e.two_way and now - e.heard_at > ENTRY_LIFETIME]:
             del self._table[node]
@@ -255,6 +258,8 @@ class Neighbors:
         # A new neighbor gets one beacon of grace, because it sends a HELLO anyway once it hears us.
         if entry.undecoded > (0 if entry.two_way else 1) and len(self._missed) < MAX_MISSED:
             self._missed[entry.peer.node] = None
+        if not entry.two_way and self._ends_partition(entry):
+            self._trigger_beacon()
         max_unlisted = 2
         if hello is not None and is_partial(hello):  # wait for a whole rotation of the list
             max_unlisted = 1 + min(math.ceil(hello.heard_count / max(len(hello.heard), 1)), BEACON_HISTORY)
@@ -272,8 +277,6 @@ class Neighbors:
                 self._down(entry, "one_way")
         if entry.two_way and hello is not None:
             self._listener.hello_received(entry.peer, hello)
-        if entry.beacons < 1 << self._config.hello_up and self._ends_partition(entry):
-            self._trigger_beacon()
 
     def _ends_partition(self, entry: Neighbor) -> bool:
         """Return whether a newly heard node seems to be in another tree. After a start, that is true of all nodes."""
@@ -284,8 +287,9 @@ class Neighbors:
         return hello.sequence >= BEACON_HISTORY and hello.leader != self._listener.tree_status().leader
 
     def _trigger_beacon(self) -> None:
-        """Send the next beacon early, like a triggered HELLO of RFC 6130, so that the link comes up sooner."""
-        if self._timer is not None and self._triggers.try_consume(1, self._env.now()):
+        """Send the next beacons early, like the triggered HELLOs of RFC 6130, so that the link comes up sooner."""
+        if self._timer is not None and not self._early_beacons and self._triggers.try_consume(1, self._env.now()):
+            self._early_beacons = self._config.hello_up
             self._timer.cancel()
             delay = TRIGGER_DELAY * self._config.hello_interval * self._env.random.uniform(0.5, 1.0)
             self._timer = self._env.call_later(self._schedule.first_delay(delay), self._send_beacon)

@@ -11,7 +11,11 @@ MUTANTS = listed(
             ("cumulative ACK off by one", "if n < cumulative_ack or", "if n <= cumulative_ack or"),
             ("selective ACK off by one", "(n - cumulative_ack - 1)", "(n - cumulative_ack)"),
             ("an ACK of unsent segments counts", "+ 1) > self.next_sequence:", "+ 1) < 0:"),
-            ("send window off by one", ">= self._window:\n            return None", "> self._window:\n            return None"),
+            (
+                "send window off by one",
+                ">= self._window:\n            return None",
+                "> self._window:\n            return None",
+            ),
             ("Karn's rule is ignored", "if sent.tries == 1:", "if True:"),
             ("no backoff", "self.timeout = min(self.timeout * 2, self._max)", "pass"),
             ("RTT variation is ignored", "max(GRANULARITY, 4 * self.variation)", "GRANULARITY"),

@@ -162,14 +162,20 @@ _BY_FILE = {
         ("a batch has no byte limit", "size > MAX_OFFERED_BYTES", "False"),
         (
             "events are sent although the peer has them",
-            "message.wanted >> index & 1", "True",
+            "message.wanted >> index & 1",
+            "True",
         ),
         (
             "only one batch is sent",
-            "published_at)\n        self._offer(link, transfer)", "published_at)",
+            "published_at)\n        self._offer(link, transfer)",
+            "published_at)",
         ),
         ("evicted events leave no record", "if batch or dropped:", "if batch:"),
-        ("a closed link's events leave no record", "self._record(link, [], len(transfer.offered) + len(transfer.waiting))", "pass"),
+        (
+            "a closed link's events leave no record",
+            "self._record(link, [], len(transfer.offered) + len(transfer.waiting))",
+            "pass",
+        ),
         ("an oversized event blocks the backfill", "if batch and size", "if size"),
         ("backfill is in reverse order", "return found", "return found[::-1]"),
     ],

@@ -184,3 +184,30 @@ def test_duplicate_table_is_bounded(endpoint):
     for n in endpoint.neighbors:
         relay.hop_handlers[wire.Relay](Peer(n, 1), wire.Relay(1, LEAVE))
     assert len(relay._seen) == MAX_PEERS
+
+
+def seconds_until_failure(endpoint, message, heard):
+    """Send a message that is never acknowledged. Return the times of its failures."""
+    relay, _ = make_relay(endpoint)
+    failures = []
+    endpoint.heard = 0.0
+    relay.send(1, message, lambda: failures.append(endpoint.time))
+    while endpoint.timers:
+        endpoint.time += endpoint.timers[0][0]
+        endpoint.heard = endpoint.time if heard else 0.0
+        endpoint.run_timers()
+    return failures
+
+
+def test_any_datagram_answers_a_probe(endpoint):
+    assert seconds_until_failure(endpoint, wire.Probe(7), heard=True) == []
+
+
+@pytest.mark.parametrize(
+    ("round_trip", "heard", "least", "most"), [(0.0, False, 0.2, 0.3), (0.0, True, 1.0, 1.2), (0.05, False, 2.0, 3.0)]
+)
+def test_a_busy_or_audible_neighbor_gets_more_time(endpoint, round_trip, heard, least, most):
+    for _ in range(50):
+        endpoint.monitor.sample(round_trip, 0.0)
+    (seconds,) = seconds_until_failure(endpoint, LEAVE, heard)
+    assert least <= seconds <= most

@@ -1,0 +1,22 @@
+"""A node whose clock is slowed for a slow radio."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.node.support.radio_world import RadioWorld
+
+
+def test_timers_scale_while_records_and_events_keep_real_time():
+    world = RadioWorld(2, shift=0.0, time_scale=100)
+    world.link(0, 1)
+    world.brokers[0].attach("p", lambda event: None)
+    world.brokers[1].attach("s", lambda event: None)
+    world.brokers[1].subscribe("s", "*")
+    world.run(500.0)
+    assert 90 < world.of_kind("neighbor_up")[0]["t"] < 250
+    (started,), (ended,) = world.of_kind("repair_started"), world.of_kind("repair_ended")
+    assert ended["seconds"] == pytest.approx(ended["t"] - started["t"]) and ended["seconds"] > 20
+    world.brokers[0].publish("p", {"kind": "a"})
+    world.run(1.0)
+    assert [record["published"] for record in world.of_kind("delivered")] == [500.0]
