@@ -55,6 +55,7 @@ nav:
       - concepts/radio.md
       - concepts/mobility.md
       - concepts/protocols.md
+      - concepts/congestion.md
       - concepts/recovery.md
       - concepts/roaming.md
       - concepts/stabilization.md

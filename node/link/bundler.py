@@ -26,7 +26,8 @@ from roamcast.node.types import NodeId
 
 JITTER = 0.005  # s, because the receivers of one broadcast would otherwise forward it together (RFC 5148)
 AGGREGATION_TIME = 0.03  # s after a bundle that was less than half full
-PAUSE_PER_RETRY, MAX_PAUSE = 5, 16  # in airtimes of the last bundle; the former is divided among the links
+# In airtimes of the last bundle. The former applies at 50 % loss, and is divided by the number of links.
+LOSS_PAUSE, MAX_PAUSE = 24, 16
 
 Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number
 
@@ -113,7 +114,7 @@ class Bundler:
         """
         loss = sum(channel.broadcast_loss for channel in served) / max(len(served), 1)
         retries = loss / max(1 - loss, 1e-3)
-        pause = broadcast_cost(size, self._rate) * (1 + min(PAUSE_PER_RETRY * retries / links, MAX_PAUSE))
+        pause = broadcast_cost(size, self._rate) * (1 + min(LOSS_PAUSE * retries**2 / links, MAX_PAUSE))
         if served and not more and 2 * size < self._max_bytes:
             return max(pause, AGGREGATION_TIME)
         return pause

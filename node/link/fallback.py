@@ -16,8 +16,7 @@ from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
-DURATION = 3.0  # s after a timeout
-REPLY_DURATION = 0.3  # s after the neighbor has asked for the fallback
+MIN_DURATION, MAX_DURATION = 0.1, 6.4  # s; four times as long each time that unicasts fail again soon after
 AIRTIME = Rate(burst=0.03, per_second=0.03)  # s of copies, because congestion causes timeouts too
 MAX_PEERS = 256
 
@@ -27,14 +26,16 @@ class RateFallback:
 
     def __init__(self, config: NodeConfig, env: Runtime) -> None:
         self._config, self._env = config, env
-        self._timed_out_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)
+        self._periods: BoundedDict[NodeId, tuple[float, float]] = BoundedDict(MAX_PEERS)  # end and duration, in s
         self._asked_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)
         self._airtime = TokenBucket(AIRTIME, env.now())
 
     def timed_out(self, node: NodeId) -> None:
         """Note that a unicast to the node was not acknowledged."""
-        if self._config.multicast and self._config.data_rate > self._config.base_rate:
-            self._timed_out_at.put(node, self._env.now())
+        now, (end, duration) = self._env.now(), self._periods.get(node, (-math.inf, 0.0))
+        if now >= end and self._config.multicast and self._config.data_rate > self._config.base_rate:
+            duration = min(4 * duration, MAX_DURATION) if now - end < MAX_DURATION else MIN_DURATION
+            self._periods.put(node, (now + duration, duration))
 
     def asked(self, node: NodeId) -> None:
         """Note that the node has had a timeout, possibly because our replies are lost."""
@@ -43,8 +44,8 @@ class RateFallback:
     def marker(self, node: NodeId, messages: tuple[wire.Message, ...]) -> wire.Addressed | None:
         """Return the ADDRESSED to append to these messages for the node, or None for a plain unicast."""
         now = self._env.now()
-        timed_out = now - self._timed_out_at.get(node, -math.inf) < DURATION
-        if not timed_out and now - self._asked_at.get(node, -math.inf) >= REPLY_DURATION:
+        timed_out = node in self._periods and now < self._periods[node][0]
+        if not timed_out and now - self._asked_at.get(node, -math.inf) >= self._config.ack_delay + MIN_DURATION / 2:
             return None
         marker = wire.Addressed(node, timed_out)
         try:

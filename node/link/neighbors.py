@@ -106,15 +106,14 @@ class Neighbors:
     def etx(self, node: NodeId) -> float:
         """Return the expected transmission count of the link to a node, from 1 to MAX_ETX.
 
-        De Couto et al., MobiCom 2003. We assume equal loss in both directions, and count overdue beacons double,
-        because the neighbor may have left.
+        De Couto et al., MobiCom 2003. We assume equal loss in both directions.
         """
         entry = self._table.get(node)
         if entry is None:
             return MAX_ETX
         recent = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
         delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history tempers a run of bad luck
-        return min(1 / max(delivery**2, 1 / MAX_ETX) + 2 * self._overdue(entry), MAX_ETX)
+        return 1 / max(delivery**2, 1 / MAX_ETX)
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Return whether each of a neighbor's recent beacons arrived, oldest first, including overdue ones."""

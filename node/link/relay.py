@@ -120,7 +120,8 @@ class Relay:
 
     def _on_timeout(self, sent: _SentMessage) -> None:
         self._timeouts.put(sent.destination, self._timeouts.get(sent.destination, 0) + 1)
-        if sent.tries > 1:  # one timeout is usually a collision
+        # Where all beacons arrive, the first timeouts are usually due to queueing.
+        if sent.tries > (1 if self._neighbors.etx(sent.destination) > 1 else len(ACK_TIMEOUTS)):
             self.on_timeout(sent.destination)
         heard_at = self._neighbors.heard_at(sent.destination)
         if heard_at > sent.first_sent_at and type(sent.envelope.message) is wire.Probe:

@@ -48,6 +48,7 @@ BACKOFF_SLOT, MAX_BACKOFF = 0.03, 3.0  # s
 FORWARD_JITTER = 0.004  # s
 REPLY_WINDOW = 0.03  # s from the first reply to the selection
 LIKELY_PARENTS = 2  # asked before a broadcast
+RECENT_INTERVALS = 1.25  # of beacons; a neighbor that has been silent for longer may have left
 HOPS_PER_ETX = 4  # the cost of one more expected transmission: a lossy link is also likely to break
 MAX_LIKELY_COST = 8  # hops
 POOR_COST, SWITCH_GAIN = 6, 3  # a link that costs this many hops is given up for one that is this many times cheaper
@@ -184,11 +185,13 @@ class Repair:
     # ---- step 1: request
     def _likely_parents(self, depth: int, root_path: Route, max_cost: float) -> list[NodeId]:
         """Return the best of the neighbors that are too shallow to be descendants."""
+        recently = self._env.now() - RECENT_INTERVALS * self._config.hello_interval
         ranked = sorted(
             (status.depth + cost, node)
             for node, status in self._tree.neighbor_statuses.items()
             if status.depth <= depth + 1
             and not status.seeking
+            and self._neighbors.heard_at(node) >= recently
             and node not in self._tree.links
             and node not in root_path[:2]
             and (cost := link_cost(self._neighbors.etx(node))) <= max_cost

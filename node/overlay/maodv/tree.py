@@ -243,7 +243,8 @@ class Maodv:
     def _leader_timeout(self) -> float:
         # Deeper nodes wait longer, so that only the topmost one repairs. The jitter breaks a cycle at a single link.
         extra = min(self.depth, 8) / 2 + self._env.random.random()
-        return self._config.leader_interval * (self._config.leader_losses + extra)
+        congestion = 1 if self._relay.was_quiet() else 2  # every hop may need many retransmissions
+        return self._config.leader_interval * (self._config.leader_losses + extra) * congestion
 
     def _originate_beacon(self) -> None:
         self._own_sequence += 1

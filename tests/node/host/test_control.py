@@ -191,3 +191,25 @@ def test_a_late_reply_is_not_matched_to_the_next_request(tmp_path, receives):
 def test_a_client_without_a_node(tmp_path):
     with pytest.raises(ClientError, match="no node listens here"):
         Client(tmp_path / "nobody.sock")
+
+
+def test_a_publisher_learns_of_congestion(tmp_path):
+    world = World(2, devices=0)
+    world.sim.brokers[1].attach("sink", lambda event: None)
+    world.sim.brokers[1].subscribe("sink", WANTED)
+    world.run(5.0)  # from now on time stands still, so nothing leaves
+
+    def publish() -> list[bool]:
+        with Client(tmp_path / "node.sock") as client:
+            return [client.publish({"kind": "a"}, bytes(30000)) and client.congested for _ in range(5)]
+
+    async def serve() -> list[bool]:
+        control = ControlServer(tmp_path / "node.sock", world.sim.brokers[0], lambda: None)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(control.serve)
+            congested = await trio.to_thread.run_sync(publish)
+            nursery.cancel_scope.cancel()
+        control.close()
+        return congested
+
+    assert trio.run(serve) == [False] * 4 + [True]

@@ -33,5 +33,5 @@ def test_copies_are_limited_in_airtime_and_duration():
     assert rates.marker(3, messages) is None
     copies = sum(rates.marker(2, messages) is not None for _ in range(100))
     assert 0 < copies * broadcast_cost(1000, 6e6) <= fallback.AIRTIME.burst
-    air.run(fallback.DURATION)
+    air.run(fallback.MAX_DURATION)
     assert rates.marker(2, messages) is None

@@ -34,6 +34,9 @@ class StubEndpoint:
     def now(self):
         return self.time
 
+    def etx(self, node):
+        return 1.0
+
     def heard_at(self, node):
         return self.heard
 
