@@ -101,9 +101,9 @@ class Broker:
         self.neighbors = Neighbors(endpoint, self, monitor, self._is_attached)
         self.signatures = Signatures(endpoint, signing) if config.signatures else None
         self.relay = Relay(endpoint, self.neighbors, monitor)
-        self.relay.on_timeout = endpoint.fallback.timed_out
         self.source_router = SourceRouter(endpoint, self.relay, self)
         self.links = self.channel_manager_class(endpoint, self.neighbors, self, monitor)
+        self.relay.on_timeout = self.links.on_timeout = endpoint.fallback.timed_out
         self.qualities = QualityEstimator(endpoint, self.neighbors, self.links)
         self.settings_check = SettingsCheck(endpoint, self.links, check_diameter="renewals" in self._features)
 
@@ -376,7 +376,6 @@ class Broker:
             self.tree.link_failed(link, reason)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
-        self.endpoint.fallback.timed_out(link.other_end(self.local.node))
         self.neighbors.unanswered(link.other_end(self.local.node), since)
 
     def link_pending(self, link: LinkId) -> bool:

@@ -44,10 +44,12 @@ class RttEstimator:
         self._min, self._max = config.rto_min, config.rto_max
         self.smoothed: float | None = None
         self.variation = 0.0
+        self.backed_off = False
         self.timeout = min(max(config.rto_initial, self._min), self._max)
 
     def sample(self, rtt: float) -> None:
         """Add a measured round-trip time. This ends a backoff."""
+        self.backed_off = False
         if self.smoothed is None:
             self.smoothed, self.variation = rtt, rtt / 2
         else:
@@ -58,6 +60,7 @@ class RttEstimator:
 
     def back_off(self) -> None:
         """Double the timeout until the next sample (RFC 6298, 5.5)."""
+        self.backed_off = True
         self.timeout = min(self.timeout * 2, self._max)
 
 
@@ -308,11 +311,13 @@ class Channel:
         short = self._ack_delay_for(self._bytes_in_flight) + ACK_MARGIN
         if self.bundled:
             return min(short * (1 + self._timeouts / 2), self.rtt.timeout)
+        queueing = self._monitor.timeout(self._timer_started_at)
         # Backing off does not help against a weak signal. And behind a full window, no later segment can reveal a
         # loss, so the first timeout is a tail loss probe (RFC 8985, section 7).
-        if self.lossy or (not self._timeouts and self._bytes_in_flight >= self.congestion.size):
-            return min(self.rtt.timeout, short + self._monitor.timeout(self._timer_started_at))
-        return self.rtt.timeout
+        probe = not self._timeouts and self._bytes_in_flight >= self.congestion.size
+        if (self.lossy or probe) and queueing < self._ack_delay + ACK_MARGIN:
+            return min(self.rtt.timeout, short + queueing)
+        return self.rtt.timeout + (queueing if self.rtt.backed_off else 0.0)
 
     def on_timeout(self, now: float, max_bytes: int, grace: float = 0.0) -> bool:
         """Back off, and mark the oldest segments as lost, up to `max_bytes`. Return False to give up the link.

@@ -84,6 +84,7 @@ class ChannelManager:
         self._monitor = monitor
         self._bundler = Bundler(endpoint, self._links.values(), self._monitor, self._set_retransmit_timer)
         self.on_overheard: Callable[[NodeId, wire.Message], None] | None = None  # gets the sender and others' DATA
+        self.on_timeout: Callable[[NodeId], None] = lambda node: None  # gets the destination of a lost unicast
         self._pacer = Pacer(monitor)
         self._paced: dict[Channel, None] = {}  # waiting for the pacer's timer
         self._aggregate_bytes = aggregate_bytes(self._config.data_rate)
@@ -460,13 +461,21 @@ class ChannelManager:
         if now < deadline - 1e-9:
             self._set_retransmit_timer(channel)
         elif channel.on_timeout(now, self._aggregate_bytes, self._grace(channel)):
-            weak = channel.peer in self._neighbors.two_way and self._neighbors.etx(channel.peer) > LOSSY_ETX
-            channel.lossy = weak and not self._monitor.is_busy(now)
-            if now - channel.progress_at >= self._config.rto_min - 1e-9:
-                channel.owner.link_unanswered(channel.link, channel.lost[0].sent_at)
+            self._diagnose_timeout(channel, now)
             self._schedule_flush(channel)
         else:
             self._fail(channel, "channel")
+
+    def _diagnose_timeout(self, channel: Channel, now: float) -> None:
+        """Act on the possible causes other than congestion: a weak signal, a gray zone, or a departed peer."""
+        oldest = channel.lost[0]
+        weak = channel.peer in self._neighbors.two_way and self._neighbors.etx(channel.peer) > LOSSY_ETX
+        channel.lossy = weak and not self._monitor.is_busy(now)
+        if now - channel.progress_at >= self._config.rto_min - 1e-9:
+            was_unicast = oldest.tries > 1 or not oldest.broadcast
+            if was_unicast and self._monitor.timeout(now) < self._config.rto_min:
+                self.on_timeout(channel.peer)
+            channel.owner.link_unanswered(channel.link, oldest.sent_at)
 
     def _grace(self, channel: Channel) -> float:
         """Return how long to keep trying beyond `channel_give_up`, in s."""

@@ -24,7 +24,7 @@ class Keys:
     hello_window: int = 8  # beacons remembered per neighbor
     rto_initial: float = 0.3  # s: initial retransmission timeout (RFC 6298)
     rto_min: float = 0.2  # s: minimum retransmission timeout
-    rto_max: float = 0.5  # s: maximum retransmission timeout
+    rto_max: float = 0.5  # s: maximum retransmission timeout, to which a congested channel adds up to 0.5 s
     channel_window: int = 32  # maximum number of messages in flight on a link
     channel_queue: int = 262144  # bytes: limit per link on events queued and in flight
     queue_delay: float = 0.3  # s: if events keep waiting longer than this for a link, the oldest are dropped; a single burst may wait five times as long

@@ -412,7 +412,7 @@ def test_control_messages_wait_beyond_the_event_queue_until_their_own_limit_fail
 
 def test_buffered_messages_keep_their_order_with_a_small_work_budget():
     air = Air(3, 0.1)
-    a, b, link = pair(air)
+    a, b, link = pair(air, queue_delay=30.0)  # the slow receiver causes a backlog
     b.work.budget = 1000
     sent = [event(number, bytes(3000 if number % 20 == 7 else 300)) for number in range(100)]
     for one in sent:

@@ -7,7 +7,7 @@ import statistics
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.overlay.maodv.repair import BACKOFF_SLOT, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
+from roamcast.node.overlay.maodv.repair import BACKOFF_SLOT, BUSY_BACKOFF, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
 from tests.support.crowded_cell import settling
@@ -53,6 +53,10 @@ def pause_after_join(neighbors: int, outcome: str, seed: int) -> float:
     return chosen[0]
 
 
+def test_an_orphan_pauses_only_briefly_for_a_busy_root():
+    assert pause_after_join(80, "busy", 1) == pytest.approx(BUSY_BACKOFF)
+
+
 def pause_before_merge(trees: int, seed: int) -> float:
     """Seconds from the first beacons of so many lower leaders until a node tries to join one."""
     world, joined = RadioWorld(0, seed), []
@@ -69,7 +73,7 @@ def pause_before_merge(trees: int, seed: int) -> float:
 
 @pytest.mark.parametrize(
     ("neighbors", "outcome", "maximum"),
-    [(DENSE_CELL, "timeout", 0), (80, "busy", 0), (80, "timeout", 80 * BACKOFF_SLOT), (80, "gone", 80 * BACKOFF_SLOT)],
+    [(DENSE_CELL, "timeout", 0), (80, "timeout", 80 * BACKOFF_SLOT), (80, "gone", 80 * BACKOFF_SLOT)],
 )
 @pytest.mark.extended
 def test_an_orphan_backs_off_only_after_an_unanswered_join_in_a_dense_cell(neighbors, outcome, maximum):
