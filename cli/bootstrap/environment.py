@@ -60,11 +60,11 @@ def main() -> int:
 
 
 def install_extra(name: str) -> None:
-    """Add the packages of `requirements/NAME.lock` to `.venv`. Raises SetupError or OSError."""
+    """Add the packages of `cli/bootstrap/locks/NAME.lock` to `.venv`. Raises SetupError or OSError."""
     with _setup_lock(), _scratch_folder() as scratch:
         log(f"installing the packages of the extra '{name}'; this happens once.")
         command = pip.command(PYTHON, Path(scratch))
-        _run_uv("install", ROOT / f"requirements/{name}.lock", command, pip.environment(command, Path(scratch)))
+        _run_uv("install", ROOT / f"cli/bootstrap/locks/{name}.lock", command, pip.environment(command, Path(scratch)))
 
 
 @contextlib.contextmanager

@@ -478,7 +478,9 @@ def test_the_lock_files_are_complete_and_agree():
     assert {re.split(r"[<>=\[;]", line)[0] for line in project["dependencies"]} == {"trio", "cbor2"}
     versions = {}
     for extra, requirements in project["optional-dependencies"].items():
-        lock = (ROOT / (f"requirements/{extra}.lock" if extra in extras.MODULES else "requirements.lock")).read_text()
+        lock = (
+            ROOT / (f"cli/bootstrap/locks/{extra}.lock" if extra in extras.MODULES else "requirements.lock")
+        ).read_text()
         pinned = dict(re.findall(r"(?m)^([\w.-]+)==((?:.*\\\n)*.*)", lock))
         assert all("--hash=sha256:" in block for block in pinned.values()) and "://" not in lock
         names = {re.split(r"[<>=\[;]", line)[0] for line in requirements + project["dependencies"]}
@@ -488,7 +490,7 @@ def test_the_lock_files_are_complete_and_agree():
 
 
 def test_an_extra_is_installed_on_first_use(ready):
-    lock, wheels = ready / "requirements/notebook.lock", ready.parent / "wheels"
+    lock, wheels = ready / "cli/bootstrap/locks/notebook.lock", ready.parent / "wheels"
     lock.parent.mkdir(exist_ok=True)
     command = "from roamcast.cli.bootstrap import extras; extras.require('notebook'); import jupyterlab"
     (ready / "cli/commands/echo.py").write_text(ECHO.replace("print(args.words)", command))

@@ -109,7 +109,9 @@ def test_a_standalone_cluster_with_spark_submit_and_with_master(expected, tmp_pa
         run_program("options = {}" + PROGRAM + check, tmp_path, launcher)
         succeed("sweep", "mine.toml", "--out", "study", "--master", url, cwd=tmp_path)
     assert len(list(tmp_path.glob("work/app-*"))) == 2
-    assert outcomes(tmp_path / "small") == outcomes(tmp_path / "large") == outcomes(tmp_path / "study/tables") == expected
+    assert (
+        outcomes(tmp_path / "small") == outcomes(tmp_path / "large") == outcomes(tmp_path / "study/tables") == expected
+    )
 
 
 def test_the_api_over_spark_connect(expected, remote, tmp_path):
