@@ -95,6 +95,10 @@ def _check_queues(counts: Tables, names: Names) -> Iterator[Diagnostic]:
             f"full channel queues refused {rows['n'].sum()} messages at {list_hosts(rows['node'], names)}: {types}"
         )
         yield Diagnostic("congestion", "", message)
+    if len(queueing := counts["queueing"]) and len(rows := queueing[queueing["dropped"] > 0]):
+        hosts = list_hosts(rows["node"], names)
+        message = f"overloaded links dropped {rows['dropped'].sum():,} waiting events at {hosts}"
+        yield Diagnostic("congestion", "", message, "publish less, or raise node.queue_delay for bursts")
     if len(rows := counts["radio_overflow"]):
         hosts = list_hosts(rows["host"], names)
         message = f"full transmit queues of radios dropped {rows['frames'].sum()} frames of {hosts}"

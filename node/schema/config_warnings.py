@@ -29,11 +29,12 @@ def check(values: Mapping[str, Any], roaming: bool) -> Iterator[ConfigWarning]:
 
 
 def _links(values: Mapping[str, Any]) -> Iterator[ConfigWarning]:
-    if values["base_rate"] * values["time_scale"] * values["hello_interval"] < MIN_BITS_PER_BEACON:
+    rate = min(values["base_rate"], values["data_rate"])
+    if rate * values["time_scale"] * values["hello_interval"] < MIN_BITS_PER_BEACON:
         yield (
             "time_scale",
-            f"{values['time_scale']:g}, but at {values['base_rate']:g} bit/s beacons and retries would fill the "
-            f"channel; use about {MIN_BITS_PER_BEACON * 10 / values['hello_interval'] / values['base_rate']:.0f}",
+            f"{values['time_scale']:g}, but at {rate:g} bit/s beacons and retries would fill the "
+            f"channel; use about {MIN_BITS_PER_BEACON * 10 / values['hello_interval'] / rate:.0f}",
         )
     if values["ack_delay"] >= values["rto_max"]:
         yield (

@@ -45,7 +45,12 @@ def _check_window(scenario: Scenario) -> Iterator[Diagnostic]:
 def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
     """Yield (key, message, hint) for the values of [node] that do not suit the run or the radio."""
     node, radio, run = scenario.node, scenario.radio, scenario.run
-    if (discovery := node.hello_interval * node.time_scale * node.hello_up) >= run.duration and not run.is_short:
+    discovery = node.hello_interval * node.time_scale * node.hello_up if node.flood_beacons else 0.0
+    if node.time_scale > 1 and discovery > max(run.window[0], run.grace):
+        message = f"neighbor discovery takes {discovery:g} s, but events are measured from {run.window[0]:g} s"
+        hint = f"use run.warm_up = {10 * node.time_scale:g}, and scale run.duration, deadline and grace too"
+        yield "time_scale", message, hint
+    elif discovery >= run.duration and not run.is_short:
         yield "hello_interval", f"neighbor discovery takes {discovery:g} s, the whole run", "use a shorter interval"
     if stabilization.bound(node.model_dump(), len(scenario.brokers)) and radio.delay >= node.hop_delay_max:
         message = f"every hop takes over radio.delay = {radio.delay:g} s, so the stabilization time does not hold"

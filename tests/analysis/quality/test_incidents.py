@@ -31,6 +31,8 @@ def result(tmp_path_factory):
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(1, 8.0, "queue_overflow", link="1-2.00000001", message="SUB")
+    for node, dropped in ((1, 0), (2, 7)):
+        log.add(node, 8.5, "queueing", events=9, mean_delay=0.2, max_delay=0.9, queued=3, dropped=dropped)
     log.add(-1, 9.0, "radio_overflow", host=3, frames=40)
     log.add(-1, 10.0, "radio_overflow", host=3, frames=2)
     log.add(0, 11.0, "table_healed", link="0-1.00000001", added=2, removed=1)
@@ -58,6 +60,7 @@ WARNINGS = [
     ("limit-reached", "to be flooded (limit 1150; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
     ("limit-reached", "200 a second"),
     ("congestion", "3 messages at hosts h1, h2: EVENT (2), SUB (1)"),
+    ("congestion", "7 waiting events at host h2;"),
     ("congestion", "42 frames of host h3"),
     ("missing-unicasts", "host h0 kept missing unicasts of host h1"),
     ("settings-mismatch", "host h3 had neighbors with a different node.lease"),

@@ -20,6 +20,7 @@ from tests.node.support.field_hosts import (
     environment,
 )
 from tests.node.support.roaming_world import World
+from tests.support.command import here
 
 WANTED = 'kind = "a"'
 
@@ -201,7 +202,10 @@ def test_a_publisher_learns_of_congestion(tmp_path):
 
     def publish() -> list[bool]:
         with Client(tmp_path / "node.sock") as client:
-            return [client.publish({"kind": "a"}, bytes(30000)) and client.congested for _ in range(5)]
+            congested = [client.publish({"kind": "a"}, bytes(30000)) and client.congested for _ in range(5)]
+        result = here("pub", "--control", tmp_path / "node.sock", "kind=a", cwd=tmp_path)
+        assert result.returncode == 0 and "congested" in result.stderr
+        return congested
 
     async def serve() -> list[bool]:
         control = ControlServer(tmp_path / "node.sock", world.sim.brokers[0], lambda: None)
