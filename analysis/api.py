@@ -92,10 +92,9 @@ def analyse(
                 sources[path] = [replace(run, path=path, report=status.report)]
             else:
                 failed.append(status.error)
-    runs = {run.run_id: run for source in sources.values() for run in source}
-    if not runs:
+    if not (runs := _distinct_runs(sources)):
         raise AnalysisError("\n".join(failed[:10]) or "found no run; give run directories, a study or a warehouse")
-    return Results(list(runs.values()), failed, spark, master, remote)
+    return Results(runs, failed, spark, master, remote)
 
 
 def load(
@@ -161,12 +160,17 @@ class Results:
         return warnings
 
     def where(self, values: Mapping[str, Any] = {}, /, **keys: Any) -> Results:
-        """Return the runs with the given values, as in `where(churn_uptime=60)`. A set means any of its members."""
+        """Return the runs with the given values, as in `where(churn_uptime=60)`.
+
+        A set means any of its members. So does a list, unless the key's own values are lists, as for `mobility.area`.
+        """
         runs = self.runs
         for name, value in {**values, **keys}.items():
             [key] = groups.resolve_keys(self.runs, name)
-            wanted = sorted(map(groups.format_value, value if isinstance(value, set) else [value]))
             present = [groups.format_value(run.value(key)) for run in runs]
+            has_lists = any(text.startswith("[") for text in present)
+            is_choice = isinstance(value, set) or (isinstance(value, list | tuple | range) and not has_lists)
+            wanted = sorted(map(groups.format_value, value if is_choice else [value]))
             if not (runs := [run for run, text in zip(runs, present, strict=True) if text in wanted]):
                 choices = "; ".join(list(dict.fromkeys(present))[:12])
                 raise AnalysisError(f"{key}: no run has the value {' or '.join(wanted)}; give one of {choices}")
@@ -180,8 +184,9 @@ class Results:
         """Return the table `runs`: a row per run, with its seed, scenario keys and metrics. This needs no Spark."""
         return catalog.runs_table(self.runs).to_pandas()
 
-    def to_pandas(self, name: str, columns: Sequence[str] | None = None) -> pd.DataFrame:
+    def to_pandas(self, name: str, columns: Keys | None = None) -> pd.DataFrame:
         """Read a table or view into memory. Only views need Spark."""
+        columns = [columns] if isinstance(columns, str) else columns
         if name == "runs":
             frame = self.metrics()
         elif name in TABLES or name in records.schemas():
@@ -249,16 +254,19 @@ class Results:
             notes.append(Diagnostic("mixed-runs", "run.seed", "runs with the same seed are averaged into one sample"))
         return Summary(title, numbers, notes, [run.report for run in self.runs if run.report], group.seeds, invalid)
 
-    def compare(self, by: Keys = (), *, other: Results | None = None) -> ComparisonReport:
+    def compare(self, by: Keys | Results = (), *, other: Results | None = None) -> ComparisonReport:
         """Test the differences between settings, paired by seed where possible.
 
         Args:
             by: Compare each value of these keys with the first, separately for each combination of the other keys.
                 By default, every setting is compared with the first.
             other: Compare these runs with `other` instead, as before and after a change of the code.
+                `before.compare(after)` means the same.
         """
         from roamcast.analysis.report.comparison import ComparisonReport
 
+        if isinstance(by, Results):
+            by, other = (), by
         if other is None:
             if self.failed and not groups.factors(self.runs):  # the other setting is probably among the failed runs
                 raise AnalysisError(self.failed[0])
@@ -324,6 +332,20 @@ class Results:
             self._views = Views(spark, self.runs)
         with running_jobs(spark):
             return action(self._views)
+
+
+def _distinct_runs(sources: Mapping[AnyPath, Sequence[RunSummary]]) -> list[RunSummary]:
+    """Return each run once. A study that is repeated with other code has the same ids, which earns a warning."""
+    runs: dict[str, RunSummary] = {}
+    for path, source in sources.items():
+        for run in source:
+            if runs.get(run.run_id, run).metrics != run.metrics:
+                message = (
+                    f"runs occur twice with different results, and only {path} is used; compare the two with --with"
+                )
+                run = replace(run, diagnostics=[*run.diagnostics, Diagnostic("mixed-runs", "", message)])
+            runs[run.run_id] = run
+    return list(runs.values())
 
 
 def _session(spark: SparkSession | None, master: str | None, remote: str | None) -> SparkSession:

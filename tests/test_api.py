@@ -60,7 +60,7 @@ def test_runs_of_several_settings_share_a_warehouse(calm, tmp_path, spark):
     results = roamcast.load(tmp_path / "all")
     assert results.where(uptime=None).summary()["ratio"] == seeds.summary()["ratio"]
     assert list(results.metrics().churn_uptime.dropna()) == [10]
-    assert len(results.to_pandas("outcomes", ["run_id"])) == results.table("outcomes").count() > 0
+    assert len(results.to_pandas("outcomes", "run_id")) == results.table("outcomes").count() > 0
     assert "no churn" in results._repr_html_() and "<pre" in results.compare()._repr_html_()
 
 
@@ -84,3 +84,17 @@ def test_a_sweep_keeps_tables_and_on_request_records_and_captures(calm, tmp_path
     moved = roamcast.load((tmp_path / "out").rename(tmp_path / "moved"))
     assert moved.summary()["bytes"] == results.summary()["bytes"] and len(moved.to_pandas("published")) > 0
     assert moved.sql("SELECT airtime FROM airtime JOIN runs USING (run_id) WHERE type = 'HELLO'").first()[0] > 0
+
+
+def test_a_bare_number_of_seeds_is_ambiguous(calm):
+    with pytest.raises(roamcast.ScenarioError, match=r'give "1-5" for that many, or \[5\]'):
+        roamcast.run(calm, seeds=5)
+
+
+def test_a_shipped_study_is_found_by_name():
+    with pytest.raises(roamcast.ScenarioError, match="studies/churn.toml: seeds"):
+        roamcast.sweep("churn", seeds="many")
+
+
+def test_a_huge_uptime_is_a_baseline_without_churn(calm):
+    assert not calm.replace(churn=CHURN | {"uptime": 1e9})._resolved.all_faults()

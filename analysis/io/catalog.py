@@ -9,12 +9,14 @@ from typing import Any
 
 import pyarrow as pa
 
-from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io import study_table
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
 from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import RunTables, Warehouse, is_warehouse, read_table
 from roamcast.diagnostics import Diagnostic
+
+MAX_DEPTH = 3  # of the search for runs, as in runs/PROTOCOL/RATE/SEED
 
 
 @dataclass(frozen=True)
@@ -46,18 +48,31 @@ class RunSummary:
 
 
 def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
-    """Expand wildcards, and replace each folder of run directories with these. Raises AnalysisError."""
+    """Expand wildcards, and replace each other folder with the run directories below it. Raises AnalysisError."""
     paths = [path for pattern in patterns for path in expand(pattern)]
     for path in paths:
         if not path.is_dir():
             if len(paths) > 1 and path.exists():  # `runs/*` also matches the figures there
                 continue
-            raise AnalysisError(f"{path}: no such folder; give run directories, a study or a warehouse")
+            problem = "not a folder" if path.exists() else "no such folder"
+            raise AnalysisError(f"{path}: {problem}; give run directories, a study or a warehouse")
         if _is_run(path) or is_study(path) or is_warehouse(path):
             yield path
         else:  # without any run inside, the analysis reports what the folder lacks
-            children: list[AnyPath] = [child for child in path.iterdir() if _is_run(child)]
-            yield from sorted(children, key=lambda child: (len(child.name), child.name)) or [path]
+            with file_errors(path):
+                yield from list(_runs_below(path, MAX_DEPTH)) or [path]
+
+
+def _runs_below(folder: AnyPath, depth: int) -> Iterator[AnyPath]:
+    """Yield the run directories down to `depth` levels, except those that belong to a study."""
+    children: list[AnyPath] = [*folder.iterdir()]
+    for child in sorted(children, key=lambda child: (len(child.name), child.name)):  # s2 before s10
+        if child.name.startswith("."):
+            continue
+        if _is_run(child):
+            yield child
+        elif depth > 1 and child.is_dir() and not is_study(child) and not is_warehouse(child):
+            yield from _runs_below(child, depth - 1)
 
 
 def _is_run(path: AnyPath) -> bool:

@@ -163,7 +163,7 @@ def as_path(location: PathLike) -> AnyPath:
     if isinstance(location, RemotePath):
         return location
     if not (uri := _URI.fullmatch(os.fspath(location))):
-        return Path(location)
+        return Path(os.path.expanduser(location))
     scheme, key = uri.groups()
     if scheme == "file":
         return Path(key)

@@ -105,7 +105,7 @@ def summarize(
         x: A column. Numbers and ordered categories give lines, and other values give a dot plot.
         by: The columns whose values make a line each.
         against: A line's label or a value of `x`. The chart then shows differences from it, paired by seed.
-        position: A measured column, such as `host_churn`. Each value of `x` is drawn at that column's mean.
+        position: A measured column, such as `host_churn`. Each point is drawn at its own mean of that column.
         xlabel: By default, the name of `position` or `x`.
 
     Raises:
@@ -125,7 +125,8 @@ def summarize(
     missing += [f"runs without {x}"] if runs[x].isna().any() else []
     points = points.dropna(subset="mean", ignore_index=True)
     if position is not None:
-        points["x"] = points["x"].map(runs.groupby(x, observed=True)[position].mean()).astype(float)
+        measured = _group(runs, position, x, by)
+        points["x"] = [estimate(measured[point].values()).mean for point in zip(points["line"], points["x"])]
         if points["x"].isna().any():
             raise AnalysisError(f"{position}: some settings have no value for this metric; choose another one")
     _check_size(points, metric)

@@ -13,8 +13,7 @@ import threading
 import time
 import uuid
 import warnings
-from collections.abc import Callable, Iterator
-from concurrent.futures import Future
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Any, cast
 
@@ -61,26 +60,6 @@ def get_session(
             remote = remote or os.environ.get("SPARK_REMOTE")
         requirements.check(master, remote)
         return _connect(remote) if remote else driver.start(master, cores)
-
-
-def start_session(
-    spark: SparkSession | None = None, master: str | None = None, remote: str | None = None
-) -> Callable[[], SparkSession]:
-    """Call `get_session` in the background. Return a function that waits for the session, or raises the error."""
-    started: Future[SparkSession] = Future()
-
-    def start() -> None:
-        try:
-            started.set_result(get_session(spark, master, remote))
-        except BaseException as error:
-            started.set_exception(error)
-
-    def wait() -> SparkSession:
-        started.result()
-        return get_session(spark, master, remote)  # activates the session in the waiting thread
-
-    threading.Thread(target=start, daemon=True).start()
-    return wait
 
 
 def is_connect(spark: SparkSession) -> bool:
@@ -262,6 +241,8 @@ def _translate(error: Exception) -> AnalysisError:
         return AnalysisError(f"a Spark task failed: {python_errors[-1][:MAX_MESSAGE]}")
     java_error = re.search(r"(?m)^: (.+)", text) if isinstance(error, Py4JJavaError) else None
     message = re.sub(r" SQLSTATE: \w+", "", java_error[1] if java_error else text.partition("\n")[0]).rstrip("; ")
+    if "TABLE_OR_VIEW_NOT_FOUND" in message:
+        message = f'{message.partition(" Verify")[0]} The query "SHOW TABLES" lists them all.'
     prefix = "invalid query" if isinstance(error, AnalysisException) else "Spark failed"
     return AnalysisError(f"{prefix}: {message[:MAX_MESSAGE]}")
 

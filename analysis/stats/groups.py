@@ -56,6 +56,9 @@ def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
         matches = matches or [key for key in known if key.endswith(f".{name}")]
         if len(matches) > 1:
             matches = [key for key in matches if len(partition(runs, [key])) > 1] or matches
+        if not matches and any(name in run.metrics for run in runs):
+            varying = " or ".join(factors(runs)[:5]) or "node.reconcile"
+            raise AnalysisError(f"{name}: is a metric, which differs by seed; give a scenario key such as {varying}")
         if len(matches) != 1:
             choices = matches or difflib.get_close_matches(name, known, 1) or factors(runs) or ["node.reconcile"]
             problem = "matches several keys" if matches else "not a scenario key of these runs"
@@ -112,6 +115,8 @@ def group_runs(runs: Runs, keys: Sequence[str]) -> list[RunGroup]:
 
 def format_value(value: object) -> str:
     """Return a scenario value as text. Equal numbers give equal texts."""
+    if hasattr(value, "tolist"):  # a NumPy value from one of our DataFrames
+        value = value.tolist()
     if isinstance(value, list | tuple):
         return f"[{', '.join(map(format_value, value))}]"
     if isinstance(value, float):

@@ -7,6 +7,7 @@ import os
 import sys
 import threading
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -107,7 +108,7 @@ def run(
 
     if resolved.run.world != "sim":
         raise ScenarioError([f'run.world: found "{resolved.run.world}"; parallel seeds need "sim"'])
-    numbers, folder = studies.parse_seeds(_seeds_text(seeds)), None if out is None else Path(out)
+    numbers, folder = studies.parse_seeds(_seeds_text(seeds)), None if out is None else Path(out).expanduser()
     paths, failures = replications.run(resolved, numbers, folder, _print_progress, None, master, remote, spark)
     failed = [f"seed {seed}: {reason}" for seed, reason in failures.items()]
     if not paths:
@@ -138,7 +139,7 @@ def record(
         from roamcast.emulation.guest.world import choose
 
         world = choose(resolved.run.world, virtual_time)
-    return runner.run(resolved, None if out is None else Path(out), progress, notify, world)
+    return runner.run(resolved, None if out is None else Path(out).expanduser(), progress, notify, world)
 
 
 def sweep(
@@ -160,7 +161,7 @@ def sweep(
     See `analyse` for `spark`, `master` and `remote`.
 
     Args:
-        study: A study's file, or a scenario. `grid`, `settings` and `seeds` replace those of the file.
+        study: A scenario, a study's file or a shipped study's name. `grid`, `settings` and `seeds` override the file.
         out: The study's folder. By default, `studies/NAME`.
         grid: The values of each dotted key. Every combination is a setting.
         settings: One dict of values per setting, with an optional `label`. Each runs the whole grid.
@@ -184,7 +185,7 @@ def sweep(
             base = study if isinstance(study, Scenario) else Scenario(study)
             study = studies.build(base._path, tables | {"base": base._path.name}, base._layers)
         sweeps.check(study)
-    folder = Path("studies", study.name) if out is None else Path(out)
+    folder = Path("studies", study.name) if out is None else Path(out).expanduser()
     outcome = sweeps.sweep(study, folder, progress or _print_progress, jobs, master, remote, spark, keep)
     return sweeps.SweepResults(folder, outcome, spark, master, remote)
 
@@ -193,9 +194,10 @@ def start_spark(master: str | None, remote: str | None) -> None:
     """Import and start Spark in the background, during a simulation. The analysis reports any failure."""
 
     def start() -> None:
-        from roamcast.analysis.spark.session import start_session
+        from roamcast.analysis.spark.session import get_session
 
-        start_session(None, master, remote)
+        with suppress(Exception):
+            get_session(None, master, remote)
 
     threading.Thread(target=start, daemon=True).start()
 
@@ -207,8 +209,10 @@ def _resolve(scenario: Scenario | topologies.Scenario | FilePath) -> topologies.
 
 
 def _locate(name: FilePath) -> Path:
-    shipped = Path(topologies.__file__).parent / f"{os.fspath(name)}.toml"
-    return shipped if shipped.is_file() and not Path(name).is_file() else Path(name)
+    """Return a file of the user's, or else the shipped scenario or study of this name."""
+    path, shipped = Path(name).expanduser(), Path(topologies.__file__).parent
+    candidates = (path, shipped / f"{path}.toml", shipped / "studies" / f"{path}.toml")
+    return next(filter(Path.is_file, candidates), path)
 
 
 def _plain(value: Any) -> Any:
@@ -223,6 +227,8 @@ def _plain(value: Any) -> Any:
 
 
 def _seeds_text(seeds: str | Iterable[int]) -> str:
+    if isinstance(seeds, int):
+        raise ScenarioError([f'seeds: found {seeds}; give "1-{seeds}" for that many, or [{seeds}] for this one'])
     return seeds if isinstance(seeds, str) else ",".join(map(str, seeds))
 
 

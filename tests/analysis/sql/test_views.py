@@ -139,7 +139,7 @@ def test_the_command_prints_a_table_csv_or_json(results, folder):
     [
         ("SELEC 1", "Syntax error"),
         ("SELECT ration FROM runs", "`ratio`"),
-        ("SELECT * FROM outcome", "`outcome`"),
+        ("SELECT * FROM outcome", '`outcome` cannot be found. The query "SHOW TABLES"'),
         ("SELECT 1 / (node - node) FROM outcomes", "Division by zero"),
         ("SELECT * FROM airtime", "captures"),
     ],

@@ -59,3 +59,12 @@ def test_bad_options_write_nothing(results, tmp_path, options, message):
     result = here("plot", ".", *options, cwd=tmp_path)
     assert result.returncode == 2 and result.stderr.startswith(f"roamcast: {message}")
     assert not list(tmp_path.glob("figure*"))
+
+
+def test_each_line_has_its_own_measured_positions():
+    runs = [
+        samples([{"link_churn": speed * 100 / radius}], {"mobility.speed": speed, "radio.range": radius})[0]
+        for radius in (100.0, 200.0)
+        for speed in (2.0, 20.0)
+    ]
+    assert list(Results(runs).chart(x="link_churn").points.x) == [2, 20, 1, 10]

@@ -1,5 +1,6 @@
 """Grouping runs into settings, and means over their seeds."""
 
+import numpy as np
 import pytest
 
 from roamcast.analysis import AnalysisError, Results, load
@@ -66,3 +67,21 @@ def test_warnings_of_many_runs_are_condensed():
     first, second, *_, more, versions = warnings = Results(runs).warnings
     assert len(warnings) == 6 and first == shared and second.key == "park, seed 0"
     assert "97 more" in more.message and "different versions" in versions.message
+
+
+def test_where_takes_lists_and_numpy_values():
+    results = Results([samples([1], {"mobility.area": [n, 9.0], "node.on": n > 1}, first_seed=n)[0] for n in (1, 2, 3)])
+    assert len(results.where(seed=[1, 3])) == len(results.where(seed=range(1, 3))) == 2
+    assert len(results.where(area=[2, 9])) == len(results.where(seed=np.int64(2))) == 1
+    assert len(results.where(on=np.True_)) == 2
+
+
+def test_grouping_by_a_metric_suggests_a_key(tmp_path):
+    write_grid(tmp_path)
+    with pytest.raises(AnalysisError, match="host_churn: is a metric.*churn.uptime"):
+        load(tmp_path).delivery(by="host_churn")
+
+
+def test_results_compare_with_other_results():
+    table = Results(samples([0.5, 0.6])).compare(Results(samples([0.7, 0.9]))).to_pandas()
+    assert table.set_index("key").difference["ratio"] == pytest.approx(0.25)
