@@ -41,13 +41,13 @@ class DelayControl:
     """Tells a standing queue from a burst by the waiting time, as CoDel does (RFC 8289).
 
     CoDel then drops a few packets and relies on TCP to slow down. Publishers need not slow down, so we drop the
-    oldest events until the delay is well below `target` (s).
+    oldest events until the delay is well below `target` (s). Soon after a drop, no further burst is tolerated.
     """
 
     def __init__(self, target: float) -> None:
         self._target = target
         self._excess = 0.0  # s², the delay above the target, integrated over time as in PIE (RFC 8033)
-        self._checked_at = -math.inf
+        self._checked_at = self._dropped_at = -math.inf
 
     def should_drop(self, delay: float, now: float) -> bool:
         """Return whether to drop the message at the head, which has waited for `delay` seconds."""
@@ -57,7 +57,10 @@ class DelayControl:
             self._excess = 0.0
         else:
             self._excess = max(self._excess + (delay - elapsed / 2 - self._target) * elapsed, 0.0)
-        return self._excess > BURST_TOLERANCE * self._target**2
+        relapse = delay > self._target and now - self._dropped_at < BURST_TOLERANCE * self._target
+        if relapse or self._excess > BURST_TOLERANCE * self._target**2:
+            self._excess, self._dropped_at = math.inf, now
+        return self._excess == math.inf
 
 
 class Backlog:
