@@ -18,7 +18,7 @@ from roamcast.node.schema import canonical
 
 HEADER = schema.header()
 PORT = HEADER.port
-VERSIONS = (5, HEADER.version)  # of version 5, only messages that have since changed or gone count as malformed
+VERSIONS = (5, 6, HEADER.version)  # of older ones, only messages that have since changed or gone count as malformed
 _HEADER_FIELDS = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags

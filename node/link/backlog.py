@@ -26,6 +26,7 @@ URGENT = frozenset(
 BACKFILL = frozenset({wire.Late, wire.BackfillOffer})
 MIN_STANDING_BYTES = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing
 BURST_TOLERANCE = 8  # times the target: how long the delay may stay at twice the target
+RELAPSE_TIME = 8  # times the target
 BACKFILL_TOLERANCE = 6  # times the target of events
 
 
@@ -57,7 +58,7 @@ class DelayControl:
             self._excess = 0.0
         else:
             self._excess = max(self._excess + (delay - elapsed / 2 - self._target) * elapsed, 0.0)
-        relapse = delay > self._target and now - self._dropped_at < BURST_TOLERANCE * self._target
+        relapse = delay > self._target and now - self._dropped_at < RELAPSE_TIME * self._target
         if relapse or self._excess > BURST_TOLERANCE * self._target**2:
             self._excess, self._dropped_at = math.inf, now
         return self._excess == math.inf

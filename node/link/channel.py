@@ -28,6 +28,7 @@ FALSE_FAILURE_PROBABILITY = 2e-4  # of giving up a working link, per segment
 MIN_TRIES, MAX_TRIES = 3, 10
 MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
 ACK_THRESHOLD = 8  # unacknowledged segments that trigger an immediate ACK
+BACKFILL_WINDOW_BYTES = 1800
 CONTROL_ALLOWANCE = 2400  # bytes by which control messages may exceed the congestion window
 # In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
 BUNDLED_WINDOW_BYTES, QUICK_TRIES = 6000, 4
@@ -201,6 +202,8 @@ class Channel:
         window = BUNDLED_WINDOW_BYTES if self.bundled else self.congestion.size
         if self.has_control:
             return self._bytes_in_flight < window + CONTROL_ALLOWANCE
+        if not self.queue and not self.backlog.events:  # backfill leaves the rest of the window to fresh events
+            window = min(window, BACKFILL_WINDOW_BYTES)
         return self._bytes_in_flight < window and self._timeouts < (QUICK_TRIES if self.bundled or self.lossy else 1)
 
     def peek(self) -> Head | None:

@@ -36,7 +36,7 @@ def times(path: Path, host: int, *kinds: str) -> list[float]:
 
 @pytest.mark.parametrize("roam", [[], [1, 3]], ids=["brokers", "devices"])
 def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
-    publish = [{"hosts": [0], "at": 0.5, "every": 1, "event": {"a": 1}}]
+    publish = [{"hosts": [0], "at": 0.9, "every": 1, "event": {"a": 1}}]  # by 25.9, devices have left host 2
     scenario = together(
         tmp_path, LIVES, workload={"roam": roam, "subscribe": [{"filter": "a = 1"}], "publish": publish}
     )
