@@ -23,11 +23,14 @@ from roamcast.node.link.segment import (
     aggregate_bytes,
 )
 from roamcast.node.types import NodeId
+from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 JITTER = 0.005  # s, because the receivers of one broadcast would otherwise forward it together (RFC 5148)
 AGGREGATION_TIME = 0.03  # s after a bundle that was less than half full
 # In airtimes of the last bundle. The former applies at 50 % loss, and is divided by the number of links.
 LOSS_PAUSE, MAX_PAUSE = 24, 16
+# A node cannot see the fresh events that its backfill destroys at a neighbor, so backfill gets a fixed share.
+BACKFILL_SHARE, BACKFILL_BURST = 0.04, 0.02  # the burst is in s of airtime
 
 Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number
 
@@ -46,6 +49,7 @@ class Bundler:
         self._endpoint, self._env, self._rate = endpoint, endpoint.env, endpoint.config.base_rate
         self._channels, self._monitor, self._on_sent = channels, monitor, on_sent
         self._max_bytes = aggregate_bytes(self._rate)
+        self._backfill = TokenBucket(Rate(BACKFILL_BURST, BACKFILL_SHARE), self._env.now())
         self._scheduled = False
         self._resume_at = 0.0
 
@@ -63,6 +67,8 @@ class Bundler:
         messages, size, served = self._take_segments(channels, now)
         due = [channel for channel in channels if channel.ack_now]
         if not messages and not due:
+            if any(channel.peek() for channel in channels):  # backfill, waiting for its share
+                self.schedule()
             return
         repeated = [channel for channel in channels if channel.ack_repeats and not channel.ack_now]
         messages += [channel.take_ack(now) for channel in (due + repeated)[: (MAX_BATCH_BYTES - size) // ACK_BYTES]]
@@ -79,8 +85,8 @@ class Bundler:
         """Return the most urgent segments that fit a bundle, a bound of their size, and their channels."""
         taken: dict[Segment, Recipients] = {}
         served: dict[Channel, None] = {}
-        size = 0
-        heads = {channel: head for channel in channels if (head := channel.peek())}
+        size, spare = 0, self._backfill.available(now) > 0
+        heads = {channel: head for channel in channels if (head := channel.peek(spare))}
         while heads:
             # A further recipient of a segment in the bundle costs almost nothing.
             channel = min(heads, key=lambda one: (heads[one].segment not in taken, heads[one].priority))
@@ -99,8 +105,10 @@ class Bundler:
                 served[channel] = None
                 size += added
             else:
+                if not channel.backlog.events:
+                    self._backfill.consume(8 * channel.backlog.backfill[0].size / self._rate, now)
                 channel.advance_backlog(now)
-            if head := channel.peek():
+            if head := channel.peek(spare):
                 heads[channel] = head
             else:
                 del heads[channel]

@@ -206,11 +206,11 @@ class Channel:
             window = min(window, BACKFILL_WINDOW_BYTES)
         return self._bytes_in_flight < window and self._timeouts < (QUICK_TRIES if self.bundled or self.lossy else 1)
 
-    def peek(self) -> Head | None:
-        """Return the segment to send next, if any may be sent."""
+    def peek(self, backfill: bool = True) -> Head | None:
+        """Return the segment to send next, if any may be sent. `backfill` admits waiting backfill."""
         if self.lost:
             return Head((0, self.lost[0].sent_at), self.lost[0].segment)
-        if not self.may_send():
+        if not self.may_send() or not (backfill or self.queue or self.backlog.events):
             return None
         if self.queue:
             return Head((1, 0.0), self.queue[0])
