@@ -20,6 +20,7 @@ from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.stats import compare, groups
 from roamcast.analysis.stats.confidence import estimate
 from roamcast.diagnostics import Diagnostic
+from roamcast.util.stages import default_progress
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -86,7 +87,8 @@ def analyse(
 
         reports = len(directories) <= MAX_DEFAULT_REPORTS if reports is None else reports
         warehouse = None if out is None else Warehouse(out)
-        statuses = analyse_runs(start_spark, directories, warehouse, reports=reports)
+        with default_progress():
+            statuses = analyse_runs(start_spark, directories, warehouse, reports=reports)
         for path, status in zip(directories, statuses, strict=True):
             if status.tables and (run := catalog.read_run(status.tables)):
                 sources[path] = [replace(run, path=path, report=status.report)]

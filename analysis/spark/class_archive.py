@@ -11,7 +11,7 @@ import os
 import sys
 from pathlib import Path
 
-from roamcast.analysis.spark import driver, session
+from roamcast.analysis.spark import launch, session
 
 NICENESS = 10  # the user's first command runs at the same time
 
@@ -19,7 +19,7 @@ NICENESS = 10  # the user's first command runs at the same time
 def write(file: Path) -> None:
     """Run typical jobs in a JVM that archives its classes when it exits. Raises AnalysisError."""
     partial = file.with_suffix(f".{os.getpid()}.part")  # a truncated archive would crash Java
-    spark = driver.start(archive_to=partial)
+    spark = launch.start(archive_to=partial)
     with session.running_jobs(spark):
         rows = spark.range(0, 1, numPartitions=1).mapInArrow(lambda batches: batches, "id long")
         rows.collect()
@@ -36,4 +36,4 @@ def write(file: Path) -> None:
 
 if __name__ == "__main__":
     os.nice(NICENESS)
-    write(Path(sys.argv[1]) if sys.argv[1:] else driver.CLASS_ARCHIVE)
+    write(Path(sys.argv[1]) if sys.argv[1:] else launch.CLASS_ARCHIVE)

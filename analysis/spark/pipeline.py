@@ -42,10 +42,9 @@ def analyse_runs(
     warehouse: Warehouse | None = None,
     *,
     reports: bool = False,
-    force: bool = False,
     progress: Callable[[str], None] = PROGRESS.info,
 ) -> list[RunStatus]:
-    """Analyse the runs that are new or changed, or all with `force`. Return a status for each run, in order.
+    """Analyse the runs that are new or changed. Return a status for each run, in order.
 
     Tables go to `warehouse`, or into each run directory. If `spark` is a function, it is called only if there is work.
     A damaged run does not affect the others. Raises AnalysisError if Spark itself fails; finished runs stay committed.
@@ -59,7 +58,7 @@ def analyse_runs(
             with file_errors(path):
                 run = source if isinstance(source, Run) else read(path)
                 tables = warehouse.partition(run_id(run)) if warehouse else run_tables(run)
-                if force or not tables.is_current(run) or (reports and not tables.report_path(run).is_file()):
+                if not tables.is_current(run) or (reports and not tables.report_path(run).is_file()):
                     sizes[tables] = sum(log.stat().st_size for log in run.logs)
                     pending[tables] = run
             targets.append((run, tables))

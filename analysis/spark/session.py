@@ -24,7 +24,7 @@ from pyspark.logger import PySparkLogger
 from pyspark.sql import SparkSession
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import driver, requirements
+from roamcast.analysis.spark import launch, requirements
 from roamcast.util.stages import PROGRESS
 
 CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the number of cores
@@ -59,7 +59,7 @@ def get_session(
         if master is None:
             remote = remote or os.environ.get("SPARK_REMOTE")
         requirements.check(master, remote)
-        return _connect(remote) if remote else driver.start(master, cores)
+        return _connect(remote) if remote else launch.start(master, cores)
 
 
 def is_connect(spark: SparkSession) -> bool:
@@ -69,7 +69,7 @@ def is_connect(spark: SparkSession) -> bool:
 
 def is_embedded(spark: SparkSession) -> bool:
     """Return whether tasks run on this machine."""
-    return not is_connect(spark) and spark.sparkContext.master.startswith("local")
+    return not is_connect(spark) and str(spark.sparkContext.master).startswith("local")
 
 
 def parallelism(spark: SparkSession) -> int:
@@ -108,7 +108,7 @@ def _connect(url: str) -> SparkSession:
         spark = SparkSession.builder.remote(url).create()
         spark.client.set_retry_policies([DefaultPolicy(max_retries=CONNECT_RETRIES)])
         try:
-            for key, value in driver.SQL_SETTINGS.items():
+            for key, value in launch.SQL_SETTINGS.items():
                 spark.conf.set(key, value)
         except PySparkException:  # later calls must not find this session
             spark.client.set_retry_policies([])

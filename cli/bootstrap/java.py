@@ -19,7 +19,7 @@ from roamcast.cli.bootstrap import SetupError, debian, log
 MIN_VERSION = 17
 PACKAGES = ["openjdk-17-jre-headless", "openjdk-21-jre-headless"]  # Debian 12 has the first, 13 the second
 JVMS = Path("/usr/lib/jvm")
-CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/spark/driver.py hands it to Java
+CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/spark/launch.py hands it to Java
 
 
 def ensure(link: Path) -> None:

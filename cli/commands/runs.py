@@ -63,12 +63,11 @@ class RunInfo:
     @property
     def notes(self) -> list[str]:
         """The manifest's warnings, and its reasons why the run is not valid."""
-        from roamcast.analysis.io.fingerprints import edits
         from roamcast.diagnostics import format_stored
 
         sources = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
         notes = [note for source in sources for note in _as_strings(source)]
-        return [*edits(self.manifest), *format_stored(self.manifest.get("warnings")), *notes]
+        return [*format_stored(self.manifest.get("warnings")), *notes]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

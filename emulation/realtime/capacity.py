@@ -47,7 +47,9 @@ def forecast(scenario: Scenario, movement: Movement, speed: float | None = None)
     hosts, node = len(movement), scenario.node
     beacons = 1.0 / (node.hello_interval * node.time_scale)
     nodes = sum(scenario.hosts.runs_node(host) for host in range(hosts))
-    sent = nodes * (beacons + LEADER_SHARE / node.leader_interval + EVENT_SHARE * events(scenario, hosts))
+    sent = nodes * (
+        beacons + LEADER_SHARE / (node.leader_interval * node.time_scale) + EVENT_SHARE * events(scenario, hosts)
+    )
     received = nodes * beacons * degree(scenario, movement) + (sent - nodes * beacons) * UNICAST_RECEIVERS
     slowdown = _slowdown() if speed is None else 1.0 / speed
     medium = slowdown * (sent * MEDIUM_SENT + received * MEDIUM_RECEIVED)

@@ -70,6 +70,13 @@ class Broker:
         self._world.delivered(self.local.node, event)
         return True
 
+    # ---- neighborhood: every broker is always reachable ---------------------------------------------
+    def heard_at(self, node: NodeId) -> float:
+        return self.now()
+
+    def etx(self, node: NodeId) -> float:
+        return 1.0
+
     # ---- channels ---------------------------------------------------------------------------------
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         for link in links:
@@ -155,6 +162,12 @@ class _Direct:
         tries: int = 1,
     ) -> None:
         self._world.send_directly(self._node, to, message)
+
+    def was_quiet(self) -> bool:
+        return True
+
+    def slowdown(self) -> float:
+        return 1.0
 
 
 class Overlay:

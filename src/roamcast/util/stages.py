@@ -17,3 +17,18 @@ def stage(name: str) -> Iterator[None]:
     start = time.monotonic()
     yield
     STAGES.info("%s: %.2f s", name, time.monotonic() - start)
+
+
+@contextmanager
+def default_progress() -> Iterator[None]:
+    """Print progress to stderr, unless the program has configured logging. A notebook usually has not."""
+    if PROGRESS.hasHandlers() or PROGRESS.level:
+        yield
+        return
+    PROGRESS.addHandler(handler := logging.StreamHandler())
+    PROGRESS.setLevel(logging.INFO)
+    try:
+        yield
+    finally:
+        PROGRESS.removeHandler(handler)
+        PROGRESS.setLevel(logging.NOTSET)

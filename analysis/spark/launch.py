@@ -92,7 +92,7 @@ def start(master: str | None = None, cores: int | None = None, archive_to: Path 
             raise AnalysisError(f"Spark does not start on {master or 'its master'}: {reason}") from error
     if threading.current_thread() is threading.main_thread():
         signal.signal(signal.SIGINT, sigint_handler)  # PySpark takes over Ctrl-C, but we cancel our jobs ourselves
-    if context.master.startswith("spark://"):
+    if str(context.master).startswith("spark://"):
         timer = threading.Timer(WORKER_TIMEOUT, _warn_without_executors, [context])
         timer.daemon = True
         timer.start()
