@@ -49,7 +49,7 @@ from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
 HEARD_GRACE, BUNDLED_GRACE = 0.5, 8.0  # s beyond `channel_give_up` for a peer that is still heard
-MAX_BROADCAST_PENALTY = 2  # the ratio of the rates up to which bundles pay on a busy channel
+MAX_BROADCAST_PENALTY = 1.5  # the ratio of the rates up to which bundles pay on a busy channel
 LOSSY_ETX = 1.2
 LONG_QUEUE_BYTES = 2048
 SHORT_QUEUE = 128  # segments

@@ -23,6 +23,7 @@ from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import AnyEvent, id_of, size_of
 
 MAX_OFFERED_EVENTS, MAX_OFFERED_BYTES = 32, 16384  # in one offer; the bytes are those of the events
+OFFER_TIMEOUT = 30.0  # s; an unanswered offer must not block the link forever
 
 
 class CachedEvent:
@@ -94,11 +95,12 @@ class RecentEvents:
 class _Transfer:
     """The backfill in progress on one link."""
 
-    __slots__ = ("offered", "waiting")
+    __slots__ = ("offered", "offered_at", "waiting")
 
     def __init__(self) -> None:
         self.waiting: deque[CachedEvent] = deque()  # oldest first
         self.offered: list[CachedEvent] = []  # in the unanswered offer
+        self.offered_at = 0.0  # s
 
 
 class Backfill:
@@ -126,7 +128,9 @@ class Backfill:
         transfer = self._links.setdefault(link, _Transfer())
         transfer.waiting.extend(self._recent.missed(link, filters, since))
         self._recent.expire(self._env.now())
-        if not any(entry.cached for entry in transfer.offered):  # an unanswered offer must not block the link forever
+        self._drop_evicted(link, transfer)
+        # A request does not name its offer, so only one offer may be open.
+        if not transfer.offered or self._env.now() - transfer.offered_at > OFFER_TIMEOUT:
             self._offer(link, transfer)
 
     def request_received(self, link: LinkId, message: wire.BackfillRequest) -> None:
@@ -138,6 +142,7 @@ class Backfill:
         self._record(link, wanted, 0)
         for entry in wanted:
             self._forward(entry.event, None, [link], entry.published_at)
+        self._drop_evicted(link, transfer)
         self._offer(link, transfer)
 
     def is_pending(self, link: LinkId) -> bool:
@@ -150,17 +155,20 @@ class Backfill:
         if (transfer := self._links.pop(link, None)) is not None:
             self._record(link, [], len(transfer.offered) + len(transfer.waiting))
 
-    def _offer(self, link: LinkId, transfer: _Transfer) -> None:
+    def _drop_evicted(self, link: LinkId, transfer: _Transfer) -> None:
         waiting = deque(entry for entry in transfer.waiting if entry.cached)
         self._record(link, [], len(transfer.waiting) - len(waiting))
+        transfer.waiting = waiting
+
+    def _offer(self, link: LinkId, transfer: _Transfer) -> None:
         batch: list[CachedEvent] = []
-        size = 0
+        waiting, size = transfer.waiting, 0
         while waiting and len(batch) < MAX_OFFERED_EVENTS:
             size += waiting[0].size
             if batch and size > MAX_OFFERED_BYTES:
                 break
             batch.append(waiting.popleft())
-        transfer.waiting, transfer.offered = waiting, batch
+        transfer.offered, transfer.offered_at = batch, self._env.now()
         if batch:
             self._channels.send([link], wire.BackfillOffer(tuple(entry.event[:4] for entry in batch)))
 

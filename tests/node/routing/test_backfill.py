@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from roamcast.node import capacity, wire
@@ -203,6 +205,17 @@ def test_events_evicted_while_waiting_are_recorded():
     core.env.time += 60.0
     until(world, lambda world: False)
     assert batches(core) == [(32, 0), (32, 0), (0, 36)], "the second batch had been offered"
+
+
+@pytest.mark.parametrize(("delay", "offers"), [(11.0, 1), (backfill.OFFER_TIMEOUT + 1, 2)])
+def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
+    env, sent = Env([]), []
+    cache = RecentEvents(10.0, RateLimiter(env))
+    sender = backfill.Backfill(env, SimpleNamespace(send=lambda _, offer: sent.append(offer)), cache, None)
+    for number, env.time in enumerate([0.0, delay]):  # the first event leaves the cache
+        cache.add(event(number), env.time, env.time, None, ())
+        sender.start(LINK, [ALL], 0.0)
+    assert len(sent) == offers
 
 
 def test_a_closed_links_events_are_recorded_and_use_the_next_link():
