@@ -8,7 +8,8 @@ from typing import Any
 from roamcast.node.schema import config, secret
 
 ConfigWarning = tuple[str, str]  # key, message
-MIN_BITS_PER_BEACON = 50_000  # that the radio can send in one beacon interval
+MIN_BITS_PER_BEACON = 20_000  # that the radio can send in one beacon interval
+USUAL_BITS_PER_BEACON = 500_000
 MIN_TRIES = 3  # of a message before its link is given up, as in node/link/channel.py
 
 
@@ -34,7 +35,7 @@ def _links(values: Mapping[str, Any]) -> Iterator[ConfigWarning]:
         yield (
             "time_scale",
             f"{values['time_scale']:g}, but at {rate:g} bit/s beacons and retries would fill the "
-            f"channel; use about {MIN_BITS_PER_BEACON * 10 / values['hello_interval'] / rate:.0f}",
+            f"channel; use about {USUAL_BITS_PER_BEACON / values['hello_interval'] / rate:.0f}",
         )
     if values["ack_delay"] >= values["rto_max"]:
         yield (
