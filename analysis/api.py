@@ -268,7 +268,7 @@ class Results:
         from roamcast.analysis.report.comparison import ComparisonReport
 
         if isinstance(by, Results):
-            by, other = (), by
+            return self.compare(other=by)
         if other is None:
             if self.failed and not groups.factors(self.runs):  # the other setting is probably among the failed runs
                 raise AnalysisError(self.failed[0])

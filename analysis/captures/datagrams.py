@@ -18,7 +18,8 @@ from roamcast.node.schema import canonical
 
 HEADER = schema.header()
 PORT = HEADER.port
-VERSIONS = (5, 6, HEADER.version)  # of older ones, only messages that have since changed or gone count as malformed
+VERSIONS = (5, 6, HEADER.version)  # message types that have since been removed count as malformed
+_LAST_FIELD_SINCE = {"ACK": 7, "RREP": 7, "OFFER": 7}  # the version that appended the field
 _HEADER_FIELDS = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags
@@ -82,7 +83,7 @@ def decode_datagram(payload: bytes, with_fields: bool = True) -> Datagram | None
         raise Malformed(f"oversize: {len(payload)} bytes")
     if len(payload) < _LAYOUT.size + 1 + tag:
         raise Malformed("short: no room for the tag")
-    messages = _messages(payload[_LAYOUT.size : len(payload) - tag], len(payload), with_fields)
+    messages = _messages(payload[_LAYOUT.size : len(payload) - tag], len(payload), header["version"], with_fields)
     return Datagram(header["sender"], header["epoch"], header["counter"], bool(tag), len(payload), messages)
 
 
@@ -91,7 +92,7 @@ def claimed_sender(payload: bytes) -> int | None:
     return _LAYOUT.unpack_from(payload)[_HEADER_FIELDS.index("sender")] if len(payload) >= _LAYOUT.size else None
 
 
-def _messages(body: bytes, size: int, with_fields: bool) -> list[Message]:
+def _messages(body: bytes, size: int, version: int, with_fields: bool) -> list[Message]:
     try:
         values = canonical.loads(body, HEADER.max_depth)
     except canonical.NotCbor:
@@ -102,13 +103,13 @@ def _messages(body: bytes, size: int, with_fields: bool) -> list[Message]:
         raise Malformed("message: none in the datagram")
     lengths = [len(cbor2.dumps(value)) for value in values[1:]]
     return [
-        _message(value, length, with_fields)
+        _message(value, length, version, with_fields)
         for value, length in zip(values, [size - sum(lengths), *lengths], strict=True)
     ]
 
 
-def _message(value: Any, size: int, with_fields: bool) -> Message:
-    spec, fields = _validate(value)
+def _message(value: Any, size: int, version: int, with_fields: bool) -> Message:
+    spec, fields = _validate(value, version)
     to, inner, envelope = _recipients(spec, fields), fields, None
     while (
         (index := _nested_field(spec.name)) is not None
@@ -116,15 +117,17 @@ def _message(value: Any, size: int, with_fields: bool) -> Message:
         and spec.name != _NOT_AN_ENVELOPE
     ):
         envelope = envelope or spec.name
-        spec, inner = _validate(inner[index])
+        spec, inner = _validate(inner[index], version)
     as_json = _to_json(dict(zip(_field_names(spec.name), inner))) if with_fields else None
-    return Message(spec.name, envelope, size, to, _event(spec, inner), as_json)
+    return Message(spec.name, envelope, size, to, _event(spec, inner, version), as_json)
 
 
-def _validate(value: Any) -> tuple[schema.MessageSchema, list[Any]]:
+def _validate(value: Any, version: int) -> tuple[schema.MessageSchema, list[Any]]:
     if not isinstance(value, list) or not value or type(value[0]) is not int or value[0] not in _codes():
         raise Malformed("message: not in the schema")
     spec, checks = _codes()[value[0]]
+    if version < _LAST_FIELD_SINCE.get(spec.name, 0):
+        checks = checks[:-1]
     if len(value) != len(checks) + 1 and not (spec.may_end_early and len(value) == len(checks)):
         raise Malformed(f"message: {spec.name} has {len(checks)} fields, found {len(value) - 1}")
     fields = value[1:]
@@ -164,13 +167,13 @@ def _recipients(spec: schema.MessageSchema, fields: list[Any]) -> list[Recipient
     return []
 
 
-def _event(spec: schema.MessageSchema, fields: list[Any]) -> str | None:
+def _event(spec: schema.MessageSchema, fields: list[Any], version: int) -> str | None:
     """Return the id of the event that a message is or holds."""
     names = _field_names(spec.name)
     if all(name in names for name in (*_EVENT_ID, "published")):
         return ".".join(str(fields[names.index(name)]) for name in _EVENT_ID)
     index = _nested_field(spec.name)
-    return None if index is None else _event(*_validate(fields[index]))
+    return None if index is None else _event(*_validate(fields[index], version), version)
 
 
 _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False, default=bytes.hex).encode

@@ -71,3 +71,10 @@ def test_a_keyed_datagram_is_read(to):
     actual = datagrams.decode_datagram(payload)
     assert actual[:4] == (17, 3, 12, True) and [item.type for item in actual.messages] == ["CHALLENGE", "REPLY"]
     assert sum(item.bytes for item in actual.messages) == len(payload)
+
+
+def test_an_ack_of_version_6_has_no_delay():
+    recorded = bytes.fromhex("5263060000000008000000010000000c818504011a78b8b5370200")
+    assert [message.type for message in datagrams.decode_datagram(recorded).messages] == ["ACK"]
+    with pytest.raises(datagrams.Malformed, match="ACK has 5 fields"):
+        datagrams.decode_datagram(recorded[:2] + b"\7" + recorded[3:])
