@@ -131,7 +131,7 @@ def airtime(transmissions: DataFrame) -> DataFrame:
         ["run_id", "coalesce(message.type, foreign_kind) AS type"],
         messages="sum(attempts)",
         bytes="sum(coalesce(attempts * message.bytes, frame_bytes))",
-        airtime="sum(airtime * coalesce(message.bytes / bytes, 1))",
+        airtime="round(sum(airtime * coalesce(message.bytes / bytes, 1)), 9)",  # the order of summation varies
     )
     families = ", ".join(f"'{spec.name}', '{spec.family}'" for spec in wire_schema.messages().values())
     family = f"try_element_at(map({families}), type) AS family"

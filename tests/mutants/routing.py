@@ -167,8 +167,8 @@ _BY_FILE = {
         ),
         (
             "only one batch is sent",
-            "published_at)\n        self._offer(link, transfer)",
-            "published_at)",
+            "transfer)\n        self._offer(link, transfer)",
+            "transfer)",
         ),
         ("evicted events leave no record", "if batch or dropped:", "if batch:"),
         (

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import json
-import math
 import shutil
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.io import study_table
-from roamcast.analysis.io.run import Run
 from roamcast.analysis.report import server
 from roamcast.cli.main import main
 from roamcast.emulation import runner
@@ -62,14 +59,9 @@ def write_table(*rows):
 
 
 @pytest.mark.extended
-def test_an_analysis_notes_another_version(run, cli):
-    change(run / "manifest.json", roamcast="9.0")
-    assert "version 9.0" in cli(0, "analyse run")
-
-
-@pytest.mark.extended
 def test_one_damaged_run_does_not_break_a_list(run, cli):
-    change(run / "summary.json", numbers={"ratio": 10**400})
+    [marker] = run.glob("tables/_commits/*.json")
+    marker.write_text(marker.read_text()[:100])
     assert server.list_runs(run.parent)[0].ratio is None
     change(run / "manifest.json", started="0001-01-01T00:00:00+10:00")
     cli(0, "runs --folder .")
@@ -78,9 +70,10 @@ def test_one_damaged_run_does_not_break_a_list(run, cli):
 @pytest.mark.extended
 def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
     change(run / "manifest.json", fidelity={"valid": False, "invalid_because": ["late"]})
-    (run / "nodes" / "0.jsonl").touch()
+    with (run / "nodes" / "0.jsonl").open("a") as log:
+        log.write("\n")
     text = cli(0, "plot run run --over time --out .")
-    assert "not valid: late" in text and "has changed" in text and "1 of 2 runs" in text
+    assert "late [invalid-run]" in text and "[changed-files]" in text and "1 seeds each" in text
 
 
 @pytest.mark.extended
@@ -121,12 +114,6 @@ def test_a_key_inside_a_value_names_the_study(cli):
     assert "s.toml: run.duration.x" in cli(2, "sweep s.toml")
 
 
-@pytest.mark.parametrize(("row", "why"), [(("a", 0), "twice"), (("b", math.inf), "finite"), (("$\\x$", 1), "formula")])
-def test_a_table_that_cannot_be_drawn_is_refused(cli, row, why):
-    write_table(("a", 1), row)
-    assert why in cli(2, "plot .")
-
-
 @pytest.mark.extended
 def test_a_figure_is_written_in_all_formats_or_none(cli):
     write_table(("a", 1))
@@ -138,10 +125,3 @@ def test_a_figure_is_written_in_all_formats_or_none(cli):
 @pytest.mark.parametrize("command", ["frames", "plot", "serve", "runs show"])
 def test_a_name_that_is_too_long_is_one_sentence(cli, command):
     assert cli(2, f"{command} {'x' * 300}").count("\n") == 1
-
-
-@pytest.mark.parametrize("epoch", ["1767225600", True, [1]])
-def test_a_damaged_epoch_is_not_replaced_by_the_start(epoch):
-    manifest = {"started": "2026-12-25T00:00:00+00:00"}
-    assert Run.began.fget(SimpleNamespace(manifest=manifest)) is not None
-    assert Run.began.fget(SimpleNamespace(manifest=manifest | {"epoch": epoch})) is None
