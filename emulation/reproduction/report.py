@@ -17,7 +17,7 @@ from roamcast.emulation.studies.engine import Params
 from roamcast.util.atomic_write import write_atomic
 
 _TEMPLATES = Path(__file__).resolve().parent / "templates"
-_STYLE = Path(analysis.__file__).resolve().parent / "templates" / "report.css"  # shared with run reports
+_STYLE = Path(analysis.__file__).resolve().parent / "report/templates/report.css"  # shared with run reports
 MEMORIES = {
     "none": "subscriptions sent to neighbors are not remembered, as in the paper's figures",
     "told": "subscriptions sent to neighbors are remembered, and only differences are sent",
