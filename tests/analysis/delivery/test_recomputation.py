@@ -93,6 +93,10 @@ class Oracle:
             if i < j
         }
         self.ends = {(link, i, j): self.until_stop(i, own) for (link, i, j), own in ends.items()}
+        for (link, i, j), [(up, down)] in dict(self.ends).items():
+            # Routes lead through a stopped host until its neighbor notices.
+            if any(down == stopped for _, stopped in self.alive[i]) and (link, j, i) in self.ends:
+                self.ends[link, i, j] = [(up, max(down, self.ends[link, j, i][0][1]))]
         self.gone = {(link, i): own[0][1] for (link, i, _), own in self.ends.items()}  # when an end held it no more
         self.closed = {(record["node"], record["link"]): record["t"] for record in reversed(records["link_lost"])}
         self.by_event = defaultdict(lambda: defaultdict(list))

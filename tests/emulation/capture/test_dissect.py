@@ -173,8 +173,8 @@ def test_a_frame_that_was_snapped_or_garbled_says_so(tmp_path):
     [line] = dissect_lines(tmp_path / "snapped")
     assert f"only 50 of {len(whole)} bytes were captured" in line
     (tmp_path / "odd").write_bytes(file_header(ETHERNET) + struct.pack("<IIII", 1, 0, len(whole), 20) + whole)
-    [line] = dissect_lines(tmp_path / "odd")
-    assert f"says that {len(whole)} bytes of 20 were kept" in line
+    with pytest.raises(ValueError, match="damaged here"):
+        list(dissect_lines(tmp_path / "odd"))
 
 
 def test_a_capture_without_a_frame_is_reported(tmp_path):
