@@ -125,6 +125,8 @@ def sweep(
         with locked_folder(out, "study", study.name, "table") as folder:
             for name in names:
                 check_destination(out / name)
+            if (out / "tables").is_symlink():
+                check_destination(out / "tables")
             return _Sweep(study, out, folder, progress, keep, (jobs, master, remote, spark)).outcome()
     except OSError as error:
         raise AnalysisError(

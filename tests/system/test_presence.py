@@ -99,4 +99,4 @@ class TestInNamespaces:
         assert all(t >= due - 0.01 for t, due in zip(times(path, 1, "node_started", "node_stopped"), (1, 2, 3)))
         assert len(set((path / "programs" / "1.log").read_text().split())) == 2
         assert not (path / "programs" / "3.log").exists()
-        assert runs.manifest(path)["fidelity"]["valid"] and not analysed.read(path).silent
+        assert runs.manifest(path)["fidelity"]["valid"] and not analysed.read(path).missing_hosts
