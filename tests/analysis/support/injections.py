@@ -131,7 +131,7 @@ def seeking(times: int) -> Table:
         FORK,
         (burst(t + 1.05, t + 1.2) for t in injection_times(times)),
         [1, 2, 3],
-        flips(times, 0.4),
+        flips(times, 0.8),
         node={"replay_window": 0, "request_attempts": 6},
     )
 
