@@ -13,7 +13,9 @@ from roamcast.cli.errors import UserError
 MODULES = {
     "connect": ("grpc", "grpc_status", "zstandard"),
     "notebook": ("jupyterlab", "ipykernel"),
-    "test-extended": ("grpc", "jupyterlab", "nbclient", "moto", "flask_cors"),
+    "mqtt": ("paho",),
+    "middleware": ("paho", "zenoh"),
+    "test-extended": ("grpc", "jupyterlab", "nbclient", "moto", "flask_cors", "paho", "zenoh"),
 }
 
 
