@@ -53,6 +53,7 @@ from roamcast.node.routing.overhearing import Overhearing
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema.config import enabled_features
 from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
@@ -112,8 +113,10 @@ class Broker:
         interceptor = Interceptor(self.links) if "exchanges" in self._features else None
         self.tree = TREES[config.tree](overlay.Context(endpoint, self.neighbors, self.relay, self.links, self))
         self.recovery = self._create_recovery(table, seen)
-        self.routing = self._create_routing(table, seen, interceptor)
-        self.neighbors.piggyback = self.routing.beacon_messages
+        ctx = self._routing_context(table, seen, interceptor)
+        self.routing = self._create_routing(ctx)
+        # Without a tree, this is a null object that never gets a link.
+        self.tree_routing = self.routing if isinstance(self.routing, TreeStrategy) else TreeStrategy(ctx)
         self.exchange = self._create_exchange(interceptor)
         self.reconciler = self._create_reconciler()
         self.optimizer = self._create_optimizer()
@@ -121,7 +124,7 @@ class Broker:
 
         # Clients
         router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
-        advertiser = self.routing if config.advertisements == "on" else None
+        advertiser = self.tree_routing if config.advertisements == "on" else None
         self.clients = LocalClients(endpoint, router, advertiser, self.signatures)
         self.sessions = Sessions(endpoint, self.neighbors, self.links, router, self.tree, self.signatures)
         self.overhearing = self._create_overhearing(seen)
@@ -136,13 +139,16 @@ class Broker:
         ctx = recovery.Context(self.endpoint, self.links, self.source_router, table, seen, self, self._tree_links)
         return RECOVERIES[self.config.recovery](ctx)
 
-    def _create_routing(self, table: SubscriptionTable, seen: SeenEvents, interceptor: Interceptor | None) -> Strategy:
+    def _routing_context(self, table: SubscriptionTable, seen: SeenEvents, interceptor: Interceptor | None) -> Context:
         config = self.config
         # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
         may_wait = config.strategy == "subscription" and config.reconcile != "path" and interceptor is None
-        ctx = Context(self.endpoint, interceptor or self.links, self.tree, self, table, seen, self.recovery)._replace(
+        return Context(self.endpoint, interceptor or self.links, self.tree, self, table, seen, self.recovery)._replace(
             neighbors=self.neighbors, has_room=self.links.accepts_control, announcements_may_wait=may_wait
         )
+
+    def _create_routing(self, ctx: Context) -> Strategy:
+        config = self.config
         if config.strategy == "subscription" and config.advertisements == "on":
             return AdvertisedForwarding(ctx)
         return STRATEGIES[config.strategy](ctx)
@@ -155,7 +161,7 @@ class Broker:
         return Exchange(exchange.Context(self.endpoint, self.links, interceptor, tree, routing, routing.table, self))
 
     def _create_reconciler(self) -> Reconciler:
-        common, routing = (self.endpoint, self.links, self.source_router), self.routing
+        common, routing = (self.endpoint, self.links, self.source_router), self.tree_routing
         if "tables" in self._features and isinstance(routing, SubscriptionForwarding):
             return RECONCILERS[self.config.reconcile](reconcile.Context(*common, routing, routing.table))
         return Strawman(reconcile.Context(*common, routing, routing.table))  # only adds and removes links
@@ -163,7 +169,7 @@ class Broker:
     def _create_optimizer(self) -> Optimizer | None:
         if self.exchange is None or self.config.optimize == "none":
             return None
-        costs, routing = RadioCosts(self.endpoint, self.neighbors, self.qualities), self.routing
+        costs, routing = RadioCosts(self.endpoint, self.neighbors, self.qualities), self.tree_routing
         ctx = optimize.Context(self.endpoint, self.links, routing.links, self.exchange, costs, routing.table)
         return OPTIMIZERS[self.config.optimize](ctx)
 
@@ -187,7 +193,7 @@ class Broker:
         return overhearing
 
     def _register_handlers(self) -> None:
-        """Merge the components' handler tables. Each component defines only the tables that it needs."""
+        """Merge the components' handler tables and neighbor hooks. Each component defines only those that it needs."""
         components: list[object] = [self.neighbors, self.links, self.relay, self.source_router, self.settings_check]
         components += [self.routing, self.tree, self.reconciler, self.sessions]
         components += [self.recovery, self.optimizer, self.make_before_break]
@@ -195,6 +201,11 @@ class Broker:
         def merged(table: str) -> dict[type[wire.Message], Any]:
             return dict(entry for component in components for entry in getattr(component, table, {}).items())
 
+        def hooks(name: str) -> list[Any]:
+            return [getattr(component, name) for component in components if hasattr(component, name)]
+
+        self._neighbor_up_hooks, self._neighbor_down_hooks = hooks("neighbor_up"), hooks("neighbor_down")
+        self.neighbors.beacon_extensions = hooks("beacon_messages")
         self.relay.start(merged("relay_handlers"), self._unhandled)
         self.hop_handlers: HopHandlers = merged("hop_handlers")
         self.link_handlers: LinkHandlers = self.settings_check.wrap_handlers(merged("link_handlers"))
@@ -333,11 +344,13 @@ class Broker:
 
     # ---- NeighborListener ------------------------------------------------------------------------------------------
     def neighbor_up(self, peer: Peer) -> None:
-        self.tree.neighbor_up(peer)
+        for hook in self._neighbor_up_hooks:
+            hook(peer)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        self.relay.neighbor_down(peer.node)
-        self.tree.neighbor_down(peer, reason)
+        self.relay.abandon(peer.node)
+        for hook in self._neighbor_down_hooks:
+            hook(peer, reason)
 
     def suspected(self, peer: Peer, tries: int) -> None:
         self.tree.suspected(peer, tries)
@@ -347,7 +360,7 @@ class Broker:
         self.routing.hello_received(peer.node, hello)
         self.settings_check.hello_received(peer.node, hello)
         if self.config.digest:
-            self.routing.digests_received(peer.node, hello.digests)
+            self.tree_routing.digests_received(peer.node, hello.digests)
 
     def tree_neighbors(self) -> list[NodeId]:
         return [link.other_end(self.local.node) for link in self.routing.links]
@@ -356,7 +369,7 @@ class Broker:
         return self.tree.status()
 
     def digests(self) -> list[Digest]:
-        return self.routing.digests() if self.config.digest else []
+        return self.tree_routing.digests() if self.config.digest else []
 
     # ---- LinkListener and SourceRouteListener ----------------------------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
@@ -409,7 +422,7 @@ class Broker:
         ids = {"rid": str(reconfiguration_id), "lost": str(lost), "new": str(new)}
         self.env.record("link_replaced", **ids, path=None if path is None else list(path), role=role)
         if role in reconcile.NEW_ENDS:
-            self.routing.note_repair(new)
+            self.tree_routing.note_repair(new)
         self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
 
     def abandoned(self, reconfiguration_id: LinkId) -> None:
@@ -418,7 +431,7 @@ class Broker:
 
     def tree_changed(self) -> None:
         self.settings_check.path_observed(self.tree.status().depth)
-        self.routing.tree_changed()
+        self.tree_routing.tree_changed()
 
     def retired(self, link: LinkId) -> None:
         self._record_link("link_lost", link, reason="exchanged")

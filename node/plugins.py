@@ -15,6 +15,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema.config import keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError
 from roamcast.node.types import NodeId
@@ -43,15 +44,17 @@ def check(config: NodeConfig) -> None:
 
 def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
     cls, interface = plugin.value, _INTERFACES[key]
+    if issubclass(cls, TreeStrategy):
+        interface = TreeStrategy
     needs_base = {"tables", "exchangeable"}.intersection(keys()[key].choices[plugin.name].supplies)
     if needs_base and not issubclass(cls, SubscriptionForwarding):
         yield f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionForwarding'
-    for name, required in vars(interface).items():
+    for name, required in inspect.getmembers(interface):
         if name.startswith("_") or not inspect.isfunction(required):
             continue
         method = getattr(cls, name, None)
         expected = f"expected {name}({_parameters(required)}), as in {interface.__module__}.{interface.__name__}"
-        if not callable(method) or method is Strategy.next_hops:  # abstract
+        if not callable(method) or method is TreeStrategy.next_hops:  # abstract
             yield f"{cls.__name__} does not define {name}; {expected}"
             continue
         try:

@@ -260,7 +260,7 @@ class _Connection:
         broker = self._broker
         if isinstance(broker, Device):
             raise ClientError("this host is a roaming client, which cannot settle; subscribe without it")
-        routing = broker.routing
+        routing = broker.tree_routing
         targets: dict[LinkId, int] = {}
         settled = False
         with trio.move_on_after(within):

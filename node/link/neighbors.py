@@ -8,7 +8,7 @@ arrived and the latest one lists us. It goes down when it falls silent (neighbor
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
@@ -34,6 +34,7 @@ MAX_ETX = 16.0
 ENTRY_LIFETIME = 600.0  # s of silence
 MAX_UNDECODED = 16  # consecutive undecodable beacons after which they count as not listing us
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
+MIN_HEARD = 32  # list entries that extensions cannot displace
 HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entry of each list
 FIXED_BYTES = 45  # upper bound for the other fields of HELLO and MISSED
 
@@ -68,7 +69,7 @@ class Neighbors:
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.two_way: dict[NodeId, Peer] = {}
-        self.piggyback: Callable[[], tuple[wire.Message, ...]] = tuple  # returns further messages for a beacon
+        self.beacon_extensions: list[Callable[[], Iterable[wire.Message]]] = []  # return messages for each beacon
         self.hop_handlers: HopHandlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
@@ -188,7 +189,7 @@ class Neighbors:
         missed, self._missed = tuple(self._missed), {}
         digests = tuple(self._listener.digests()[:MAX_DIGESTS])
         free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(missed)
-        extra = self.piggyback()
+        extra = self._extension_messages(free_bytes - MIN_HEARD * HEARD_BYTES)
         free_bytes -= sum(map(wire.encoded_size, extra))
         heard = [
             entry.peer
@@ -207,6 +208,18 @@ class Neighbors:
             digests=digests,
         )
         self._endpoint.broadcast(self._encoder.encode(hello), *([wire.Missed(missed)] if missed else []), *extra)
+
+    def _extension_messages(self, free_bytes: int) -> list[wire.Message]:
+        """Return the other components' messages that fit this beacon, and broadcast the rest separately."""
+        fitting = []
+        for extension in self.beacon_extensions:
+            for message in extension():
+                if (size := wire.encoded_size(message)) <= free_bytes:
+                    fitting.append(message)
+                    free_bytes -= size
+                else:
+                    self._endpoint.broadcast(message)
+        return fitting
 
     def _next_listed(self, heard: list[Peer], limit: int) -> HeardList:
         """Return up to `limit` of the peers, round robin. A queue keeps this fair while neighbors come and go."""

@@ -102,7 +102,7 @@ class Relay:
         """Return whether a message to this neighbor awaits its acknowledgement."""
         return any(sent.destination == neighbor for sent in self._in_flight.values())
 
-    def neighbor_down(self, neighbor: NodeId) -> None:
+    def abandon(self, neighbor: NodeId) -> None:
         """Fail all messages in flight to this neighbor."""
         for sent in [sent for sent in self._in_flight.values() if sent.destination == neighbor]:
             self._fail(sent)

@@ -7,11 +7,11 @@ filters only, so a tree that changes leaves nothing to reconcile.
 
 from __future__ import annotations
 
-from roamcast.node.routing.strategy import Strategy
+from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent
 
 
-class EventForwarding(Strategy):
+class EventForwarding(TreeStrategy):
     def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         return list(self.links), self.table.match(event.attributes)[1]

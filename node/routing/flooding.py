@@ -10,7 +10,7 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy
 from roamcast.node.schema.record_values import FLOOD_RATE
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.wire.events import AnyEvent, EventVersion, id_of, record_fields, version_of
@@ -35,11 +35,7 @@ class Flooding(Strategy):
         self._limiter.configure(FLOOD_RATE, Limit(total=rebroadcast_rate(rate) if rate else None))
         self._recent_events: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
         self.needs_beacons = ctx.endpoint.config.flood_beacons
-        self.link_handlers = {}
         self.hop_handlers = {wire.Flood: self._flood_received}
-
-    def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        return [], self.table.match(event.attributes)[1]
 
     def publish(self, event: AnyEvent) -> None:
         message = wire.Flood(event._replace(hop_count=event.hop_count + 1))
@@ -47,7 +43,8 @@ class Flooding(Strategy):
             self._limiter.limit_reached(TOO_LARGE, MAX_EVENT_BYTES, f"{size} bytes", event=str(id_of(event)))
         else:
             self._endpoint.broadcast(message)
-        super().publish(event)
+        if self._accept_publication(event):
+            self._deliver_locally(event)
 
     def _flood_received(self, sender: Peer, message: wire.Flood) -> None:
         event = message.event
@@ -61,7 +58,7 @@ class Flooding(Strategy):
             if self._seen.is_outside_window(*event[:3]):
                 self._env.record("duplicate", **record_fields(event), link=None)
             return
-        self._route(event, None)
+        self._deliver_locally(event)
         self._first_copy(sender.node, event)
 
     def _first_copy(self, sender: NodeId, event: wire.Event) -> None:

@@ -9,7 +9,8 @@ from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
 from roamcast.node.routing.announced import WILDCARD
 from roamcast.node.routing.backfill import Backfill, RecentEvents
-from roamcast.node.routing.strategy import Context, Strategy
+from roamcast.node.routing.strategy import Context
+from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import SeenSet
 
@@ -20,7 +21,7 @@ SINCE_UNIT = 0.01  # s, the unit of `since` in messages
 MAX_SINCE = 65535
 
 
-class PropagatingStrategy(Strategy):
+class PropagatingStrategy(TreeStrategy):
     """Caches events for `window` seconds, and computes how far back a link needs them. 0 turns backfill off."""
 
     def __init__(self, ctx: Context, window: float) -> None:

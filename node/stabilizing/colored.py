@@ -18,9 +18,10 @@ from roamcast.node.filters import Filter
 from roamcast.node.interfaces import COLORS, ColoredOverlay, LocalNode
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
-from roamcast.node.routing.strategy import Context, Strategy
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, record_fields, size_of
 
@@ -93,7 +94,7 @@ class EventAdapter(ChannelAdapter):
         self._channels.send(links, wire.InColor(self.color, message))
 
 
-class ColoredRouting(Strategy):
+class ColoredRouting(TreeStrategy):
     """Needs the colored tree. The broker must call `refresh` once per refresh period."""
 
     def __init__(self, ctx: Context) -> None:

@@ -179,7 +179,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
             "near.py: near: Near.next_hops takes (event); expected next_hops(event, in_link)",
         ),
         (
-            ("SubscriptionForwarding)", "Strategy)"),
+            ("SubscriptionForwarding)", "TreeStrategy)"),
             "near.py",
             'near.py: near: Near supplies "tables", so it must derive from SubscriptionForwarding',
         ),
@@ -213,7 +213,7 @@ def test_a_faulty_plugin_gives_a_one_line_error(folder, change, file, expected):
     if change is not None:
         text = (folder / file).read_text()
         assert text.count(change[0]) == 1 or "Forwarding" in change[0]
-        head = "from roamcast.node.routing.strategy import Strategy\n" if "Strategy" in change[1] else ""
+        head = "from roamcast.node.routing.tree_strategy import TreeStrategy\n" if "Strategy" in change[1] else ""
         (folder / file).write_text(head + text.replace(change[0], change[1]))
     assert expected in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))
 

@@ -81,7 +81,7 @@ _BY_FILE = {
             "filters = self.deferred.get(lost, {})",
         ),
     ],
-    "routing/strategy": [
+    "routing/tree_strategy": [
         ("an event returns over its link", "if in_link in links:", "if False:"),
         (
             "a resent publication is routed twice",

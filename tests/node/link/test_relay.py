@@ -144,7 +144,7 @@ def test_neighbor_down_fails_its_messages(endpoint):
     failures = []
     relay.send(1, LEAVE, lambda: failures.append(1))
     relay.send(2, LEAVE, lambda: failures.append(2))
-    relay.neighbor_down(1)
+    relay.abandon(1)
     assert failures == []
     endpoint.run_timers()
     assert failures == [1]

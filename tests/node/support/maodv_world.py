@@ -167,7 +167,7 @@ class Core:
     def forget(self, node, reason):
         entry = self.heard.pop(node)
         if self.neighbors.pop(node, None) is not None:
-            self.relay.neighbor_down(node)
+            self.relay.abandon(node)
             self.tree.neighbor_down(entry[0], reason)
 
     def received(self, sender, messages):
