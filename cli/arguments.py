@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import math
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from pathlib import Path
@@ -23,6 +24,7 @@ class Parser(argparse.ArgumentParser):
         super().__init__(prog, description=description, allow_abbrev=False, **options)
         self.register("type", float, _finite)
         self.register("type", Path, _path)
+        self._negative_number_matcher = re.compile(r"-\.?\d")  # so that `--position -5,3` is not read as two options
 
     def error(self, message: str) -> NoReturn:
         raise UserError(f"{message.removeprefix('argument ')} (see `{self.prog} --help`)")
@@ -112,3 +114,11 @@ def _path(text: str) -> Path:
     if not text:  # an unset shell variable, which Path would read as the current folder
         raise ValueError(text)
     return Path(text)
+
+
+def numbers(text: str) -> list[float]:
+    """Parse comma-separated numbers, as the `type` of an option."""
+    try:
+        return [float(part) for part in text.strip("[]").split(",")]
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"found {text!r}; expected numbers with commas between them") from None

@@ -39,6 +39,7 @@ from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.local_clients import Deliver, LocalClients
+from roamcast.node.location.geometry import Position
 from roamcast.node.optimize import Optimizer
 from roamcast.node.optimize.radio_costs import RadioCosts
 from roamcast.node.optimize.tap import Tap
@@ -297,6 +298,10 @@ class Broker:
             self._link_hooks.append(self._injector.intercept)
             self._new_link_callbacks.append(self._injector.link_gained)
         self._injector.inject(injection)
+
+    def set_position(self, position: Position) -> None:
+        """Tell the node where it is. The position holds until the next call."""
+        self.clients.locator.update(position)
 
     def rekey(self, keys: Keyring) -> None:
         """Replace the group keys; see `Endpoint.rekey`."""

@@ -23,6 +23,7 @@ from roamcast.node.filters import (
     why_unsatisfiable,
 )
 from roamcast.node.interfaces import PUBLISHERS, Advertiser, FilterObserver, LocalNode, Router
+from roamcast.node.location.locator import Locator
 from roamcast.node.types import DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import id_of, record_fields
 
@@ -60,6 +61,7 @@ class LocalClients:
         self._time_scale = endpoint.config.time_scale
         self._must_advertise = advertiser is not None
         self.advertising = LocalAdvertisements(endpoint, advertiser)
+        self.locator = Locator(endpoint.env)
         self._callbacks: dict[str, tuple[Deliver, Deliver]] = {}  # for timely events and for late ones
         self._filters: dict[str, dict[bytes, Filter]] = {}
         self._subscribed_at: dict[tuple[str, bytes], float] = {}  # s, by client and filter hash
@@ -177,6 +179,7 @@ class LocalClients:
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         """Publish an event and return its id."""
         self._subscriptions_of(client)
+        attributes = self.locator.stamp(attributes)
         check_attributes(attributes)
         checked = cast(Attributes, dict(attributes))  # copied, because the caller may reuse the mapping
         if len(payload) > MAX_PAYLOAD:
@@ -207,7 +210,9 @@ class LocalClients:
         return event_id
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
-        """Return whether a matching subscription of the client existed at `published_at` (s)."""
+        """Return whether a matching subscription of the client existed at `published_at` (s), in the event's area."""
+        if not self.locator.is_addressed(attributes, published_at):
+            return False
         return any(cast(float, since) <= published_at for since in self._time_index[client].match(attributes))
 
     def subscribers(self, attributes: Attributes, published_at: float) -> list[str]:
@@ -215,7 +220,9 @@ class LocalClients:
         return [client for client in self._callbacks if self.was_subscribed(client, attributes, published_at)]
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
-        """Pass an event to the client's callback, and record the outcome."""
+        """Pass an event to the client's callback and record the outcome, unless this node is outside its area."""
+        if not self.locator.is_addressed(event.attributes):
+            return
         event_id = id_of(event)
         if self._callbacks[client][recovered](event) is False:
             self._env.record("undelivered", client=client, **record_fields(event))

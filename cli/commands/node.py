@@ -10,6 +10,7 @@ from pathlib import Path
 from string import Template
 from typing import TYPE_CHECKING, Any
 
+from roamcast.cli.arguments import numbers
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
@@ -38,6 +39,9 @@ class Arguments(argparse.Namespace):
     disk: int | None
     state: Path | None
     began: float | None
+    position: list[float] | None
+    gpsd: str | None
+    origin: list[float] | None
     unit: bool
 
 
@@ -90,6 +94,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--began", type=float, metavar="UNIXTIME", help="Unix time from which record timestamps count (default: now)"
     )
+    parser.add_argument("--position", type=numbers, metavar="X,Y", help="position in meters, for a node without GPS")
+    parser.add_argument("--gpsd", metavar="HOST[:PORT]", help="take the position from this gpsd, such as localhost")
+    parser.add_argument(
+        "--origin", type=numbers, metavar="LAT,LON", help="the point x = y = 0, needed for areas with --gpsd"
+    )
     parser.add_argument("--unit", action="store_true", help="print a systemd unit for this --config and start nothing")
 
 
@@ -137,6 +146,9 @@ def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
             "disk",
             "state",
             "began",
+            "position",
+            "gpsd",
+            "origin",
         )
     }
     flags = {key: value for key, value in flags.items() if value is not None}

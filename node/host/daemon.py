@@ -19,10 +19,12 @@ from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
+from roamcast.node.host.gpsd import GpsdClient
 from roamcast.node.host.journal import JournaledBroker
 from roamcast.node.host.logs import FieldRecordLog, JournalFile
 from roamcast.node.host.settings import MEGABYTE, Settings
 from roamcast.node.host.udp import UdpTransport
+from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.schema.config import shared_settings
 from roamcast.node.util.workqueue import HOST_BUDGET
@@ -51,6 +53,8 @@ async def _main(settings: Settings) -> None:
             control = resources.enter_context(closing(ControlServer(settings.control, broker, env.tick, records)))
         transport.warn()
         tasks: list[Callable[[], Awaitable[None]]] = [env.watch_clock, partial(transport.follow, env.tick)]
+        if settings.position or settings.gpsd:
+            tasks.append(partial(_follow_position, settings, env, broker))
         if settings.key_file or settings.roster:
             tasks.append(partial(_reload_keys, settings, env, broker))
         await serve(env, broker, control, *tasks, started=partial(_announce, settings, env))
@@ -64,6 +68,19 @@ def _announce(settings: Settings, env: HostEnvironment) -> None:
         print_status(
             "no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`"
         )
+
+
+async def _follow_position(settings: Settings, env: HostEnvironment, broker: Broker) -> None:
+    """Give the broker its configured position, and then each fix from gpsd."""
+
+    def move(position: Position) -> None:
+        env.tick()
+        broker.set_position(position)
+
+    if settings.position is not None:
+        move(Position(*map(float, settings.position)))
+    if settings.gpsd is not None:
+        await GpsdClient(settings.gpsd, settings.origin, move).run()
 
 
 async def _reload_keys(settings: Settings, env: HostEnvironment, broker: Broker) -> None:

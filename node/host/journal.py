@@ -3,7 +3,7 @@
 The file is JSON Lines. Each incarnation begins with a header: its identity, configuration, random state, and digests of
 its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where `n` counts from 0 and `in` is:
 
-    start, stop, flush, inject, rekey, signing
+    start, stop, flush, inject, rekey, signing, position
     datagram   data and source in base64, signal in dBm
     timer      its number, in the order in which timers were set
     attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish
@@ -39,6 +39,7 @@ from roamcast.node.host.control_protocol import encode_attributes, encode_bytes
 from roamcast.node.host.files import truncate_partial_line
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.local_clients import Deliver
+from roamcast.node.location.geometry import Position
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest
@@ -162,6 +163,10 @@ class JournaledBroker(Broker):
     def inject(self, injection: Injection) -> None:
         self._input("inject", **injection._asdict())
         super().inject(injection)
+
+    def set_position(self, position: Position) -> None:
+        self._input("position", **position._asdict())
+        super().set_position(position)
 
     def rekey(self, keys: Keyring) -> None:
         super().rekey(keys)  # first, so that rejected keys are not journaled

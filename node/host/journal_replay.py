@@ -23,6 +23,7 @@ from roamcast.node.filters import FilterError
 from roamcast.node.host.control_protocol import decode_bytes
 from roamcast.node.host.journal import FORMAT, code_digest, key_fingerprint
 from roamcast.node.local_clients import ClientError
+from roamcast.node.location.geometry import Position
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
 from roamcast.node.types import NodeId
@@ -229,6 +230,8 @@ class _Incarnation:
                 return partial(broker.rekey, self._keyring(line))
             case "signing":
                 return partial(broker.change_signing, from_json(broker.local.node, line["roster"]))
+            case "position":
+                return partial(broker.set_position, Position(*(line[name] for name in Position._fields)))
             case "inject":
                 return partial(broker.inject, Injection(*(line[name] for name in Injection._fields)))
             case "attach":

@@ -8,7 +8,7 @@ from __future__ import annotations
 import ipaddress
 import os
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 from pathlib import Path
@@ -18,7 +18,8 @@ from roamcast.node import schema
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import wifi_setup
+from roamcast.node.host import gpsd, wifi_setup
+from roamcast.node.location.geometry import coordinates
 from roamcast.node.schema.config import keys as known_keys
 from roamcast.node.schema.ieee80211 import default_rates
 from roamcast.node.types import NodeId
@@ -29,8 +30,10 @@ DISK_RANGE = (1, 10**7)  # MB
 FAMILIES = ("ipv4", "ipv6")
 OUTPUT_PATHS = ("control", "records", "journal", "state")
 PATHS = (*OUTPUT_PATHS, "keys", "signing_key", "roster")
-TEXTS = ("interface", "address", "family", "broadcast", *PATHS)
+TEXTS = ("interface", "address", "family", "broadcast", "gpsd", *PATHS)
+PAIRS = {"position": "x and y in meters", "origin": "latitude and longitude in degrees"}
 TOP_LEVEL_KEYS: dict[str, type] = {"id": int, "port": int, "disk": int, **dict.fromkeys(TEXTS, str)}
+TOP_LEVEL_KEYS |= dict.fromkeys(PAIRS, list)
 RADIO_KEYS = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
 RATES = ("base_rate", "data_rate")  # of a scenario's [radio]
 _TYPE_NAMES = {str: "a text", bool: "true or false", int: "a whole number", float: "a number", list: "a list of texts"}
@@ -62,6 +65,9 @@ class Settings:
     signing_key: Path | None = None  # with `roster`: where `signing` is from, to read it again
     roster: Path | None = None
     signing: SigningKeys | None = None  # default: the well-known keys of emulated hosts
+    position: Sequence[float] | None = None  # x and y (m) at the start
+    gpsd: str | None = None  # HOST or HOST:PORT
+    origin: Sequence[float] | None = None  # latitude and longitude of x = y = 0
 
     @property
     def keyed(self) -> bool:
@@ -136,6 +142,13 @@ def value_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
                 ipaddress.IPv4Address(keys[key])
         except ValueError:
             return key, repr(keys[key]), "an IPv4 address such as 10.77.0.1"
+    for key, meaning in PAIRS.items():
+        if (pair := keys.get(key)) is not None:
+            malformed = isinstance(pair, str) or coordinates(pair, 2) is None
+            if malformed or key == "origin" and (abs(pair[0]) > 90 or abs(pair[1]) > 180):
+                return key, repr(pair), f"two numbers: {meaning}"
+    if keys.get("gpsd") is not None and gpsd.parse_address(keys["gpsd"]) is None:
+        return "gpsd", repr(keys["gpsd"]), 'gpsd\'s HOST or HOST:PORT, such as "localhost"'
     if keys.get("family", "ipv4") not in FAMILIES:
         return "family", repr(keys["family"]), "ipv4 or ipv6"
     if keys.get("family") == "ipv6":
@@ -181,6 +194,8 @@ def _check_types(
         if key not in keys:
             near = get_close_matches(key, [*keys, *tables], 1)
             raise SettingsError(f"{path}: {section}{key}: no such key{f'; did you mean {near[0]}?' if near else ''}")
+        if key in PAIRS:  # checked by `value_error`
+            continue
         expected = keys[key]
         if type(value) is not expected or expected is list and any(type(item) is not str for item in value):
             shown = "another type" if key == "secret" else repr(value)

@@ -23,6 +23,7 @@ from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.local_clients import Deliver, LocalClients
+from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.broker_selection import BrokerSelector
 from roamcast.node.roaming.keepalive import Keepalive
 from roamcast.node.roaming.uplink import Uplink
@@ -169,6 +170,9 @@ class Device:
 
     def flush_records(self) -> None:
         self.endpoint.flush_records()
+
+    def set_position(self, position: Position) -> None:
+        self.clients.locator.update(position)
 
     def rekey(self, keys: Keyring) -> None:
         self.endpoint.rekey(keys)

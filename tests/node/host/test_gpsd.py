@@ -1,0 +1,73 @@
+"""Positions from gpsd, and their settings."""
+
+from __future__ import annotations
+
+import json
+import socket
+import subprocess
+import sys
+
+import pytest
+
+from roamcast.node.host import settings
+from roamcast.node.host.gpsd import parse_fix
+from roamcast.node.host.journal_replay import replay
+from tests.node.support.field_hosts import environment, until
+from tests.support.gpsd import START, gpsfake, write_nmea
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        b'{"class":"TPV","mode":1,"lat":1.0,"lon":2.0}',
+        b'{"class":"TPV","mode":3}',
+        b'{"class":"TPV","mode":3,"lat":NaN,"lon":2.0}',
+        b'{"class":"GST","mode":3,"lat":1.0,"lon":2.0}',
+        b"[]",
+        b"\xff",
+    ],
+)
+def test_a_line_without_a_fix_is_ignored(line):
+    assert parse_fix(line, (1, 2)) is None
+
+
+def test_without_an_origin_a_fix_has_only_degrees():
+    assert parse_fix(b'{"class":"TPV","mode":2,"lat":1.5,"lon":-2}', None) == (None, None, 1.5, -2.0, None)
+
+
+@pytest.mark.parametrize(
+    "line", ['gpsd = "pi:port"', 'gpsd = "/dev/ttyUSB0"', "origin = [120, 45]", "position = [1]", 'position = "1,2"']
+)
+def test_a_bad_setting_is_refused(tmp_path, line):
+    (tmp_path / "node.toml").write_text(line)
+    with pytest.raises(settings.SettingsError, match=f"node.toml: {line.split()[0]}: found .*; it takes"):
+        settings.read(tmp_path / "node.toml")
+
+
+def free_port(kind):
+    with socket.socket(type=kind) as probe:
+        probe.bind(("127.0.0.1", 0))
+        return probe.getsockname()[1]
+
+
+@pytest.mark.extended
+@pytest.mark.needs("gpsd", "gpsfake")
+def test_a_node_follows_a_gpsd_that_starts_late_and_restarts(tmp_path):
+    port, log, journal = free_port(socket.SOCK_STREAM), tmp_path / "log", tmp_path / "journal"
+    options = f"--id 1 --bind 127.0.0.1 --broadcast 127.255.255.255 --port {free_port(socket.SOCK_DGRAM)} "
+    options += f"--gpsd localhost:{port} --origin -33,151 --state state --records records --journal journal"
+    command = [sys.executable, "-m", "roamcast.cli", "node", *options.split()]
+    with log.open("w") as errors, subprocess.Popen(command, cwd=tmp_path, env=environment(), stderr=errors) as node:
+        try:
+            until(lambda: "check that gpsd runs" in log.read_text(), "a failed attempt")
+            for count, fix in enumerate([(-33.001, 151.0), (-33.0, 151.001)], 1):
+                with gpsfake(write_nmea(tmp_path / "walk.nmea", [fix] * 100), port, 0.1):
+                    until(lambda count=count: log.read_text().count("receiving positions") == count, "a fix")
+        finally:
+            node.terminate()
+    assert node.returncode == 0
+    records = map(json.loads, (tmp_path / "records").read_text().splitlines())
+    first, *_, last = positions = [record for record in records if record["kind"] == "position"]
+    assert (first["x"], first["y"], last["x"], last["y"]) == pytest.approx((0, -110.9, 93.45, 0), abs=0.02)
+    assert first["latitude"] == -33.001 and START <= first["wall"] < START + 100
+    assert [record for record in replay(journal) if record["kind"] == "position"] == positions
