@@ -60,6 +60,7 @@ from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent, id_of, untagged, unwrap_event
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 
 # The replaceable components, by their names in schema/config.toml.
 TREES: dict[str, Callable[[overlay.Context], Tree]] = implementations("tree")
@@ -332,8 +333,10 @@ class Broker:
     def unadvertise(self, client: str, advertisement: Filter | str) -> bool:
         return self.clients.unadvertise(client, advertisement)
 
-    def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
-        return self.clients.publish(client, attributes, payload)
+    def publish(
+        self, client: str, attributes: Mapping[str, object], payload: bytes = b"", options: EventOptions = NO_OPTIONS
+    ) -> EventId:
+        return self.clients.publish(client, attributes, payload, options)
 
     # ---- queries ---------------------------------------------------------------------------------------------------
     def is_established(self, node: NodeId) -> bool:

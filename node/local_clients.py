@@ -26,6 +26,7 @@ from roamcast.node.interfaces import PUBLISHERS, Advertiser, FilterObserver, Loc
 from roamcast.node.location.locator import Locator
 from roamcast.node.types import DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import id_of, record_fields
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key
 
 MAX_SEQUENCE = 2**32 - 1
 MAX_NAME = 64  # characters
@@ -68,6 +69,7 @@ class LocalClients:
         self._time_index: dict[str, Index] = {}  # by client; matches an event to those times
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
+        self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
 
     def __contains__(self, client: str) -> bool:
         return client in self._callbacks
@@ -176,7 +178,9 @@ class LocalClients:
         self.advertising.remove(client, advertisement)
         return True
 
-    def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
+    def publish(
+        self, client: str, attributes: Mapping[str, object], payload: bytes = b"", options: EventOptions = NO_OPTIONS
+    ) -> EventId:
         """Publish an event and return its id."""
         self._subscriptions_of(client)
         attributes = self.locator.stamp(attributes)
@@ -196,9 +200,11 @@ class LocalClients:
             raise ClientError(
                 f"this node has published {MAX_SEQUENCE:,} events, the limit between restarts; restart it"
             )
+        if options is not NO_OPTIONS:
+            options = self._complete(options, checked)
         self._sequence += 1
         event_id = EventId(*self._local, self._sequence)
-        event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload)
+        event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload, b"", options.encode())
         self._env.record(
             "published",
             client=client,
@@ -208,6 +214,16 @@ class LocalClients:
         )
         self._routing.publish(event if self._signer is None else self._signer.sign(event))
         return event_id
+
+    def _complete(self, options: EventOptions, attributes: Attributes) -> EventOptions:
+        """Check a publisher's options, and fill in the key and the revision of a retained event."""
+        if options.retain is True or options.clear and options.retain is False:
+            options = options._replace(retain=default_key(self._local.node, attributes))
+        try:
+            options.check()
+        except ValueError as error:
+            raise ClientError(str(error)) from None
+        return options._replace(revision=self.next_revision(options.key)) if options.key else options
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s), in the event's area."""

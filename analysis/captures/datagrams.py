@@ -18,7 +18,7 @@ from roamcast.node.schema import canonical
 
 HEADER = schema.header()
 PORT = HEADER.port
-VERSIONS = (5, 6, HEADER.version)  # message types that have since been removed count as malformed
+VERSIONS = (5, 6, 7, HEADER.version)  # message types that have since been removed count as malformed
 _LAST_FIELD_SINCE = {"ACK": 7, "RREP": 7, "OFFER": 7}  # the version that appended the field
 _HEADER_FIELDS = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
@@ -128,11 +128,11 @@ def _validate(value: Any, version: int) -> tuple[schema.MessageSchema, list[Any]
     spec, checks = _codes()[value[0]]
     if version < _LAST_FIELD_SINCE.get(spec.name, 0):
         checks = checks[:-1]
-    if len(value) != len(checks) + 1 and not (spec.may_end_early and len(value) == len(checks)):
+    if not min(spec.required, len(checks)) < len(value) <= len(checks) + 1:
         raise Malformed(f"message: {spec.name} has {len(checks)} fields, found {len(value) - 1}")
     fields = value[1:]
     for item, check, field in zip(fields, checks, spec.fields):
-        if not check(item) or field.omissible and not item:
+        if not check(item) or field.omissible and not fields[-1]:
             raise Malformed(f"field: {spec.name}.{field.name}")
     return spec, fields
 

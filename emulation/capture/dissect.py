@@ -150,8 +150,8 @@ class Message(Packet):
 
 
 def _message_class(table: schema.MessageSchema) -> type[Message]:
-    """A message that may end early has a second class for that form, without its last field."""
-    if table.may_end_early:
+    """A message that may end early has a further class for each shorter form."""
+    if table.required < len(table.fields):
         _message_class(table._replace(fields=table.fields[:-1]))
     head = _array_head(len(table.fields) + 1) + cbor2.dumps(table.code)
     fields = [

@@ -1,6 +1,6 @@
 """Signed events: a node signs its publications, and verifies received events before routing them (docs/security.md).
 
-A signature covers the event's id, time, attributes and payload. It also covers a hash of the group key, so that a key
+A signature covers the event's id, time, attributes, payload and options, and a hash of the group key, so that a key
 change invalidates recorded events. A two-byte hint in front of it identifies the group key and the publisher's key.
 """
 

@@ -45,6 +45,7 @@ from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest
 from roamcast.node.types import Epoch, EventId, NodeId
 from roamcast.node.wire.events import id_of
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 
 FORMAT = 1
 
@@ -224,9 +225,14 @@ class JournaledBroker(Broker):
         self._input("unadvertise", client=client, filter=str(advertisement))
         return super().unadvertise(client, advertisement)
 
-    def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
-        self._input("publish", client=client, payload=encode_bytes(payload), attributes=encode_attributes(attributes))
-        return super().publish(client, attributes, payload)
+    def publish(
+        self, client: str, attributes: Mapping[str, object], payload: bytes = b"", options: EventOptions = NO_OPTIONS
+    ) -> EventId:
+        given = {} if options is NO_OPTIONS else {"options": list(options)}
+        self._input(
+            "publish", client=client, payload=encode_bytes(payload), attributes=encode_attributes(attributes), **given
+        )
+        return super().publish(client, attributes, payload, options)
 
 
 def _key_fields(keys: Keyring) -> dict[str, object]:

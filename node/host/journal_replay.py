@@ -28,6 +28,7 @@ from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import id_of
+from roamcast.node.wire.options import EventOptions
 
 MAX_LINE_BYTES = 1 << 24
 _RESTORE = "restore the file from a copy"
@@ -246,7 +247,8 @@ class _Incarnation:
                     name: decode_bytes(name, value["bytes"]) if isinstance(value, dict) else value
                     for name, value in line["attributes"].items()
                 }
-                return _request(broker.publish, line["client"], attributes, decode_bytes("payload", line["payload"]))
+                payload, options = decode_bytes("payload", line["payload"]), EventOptions(*line.get("options", ()))
+                return _request(broker.publish, line["client"], attributes, payload, options)
         raise JournalError(f"unknown input {kind!r}")
 
 

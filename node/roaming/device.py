@@ -30,6 +30,7 @@ from roamcast.node.roaming.uplink import Uplink
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.fsm import State, Transitions, transition
 from roamcast.node.wire.events import record_fields, unwrap_event
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 
 TOKEN_BYTES = 16
 MAX_PREVIOUS_BROKERS = 8
@@ -212,8 +213,10 @@ class Device:
     def unadvertise(self, client: str, advertisement: Filter | str) -> bool:
         return self.clients.unadvertise(client, advertisement)
 
-    def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
-        return self.clients.publish(client, attributes, payload)
+    def publish(
+        self, client: str, attributes: Mapping[str, object], payload: bytes = b"", options: EventOptions = NO_OPTIONS
+    ) -> EventId:
+        return self.clients.publish(client, attributes, payload, options)
 
     def move_out(self) -> None:
         """Detach until `move_in`. The broker buffers events meanwhile."""

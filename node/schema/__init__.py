@@ -36,7 +36,7 @@ class Field(NamedTuple):
     type: Type
     doc: str
     unit: str = ""
-    omissible: bool = False  # if it is empty, the message's array ends before it
+    omissible: bool = False  # if it and all later fields are empty, the message's array ends before it
 
 
 class MessageSchema(NamedTuple):
@@ -53,8 +53,9 @@ class MessageSchema(NamedTuple):
         return "".join(word.capitalize() for word in self.name.split("_"))
 
     @property
-    def may_end_early(self) -> bool:
-        return bool(self.fields) and self.fields[-1].omissible
+    def required(self) -> int:
+        """The number of fields before the omissible ones."""
+        return sum(not field.omissible for field in self.fields)
 
 
 class HeaderSchema(NamedTuple):
@@ -247,7 +248,8 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
             kind = parse_type(entry["type"])
         except ValueError as error:
             raise SchemaError(f"{where} {entry['name']}: type {entry['type']!r}: {error}") from None
-        if "omissible" in entry and (kind.kind != "bytes" or entry is not table["fields"][-1]):
+        rest = table["fields"][len(fields) :]
+        if "omissible" in entry and (kind.kind != "bytes" or not all("omissible" in later for later in rest)):
             raise SchemaError(f"{where} {entry['name']}: only a last field of type bytes can be omissible")
         fields.append(Field(entry["name"], kind, entry["doc"], entry.get("unit", ""), entry.get("omissible", False)))
     return MessageSchema(name, table["code"], table["scope"], table["family"], inside, table["doc"], tuple(fields))

@@ -286,7 +286,7 @@ class _Format(NamedTuple):
     positions: set[str]  # "hop": directly in a datagram; "inside": in another message or in fragments
     decoders: list[Converter]
     encoders: list[Converter]
-    omits_last: bool  # the last field is left out if it is empty
+    required: int  # further fields are left out if they are empty
 
 
 _FORMATS: dict[int, _Format] = {}
@@ -300,7 +300,7 @@ def _register(table: schema.MessageSchema) -> None:
     cls, specs = CLASSES[table.name], [field.type for field in table.fields]
     positions = {table.scope, "inside"} if table.inside else {table.scope}
     decoders, encoders = ([_converter(spec, encoding) for spec in specs] for encoding in (False, True))
-    _FORMATS[table.code] = _Format(cls, positions, decoders, encoders, table.may_end_early)
+    _FORMATS[table.code] = _Format(cls, positions, decoders, encoders, table.required)
     if not specs or any(spec.contains("filter") for spec in specs):
         return
     read, write = fastcodec.reader(cls, table, _INSIDE_READERS), fastcodec.writer(table, _INSIDE_WRITERS)
@@ -314,7 +314,7 @@ def _pack(message: Message, position: str) -> list[Any]:
     """Return the array that cbor2 should encode for a message."""
     if not isinstance(message, Message):
         raise ValueError(f"{message!r} is not a message")
-    cls, positions, _, encoders, omits_last = _FORMATS[message.code]
+    cls, positions, _, encoders, required = _FORMATS[message.code]
     if position not in positions:
         raise ValueError(f"{cls.name} does not travel {'by itself' if position == 'hop' else 'inside others'}")
     try:
@@ -323,7 +323,9 @@ def _pack(message: Message, position: str) -> list[Any]:
         raise TooLong(_describe_error(cls, encoders, message)) from None
     except (_Invalid, TypeError, UnicodeEncodeError):
         raise ValueError(_describe_error(cls, encoders, message)) from None
-    return items[:-1] if omits_last and not items[-1] else items
+    while len(items) > 1 + required and not items[-1]:
+        items.pop()
+    return items
 
 
 def _unpack(items: Any, position: str) -> Message:
@@ -333,15 +335,14 @@ def _unpack(items: Any, position: str) -> Message:
     code, *values = items
     if code not in _FORMATS:
         raise Malformed("message", f"code {code} is unknown")
-    cls, positions, decoders, _, omits_last = _FORMATS[code]
+    cls, positions, decoders, _, required = _FORMATS[code]
     if position not in positions:
         raise Malformed("scope", cls.name)
-    if omits_last and len(values) == len(decoders) - 1:
-        values.append(b"")
-    elif len(values) != len(decoders):
+    if not required <= len(values) <= len(decoders):
         raise Malformed("field", f"{cls.name} has {len(decoders)} fields, not {len(values)}")
-    elif omits_last and values[-1] == b"":
+    if len(values) > required and values[-1] == b"":
         raise Malformed("noncanonical", f"{cls.name} ends with an empty field")
+    values += [b""] * (len(decoders) - len(values))
     try:
         message = tuple.__new__(cls, [convert(value) for convert, value in zip(decoders, values)])
     except _Invalid:

@@ -67,12 +67,12 @@ def unwrap_event(message: wire.Message, now: float) -> BufferedEvent | None:
 
 def untagged(event: AnyEvent) -> wire.Event:
     """Return the event without recovery data, as clients receive it."""
-    return event if isinstance(event, wire.Event) else wire.Event(*event[:7], event.signature)
+    return event if isinstance(event, wire.Event) else wire.Event(*event[:7], event.signature, event.options)
 
 
 def size_of(event: AnyEvent) -> int:
     """Return the approximate size of a stored event, in bytes."""
-    size = ENTRY_OVERHEAD + len(event.payload) + len(event.signature)
+    size = ENTRY_OVERHEAD + len(event.payload) + len(event.signature) + len(event.options)
     for name, value in event.attributes.items():
         size += len(name) + (len(value) if isinstance(value, (str, bytes)) else 8)
     if type(event) is wire.TaggedEvent:

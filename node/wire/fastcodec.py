@@ -46,12 +46,13 @@ FALLBACK_ERRORS = (Fallback, IndexError, KeyError, ValueError, TypeError, Attrib
 
 def reader(cls: type[tuple[Any, ...]], table: schema.MessageSchema, inside: Mapping[int, Reader]) -> Reader:
     """Compile a function that reads a message's fields. `inside` holds the readers of nested messages, by code."""
-    types, last = [field.type for field in table.fields], f"v{len(table.fields) - 1}"
-    check_count = f"if items != {len(types) + 1}: raise Fallback"
-    before, after = [check_count], [f"return make(cls, ({_names(types)})), pos"]
-    if table.may_end_early:
-        present = [check_count, *_read_lines(types.pop(), last), f"if not {last}: raise Fallback"]
-        before, after = [], [f'if items == {len(types) + 1}: {last} = b""', "else:", *_indented(present), *after]
+    types = [field.type for field in table.fields]
+    before, after = [f"if not {table.required} < items <= {len(types) + 1}: raise Fallback"], []
+    for i in range(table.required, len(types)):
+        present = [*_read_lines(types[i], f"v{i}"), f"if items == {i + 2} and not v{i}: raise Fallback"]
+        after += [f'if items <= {i + 1}: v{i} = b""', "else:", *_indented(present)]
+    after.append(f"return make(cls, ({_names(types)})), pos")
+    del types[table.required :]
     return _compile(
         "read(data, pos, items)", types, _read_lines, before, after, cls=cls, make=tuple.__new__, inside=inside
     )
@@ -59,12 +60,15 @@ def reader(cls: type[tuple[Any, ...]], table: schema.MessageSchema, inside: Mapp
 
 def writer(table: schema.MessageSchema, inside: Mapping[type, Writer]) -> Writer:
     """Compile a function that appends a message to a buffer. `inside` holds the writers of nested messages."""
-    types, last = [field.type for field in table.fields], f"v{len(table.fields) - 1}"
-    short, head = (bytes([_ARRAY + len(types) + more]) + cbor2.dumps(table.code) for more in (0, 1))
-    before, after = [f"{_names(types)} = message", f"out += {head!r}"], []
-    if table.may_end_early:
-        before[-1] += f' if {last} != b"" else {short!r}'
-        after = [f'if {last} != b"":', *_indented(_write_lines(types.pop(), last))]
+    types = [field.type for field in table.fields]
+    heads = [bytes([_ARRAY + 1 + count]) + cbor2.dumps(table.code) for count in range(len(types) + 1)]
+    head, after = repr(heads[table.required]), []
+    for i in range(table.required, len(types)):
+        head = f'{heads[i + 1]!r} if v{i} != b"" else {head}'
+        needed = " or ".join(f'v{later} != b""' for later in range(i, len(types)))
+        after += [f"if {needed}:", *_indented(_write_lines(types[i], f"v{i}"))]
+    before = [f"{_names(types)} = message", f"out += {head}"]
+    del types[table.required :]
     return _compile("write(out, message)", types, _write_lines, before, after, inside=inside)
 
 

@@ -33,7 +33,8 @@ class Message:
 
 
 def _class(table: schema.MessageSchema) -> type[Message]:
-    fields = namedtuple(table.class_name, [field.name for field in table.fields], defaults=[b""] * table.may_end_early)
+    defaults = [b"" for field in table.fields if field.omissible]
+    fields = namedtuple(table.class_name, [field.name for field in table.fields], defaults=defaults)
     return type(
         table.class_name,
         (Message, fields),

@@ -232,6 +232,7 @@ class _Event(NamedTuple):
     attributes: Mapping[str, Value]  # the values that filters match against
     payload: bytes  # opaque application data
     signature: bytes = ...  # with node.signatures: the number of a group key, the first byte of the source's public key, and its Ed25519 signature
+    options: bytes = ...  # a CBOR array: the lifetime in s or null, the key of a retained value or false, whether to clear that value, and its revision
 
 class Event(_Event, Message):
     """A published event on its way along the tree."""
@@ -634,9 +635,10 @@ class _TaggedEvent(NamedTuple):
     counters: tuple[tuple[bytes, int], ...]  # hash of a matching filter, and the event's number among the source's events that match it
     route: tuple[NodeId, ...]  # brokers visited, the source first and the sender last; empty: not recorded
     signature: bytes = ...  # as in EVENT; it covers neither counters nor route
+    options: bytes = ...  # as in EVENT
 
 class TaggedEvent(_TaggedEvent, Message):
-    """An EVENT with extra fields that let pull recovery detect losses and find the route back. The first seven fields and the last are those of EVENT."""
+    """An EVENT with extra fields that let pull recovery detect losses and find the route back. The first seven fields and the last two are those of EVENT."""
 
 class _PushGossip(NamedTuple):
     route: tuple[NodeId, ...]  # brokers visited, the initiator first and the sender last
