@@ -64,6 +64,18 @@ def print_report(text: str) -> None:
         print(line, file=sys.stderr if line.startswith("warning: ") else sys.stdout, flush=True)
 
 
+def write_bytes(data: bytes) -> None:
+    """Write data to stdout unchanged. A terminal gets a line of escaped text instead."""
+    if sys.stdout.isatty():
+        print(data.decode(errors="replace"), flush=True)
+        return
+    try:
+        sys.stdout.buffer.write(data)
+        sys.stdout.buffer.flush()
+    except OSError as error:
+        cast(_Stdout, sys.stdout)._on_error(error)
+
+
 def has_reader() -> bool:
     """Return False once the reader of stdout has closed the pipe, as `head` does."""
     return not isinstance(sys.stdout, _Stdout) or sys.stdout.has_reader
@@ -82,7 +94,7 @@ def escape(text: str) -> str:
 
 
 def raw(stream: TextIO) -> TextIO:
-    """Return stderr without escaping, for displays that move the cursor."""
+    """Return a stream without escaping, for displays that move the cursor."""
     return cast(TextIO, _Stream(stream.wrapped, escaped=False)) if isinstance(stream, _Stream) else stream
 
 

@@ -116,18 +116,31 @@ def control_of(args: NodeArguments) -> Path:
             os.chdir(control.parent)
             return Path(control.name)
         return control
-    from roamcast.emulation.guest import session  # not in a node-only install
-    from roamcast.emulation.realtime.live import LiveRun, NotLive, control_socket
+    from roamcast.emulation.realtime.live import control_socket  # not in a node-only install
 
     if args.host is None:
         raise UserError("--run needs --host, the host's id or name")
-    try:
-        if guest := session.connect(args.live):
-            guest.close()
-        else:
-            LiveRun(args.live)
-    except NotLive as error:
-        raise UserError(str(error)) from None
+    if problem := _why_not_live(args.live):
+        raise UserError(problem)
     control = control_socket(host_of(args.live, args.host))
     os.chdir(args.live)
     return control
+
+
+def run_has_ended(args: NodeArguments) -> bool:
+    """Return whether --run was given and that run is over. `control_of` must have entered its directory."""
+    return args.live is not None and _why_not_live(Path()) is not None
+
+
+def _why_not_live(run: Path) -> str | None:
+    from roamcast.emulation.guest import session
+    from roamcast.emulation.realtime.live import LiveRun, NotLive
+
+    try:
+        if guest := session.connect(run):
+            guest.close()
+        else:
+            LiveRun(run)
+    except NotLive as error:
+        return str(error)
+    return None

@@ -5,9 +5,11 @@ from __future__ import annotations
 import argparse
 import json
 import math
+import os
 import shlex
 import sys
 from collections.abc import Iterator
+from contextlib import nullcontext
 from typing import TYPE_CHECKING, TextIO
 
 from roamcast.cli.console import warn
@@ -20,7 +22,7 @@ if TYPE_CHECKING:
 MAX_QUOTED = 60  # characters of input in an error message
 HELP = "publish events through a node"
 
-Attributes = dict[str, str | int | float | bool]
+Attributes = dict[str, object]
 
 
 class Arguments(NodeArguments):
@@ -28,11 +30,19 @@ class Arguments(NodeArguments):
     advertise: list[str]
     lines: bool
     as_json: bool
+    file: str | None
+    message: str | None
     attributes: list[str]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_node_options(parser)
+    payload = parser.add_mutually_exclusive_group()
+    payload.add_argument("-m", "--message", metavar="TEXT", help="send this text as the payload")
+    payload.add_argument("-f", "--file", metavar="FILE", help="send this file of up to 256 kB as the payload")
+    payload.add_argument(
+        "-s", "--stdin", dest="file", action="store_const", const="-", help="send standard input as the payload"
+    )
     parser.add_argument(
         "--advertise",
         action="append",
@@ -57,8 +67,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "attributes",
         nargs="*",
-        metavar="NAME=TEXT | NAME:=NUMBER | NAME:=true",
-        help='attributes of the event: kind=temp value:=31 open:=false note="two words"',
+        metavar="NAME=TEXT | NAME:=JSON | OBJECT",
+        help='attributes of the event: kind=temp value:=31 open:=false note="two words", or a JSON object',
     )
     parser.epilog = (
         "Exit codes: 0 published; 2 not published (a bad attribute, an event that is not advertised, or a problem with "
@@ -72,13 +82,14 @@ def run(args: Arguments) -> int:
     common = parse_attributes(args.attributes)
     if not common and not args.lines:
         raise UserError("found no attribute; give one, such as kind=temp, or -l to read lines")
-    _warn_about_numeric_text(common)
+    _warn_about_numeric_text(args.attributes)
+    payload = _read_payload(args)
     try:
         with Client(control_of(args)) as client:
             _advertise(client, args.advertise)
             warned = False
             for attributes in read_events(common, sys.stdin) if args.lines else (common,):
-                _publish(client, attributes, args)
+                _publish(client, attributes, payload, args)
                 if client.congested and not warned:
                     warn("the node is congested and may drop events; publish more slowly")
                     warned = True
@@ -87,15 +98,33 @@ def run(args: Arguments) -> int:
     return 0
 
 
+def _read_payload(args: Arguments) -> bytes:
+    from roamcast.node.host.control_protocol import MAX_PAYLOAD
+
+    if args.file is None:
+        return os.fsencode(args.message or "")
+    if args.file == "-" and args.lines:
+        raise UserError("-l and the payload cannot both use standard input; give the payload with -m or -f FILE")
+    source = "standard input" if args.file == "-" else args.file
+    try:
+        with nullcontext(sys.stdin.buffer) if args.file == "-" else open(args.file, "rb") as file:
+            payload = file.read(MAX_PAYLOAD + 1)
+    except OSError as error:
+        raise UserError(f"{source}: {error.strerror}; give a readable file") from None
+    if len(payload) > MAX_PAYLOAD:
+        raise UserError(f"{source}: found more than {MAX_PAYLOAD:,} bytes, the limit of a payload; split it")
+    return payload
+
+
 def _advertise(client: Client, filters: list[str]) -> None:
     routed = [client.advertise(text) for text in filters]
     if not all(routed):
         warn('the node has advertisements = "off", so --advertise only checks the events')
 
 
-def _publish(client: Client, attributes: Attributes, args: Arguments) -> None:
+def _publish(client: Client, attributes: Attributes, payload: bytes, args: Arguments) -> None:
     before = client.unrecorded
-    event = client.publish(attributes, synced=args.synced)
+    event = client.publish(attributes, payload, synced=args.synced)
     recorded = client.unrecorded == before
     print(json.dumps({"event": event, "recorded": recorded}) if args.as_json else event, flush=args.lines)
     if not recorded:
@@ -104,6 +133,10 @@ def _publish(client: Client, attributes: Attributes, args: Arguments) -> None:
 
 def read_events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
     """Yield one event per nonblank line, with the `common` attributes added. Raises UserError with the line number."""
+    from roamcast.node.filters import FilterError, check_attributes
+    from roamcast.node.filters.nested import flatten
+    from roamcast.node.host.control_protocol import ProtocolError, decode_attributes
+
     try:
         for number, line in enumerate(lines, 1):
             line = line.removeprefix("\ufeff")  # a byte order mark is not part of the first name
@@ -114,7 +147,8 @@ def read_events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
                 attributes = _parse_json(line) if is_json else _parse_words(line)
                 if duplicates := common.keys() & attributes.keys():
                     raise UserError(f"{min(duplicates)}: given twice; an event has one value per name")
-            except UserError as error:
+                check_attributes(flatten(decode_attributes(common | attributes)))
+            except (UserError, FilterError, ProtocolError) as error:
                 raise UserError(f"line {number}: {error}; the lines before it are published") from None
             yield common | attributes
     except UnicodeDecodeError:
@@ -123,16 +157,16 @@ def read_events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
 
 def _parse_words(line: str) -> Attributes:
     try:
-        attributes = parse_attributes(shlex.split(line))
+        attributes = parse_attributes(words := shlex.split(line))
     except ValueError as error:
         raise UserError(f"{_shorten(line.strip())}: {str(error).lower()}; close the quotes") from None
-    _warn_about_numeric_text(attributes)
+    _warn_about_numeric_text(words)
     return attributes
 
 
-def _warn_about_numeric_text(attributes: Attributes) -> None:
-    for name, value in attributes.items():
-        if isinstance(value, str) and _is_number_or_bool(value):
+def _warn_about_numeric_text(words: list[str]) -> None:
+    for name, _, value in (word.partition("=") for word in words):
+        if not name.endswith(":") and _is_number_or_bool(value):
             warn(f"{name} is text, which no filter on a number or boolean matches; write {name}:=VALUE for those")
 
 
@@ -149,11 +183,6 @@ def _parse_json(line: str) -> Attributes:
         raise UserError(f'{_shorten(line.strip())}: not a JSON object; write {{"kind": "temp", "value": 31}}') from None
     if not isinstance(attributes, dict) or not attributes:
         raise UserError(f"{_shorten(line.strip())}: no attributes; an event needs at least one")
-    for name, value in attributes.items():
-        if not isinstance(value, str | int | float) or isinstance(value, float) and not math.isfinite(value):
-            raise UserError(
-                f"{_shorten(name)}: found {_shorten(json.dumps(value))}; give a text, a finite number, true or false"
-            )
     return attributes
 
 
@@ -181,34 +210,36 @@ def _shorten(text: str) -> str:
 
 
 def parse_attributes(words: list[str]) -> Attributes:
-    """Parse `name=text` and `name:=value`, where the value is a JSON number or boolean. Raises UserError."""
+    """Parse words of the forms `name=text`, `name:=JSON` and `{JSON object}`. Raises UserError."""
     attributes: Attributes = {}
     for word in words:
-        name, equals, text = word.partition("=")
-        typed = name.endswith(":")
-        name = name.removesuffix(":") if typed else name
-        if not equals or not name:
-            example = _shorten(word.strip("=:") if not name else word) or "name"
-            raise UserError(f"{_shorten(word)}: not an attribute; write {example}=TEXT or {example}:=NUMBER")
-        if name in attributes:
-            raise UserError(f"{name}: given twice; an event has one value per name")
-        attributes[name] = _parse_value(word, name, text) if typed else text
+        new = _parse_json(word) if word.lstrip().startswith("{") else _parse_assignment(word)
+        if duplicates := attributes.keys() & new.keys():
+            raise UserError(f"{min(duplicates)}: given twice; an event has one value per name")
+        attributes |= new
     return attributes
 
 
-def _parse_value(word: str, name: str, text: str) -> int | float | bool:
+def _parse_assignment(word: str) -> Attributes:
+    name, equals, text = word.partition("=")
+    typed, name = name.endswith(":"), name.removesuffix(":")
+    if not equals or not name:
+        example = _shorten(word.strip("=:") if not name else word) or "name"
+        raise UserError(f"{_shorten(word)}: not an attribute; write {example}=TEXT or {example}:=NUMBER")
+    return {name: _parse_value(word, name, text) if typed else text}
+
+
+def _parse_value(word: str, name: str, text: str) -> object:
     """Parse the `text` after := in `word`."""
-    value: object = None
+    from roamcast.node.schema.strict_parsing import unique_keys
+
+    as_text = f"{_shorten(name)}={_shorten(text)}"
     try:
-        value = json.loads(text, parse_float=lambda number: _parse_float(word, number))
+        value = json.loads(text, parse_float=lambda number: _parse_float(word, number), object_pairs_hook=unique_keys)
     except (ValueError, RecursionError):
-        pass  # refused below
+        raise UserError(
+            f"{_shorten(word)}: := takes a number, true, false or other JSON; for text write {as_text}"
+        ) from None
     if isinstance(value, float) and not math.isfinite(value):
-        raise UserError(
-            f"{_shorten(word)}: a number must be finite; give another, or text as {_shorten(name)}={_shorten(text)}"
-        )
-    if not isinstance(value, int | float):
-        raise UserError(
-            f"{_shorten(word)}: := takes a number, true or false; for text write {_shorten(name)}={_shorten(text)}"
-        )
+        raise UserError(f"{_shorten(word)}: a number must be finite; give another, or text as {as_text}")
     return value

@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import argparse
 import json
+import math
 import sys
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from roamcast.cli import signals
 from roamcast.cli.arguments import integer, number
-from roamcast.cli.console import has_reader, warn
+from roamcast.cli.console import has_reader, info, warn, write_bytes
 from roamcast.cli.errors import FAILED, UserError
-from roamcast.cli.hosts import NodeArguments, add_node_options, control_of, describe_client_error
+from roamcast.cli.hosts import NodeArguments, add_node_options, control_of, describe_client_error, run_has_ended
 
 if TYPE_CHECKING:
     from roamcast.node.client import Client, Received
 
+POLL_INTERVAL = 0.5  # s
 HELP = "print matching events, received through a node"
 
 
@@ -24,6 +27,8 @@ class Arguments(NodeArguments):
     filters: list[str]
     count: int | None
     seconds: float | None
+    raw: bool = False
+    reconnect: bool = True
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -36,10 +41,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="S",
         help="exit S seconds after subscribing",
     )
+    parser.add_argument(
+        "--raw", action="store_true", help="write only the payloads, unchanged: sub --raw -C 1 FILTER > FILE"
+    )
+    parser.add_argument(
+        "--no-reconnect", dest="reconnect", action="store_false", help="exit if the node goes away, instead of waiting"
+    )
     parser.epilog = (
         "Exit codes: 0 ended by Ctrl-C, by -C, or by -W after an event if there is no -C; 1 ended by -W "
-        "before that; 2 the node cannot be reached, went away or refuses a filter. Each line is a "
-        "JSON object."
+        "before that; 2 the node cannot be reached or refuses a filter, or the run has ended. Each line is a "
+        'JSON object. Its "payload" is text, or {"bytes": BASE64} if it is not UTF-8.'
     )
     parser.add_argument(
         "filters",
@@ -63,23 +74,26 @@ def run(args: Arguments) -> int:
         print(f"{_pluralize_events(events)} lost here: read too slowly ({lost:,} in all)", file=sys.stderr, flush=True)
 
     try:
-        with Client(control_of(args), on_lost=report_loss) as client:
+        with Client(control_of(args), on_lost=report_loss, reconnect=args.reconnect) as client:
             for text in args.filters:
                 normalized = client.subscribe(text)
                 print(f"subscribed: {normalized}", file=sys.stderr, flush=True)
                 if reason := why_unsatisfiable(parse(text)):
                     warn(f"no event can ever match {normalized}: {reason}")
-            received, deadline = 0, None if args.seconds is None else time.monotonic() + args.seconds
+            received, deadline = 0, math.inf if args.seconds is None else time.monotonic() + args.seconds
             while has_reader() and (args.count is None or received < args.count):
-                event = client.receive(None if deadline is None else max(deadline - time.monotonic(), 0.0))
-                if event is None or deadline is not None and time.monotonic() > deadline:
+                event = _receive(client, deadline, args)
+                if event is None or time.monotonic() > deadline:
                     expired = True
                     if event is not None:
                         unread = _pluralize_events(1 + _count_unread(client, args.filters))
                         warn(f"{unread} not printed: still waiting when -W expired; read faster, or wait longer")
                     return 0 if received and args.count is None else FAILED
                 received += 1
-                print(_format_event(event), flush=True)
+                if args.raw:
+                    write_bytes(event.payload)
+                else:
+                    print(_format_event(event), flush=True)
             return 0
     except ClientError as error:
         raise UserError(describe_client_error(args, error)) from None
@@ -89,6 +103,21 @@ def run(args: Arguments) -> int:
     finally:
         if lost:
             print(f"{_pluralize_events(lost)} lost in all", file=sys.stderr, flush=True)
+
+
+def _receive(client: Client, deadline: float, args: Arguments) -> Received | None:
+    """Return the next event, or None at the deadline. Report when the node goes away and returns."""
+    while True:
+        connected, reconnects = client.connected, client.reconnects
+        event = client.receive(min(deadline - time.monotonic(), POLL_INTERVAL))
+        if not client.connected and run_has_ended(args):
+            raise UserError(f"{args.live}: the node went away, because the run has ended")
+        if client.reconnects > reconnects:
+            info("reconnected to the node")
+        elif connected and not client.connected:
+            info("the node went away; waiting for it to return")
+        if event is not None or time.monotonic() >= deadline:
+            return event
 
 
 def _count_unread(client: Client, filters: list[str]) -> int:
@@ -102,6 +131,9 @@ def _count_unread(client: Client, filters: list[str]) -> int:
 def _format_event(event: Received) -> str:
     from roamcast.node.host.control_protocol import encode_attributes
 
+    payload: str | bytes = event.payload
+    with suppress(UnicodeDecodeError):
+        payload = event.payload.decode()
     return json.dumps(
         {
             "event": event.id,
@@ -110,6 +142,7 @@ def _format_event(event: Received) -> str:
             "hops": event.hops,
             "published": event.published,
             "recovered": event.recovered,
+            **encode_attributes({"payload": payload} if payload else {}),
         },
         ensure_ascii=False,
     )

@@ -87,7 +87,7 @@ async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel
         port = _port(settings, radio, epoch, plan, origin)
         journal = None if settings.journal is None else JournalFile(settings.journal)
         broker = _make_node(plan, settings, port, journal)
-        control = ControlServer(control_path, broker, port.tick, port.records)
+        control = ControlServer(control_path, broker, port.tick, port.records, port.totals)
         client = _Client(plan, host, port, broker, journal)
         if first:
             await trio.sleep(max(origin - time.monotonic(), 0.0))

@@ -25,7 +25,7 @@ import cbor2
 Value = str | int | float | bool | bytes
 Attributes = Mapping[str, Value]
 
-MAX_ATTRIBUTES = 32  # of an event
+MAX_ATTRIBUTES = 128  # of an event
 MAX_NAME = 64  # bytes of UTF-8
 MAX_VALUE = 1024  # bytes of a text or bytes value
 MAX_INTEGER = 2**53  # larger integers are not exact as floats
@@ -77,7 +77,7 @@ def check_value(value: Any) -> None:
 
 
 def check_attributes(attributes: Mapping[Any, Any]) -> None:
-    """Raise FilterError unless an event may have these: at most 32, each name and value within its bounds."""
+    """Raise FilterError unless an event may have these: at most 128, each name and value within its bounds."""
     if len(attributes) > MAX_ATTRIBUTES:
         raise FilterError(f"found {len(attributes)} attributes; expected at most {MAX_ATTRIBUTES}")
     for name, value in attributes.items():

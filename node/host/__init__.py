@@ -2,7 +2,7 @@
 
 process          daemon, environment, settings, epoch, gpsd
 network          udp, interface, send_buffer, rssi, netlink, wifi_setup
-local programs   control, control_protocol
+local programs   control, control_protocol, status
 files            logs, log_compaction, record_kinds, journal, journal_replay, keyfile, roster, files
 """
 

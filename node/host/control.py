@@ -27,11 +27,13 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
+from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import DaemonError, control_protocol
 from roamcast.node.host.control_protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.files import file_lock
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES, CONTROL_CONNECTIONS
+from roamcast.node.host.status import Totals, node_status
 from roamcast.node.local_clients import ClientError
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
@@ -43,6 +45,7 @@ from roamcast.node.wire.events import id_of
 CLIENT_PREFIX = "local-"  # followed by the connection's number
 MAX_CONNECTIONS = 128
 MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
+MIN_QUEUED_EVENTS, HARD_QUEUE_BYTES = 8, 3 << 20  # a burst of large events may exceed it, up to this size
 BATCH_BYTES = 65536  # read or written at a time
 MAX_ERROR_LENGTH = 1000  # characters; an error quotes the request, which escapes can make five times as long
 BACKLOG = 1024
@@ -59,7 +62,12 @@ class ControlServer:
     """
 
     def __init__(
-        self, path: Path, broker: Broker | Device, tick: Callable[[], object], records: RecordLog | None = None
+        self,
+        path: Path,
+        broker: Broker | Device,
+        tick: Callable[[], object],
+        records: RecordLog | None = None,
+        totals: Totals | None = None,
     ) -> None:
         self.broker, self.tick, self.records = broker, tick, records
         self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must follow from the journal
@@ -67,6 +75,7 @@ class ControlServer:
         self.connections: dict[str, _Connection] = {}  # by the client's name
         if isinstance(broker, Device):
             broker.on_denied = self._denied
+        self._totals = totals or Totals()
         self._path = path
         self._accepted = 0  # open connections
         self._last_number = 0
@@ -102,6 +111,11 @@ class ControlServer:
         """Close and remove the socket."""
         with self._resources, contextlib.suppress(OSError):
             self._path.unlink()
+
+    def status(self) -> dict[str, Any]:
+        """Return the reply to a status request."""
+        status = node_status(self.broker, self._totals, 0 if self.records is None else self.records.lost)
+        return status | {"clients": [connection.status() for connection in self.connections.values()]}
 
     def _denied(self, client: str, subscription: Filter) -> None:
         if client in self.connections:
@@ -168,6 +182,9 @@ class _Connection:
                 with trio.CancelScope(shield=True):
                     await self._detach()
 
+    def status(self) -> dict[str, Any]:
+        return {"client": self._name, "bytes": self._queued_bytes, "lost": self._lost}
+
     async def _detach(self) -> None:
         """Withdraw the subscriptions in batches, so that the node keeps running meanwhile."""
         for number, subscription in enumerate(self._filters, 1):
@@ -187,7 +204,7 @@ class _Connection:
                 del buffer[: end + 1]
                 self._enqueue(encode(await self._handle(raw)))
                 await trio.lowlevel.checkpoint()
-                await self._drain(MAX_QUEUED_BYTES)  # backpressure on a program that does not read its answers
+                await self._drain(HARD_QUEUE_BYTES)  # backpressure on a program that does not read its answers
             if len(buffer) > MAX_LINE_BYTES:
                 error = f"found a line of more than {MAX_LINE_BYTES} bytes; send shorter lines (the connection ends)"
                 self._enqueue(encode({"ok": False, "error": error}))
@@ -217,6 +234,8 @@ class _Connection:
                 reply = await self._settle(float(request["within"]))
         except (control_protocol.ProtocolError, ClientError, FilterError) as error:
             return {"ok": False, "error": _abridged(str(error))}
+        if "filter" in request:
+            reply["filter"] = str(request["filter"])
         return {"ok": True, **reply}
 
     def _execute(self, request: dict[str, Any]) -> dict[str, Any]:
@@ -226,7 +245,7 @@ class _Connection:
         if operation == "subscribe":
             subscription = self._broker.subscribe(self._name, request["filter"])
             self._filters[subscription] = None
-            return {"filter": str(subscription)}
+            return {}
         if operation == "unsubscribe":
             self._broker.unsubscribe(self._name, request["filter"])
             return {"held": self._filters.pop(request["filter"], "") is None}
@@ -237,7 +256,12 @@ class _Connection:
             return {"held": self._broker.unadvertise(self._name, request["filter"])}
         if operation == "settle":
             return {}
-        attributes = control_protocol.decode_attributes(request["attributes"])
+        if operation == "status":
+            return self._control.status()
+        return self._publish(request)
+
+    def _publish(self, request: dict[str, Any]) -> dict[str, Any]:
+        attributes = flatten(control_protocol.decode_attributes(request["attributes"]))
         payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
         _refuse_oversized(self._broker.config, self._broker.local, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
@@ -283,14 +307,14 @@ class _Connection:
         raw = encode(
             {
                 "event": str(id_of(event)),
-                "attributes": control_protocol.encode_attributes(event.attributes),
+                "attributes": control_protocol.encode_attributes(unflatten(event.attributes)),
                 "payload": control_protocol.encode_bytes(event.payload),
                 "hops": event.hop_count,
                 "published": event.published,
                 "recovered": recovered,
             }
         )
-        if self._queued_bytes + len(raw) > MAX_QUEUED_BYTES:
+        if self._queued_bytes + len(raw) > min(max(MAX_QUEUED_BYTES, MIN_QUEUED_EVENTS * len(raw)), HARD_QUEUE_BYTES):
             self._count_lost()
             return False
         self._enqueue(raw)

@@ -1,30 +1,4 @@
-"""The protocol of the control socket, for both ends.
-
-Each line is a JSON object in UTF-8. Requests are answered in order:
-
-    {"do": "subscribe", "filter": TEXT}        {"ok": true, "filter": TEXT in its canonical form}
-    {"do": "unsubscribe", "filter": TEXT}      {"ok": true, "held": whether it was subscribed}
-    {"do": "advertise", "filter": TEXT}        {"ok": true, "routed": whether the node routes by advertisements}
-    {"do": "unadvertise", "filter": TEXT}      {"ok": true, "held": whether it was advertised}
-    {"do": "publish", "attributes": {NAME: VALUE, ...}, "payload": BASE64?, "synced": true?}
-                                               {"ok": true, "event": "source.epoch.sequence"}
-    {"do": "settle", "within": SECONDS}        {"ok": true, "settled": whether, "neighbors": NUMBER}
-    any request that fails                     {"ok": false, "error": SENTENCE}
-
-A publication is confirmed once its record has been written, or with "synced" once it is on disk. If the write fails,
-the reply has "recorded": false. It has "congested": true while events pile up at this node, which then soon drops
-the oldest. `settle` waits until all tree neighbors have acknowledged the subscriptions.
-Unknown and repeated keys are errors. Requests are executed even if the program has disconnected since.
-
-The node also sends these lines unprompted:
-
-    {"roamcast": 1, "node", "epoch", "client"}    the greeting; an error instead at the connection limit
-    {"event", "attributes", "payload": BASE64, "hops", "published": SECONDS, "recovered": whether it came late}
-    {"lost": NUMBER, "lost_in_all": NUMBER}       in place of events that the program was too slow to read
-    {"denied": TEXT}                              on a device: a subscription beyond its broker's capacity
-
-A value is text, a number, true or false, or bytes as {"bytes": BASE64}.
-"""
+"""The lines of the control socket, for both ends. docs/reference/control-protocol.md specifies the protocol."""
 
 from __future__ import annotations
 
@@ -37,7 +11,8 @@ from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precisi
 
 PROTOCOL = 1
 MAX_SETTLE_TIME = 60.0  # s
-MAX_LINE_BYTES = 1 << 18  # fits the largest event, with base64 and escapes
+MAX_PAYLOAD = 1 << 18  # bytes, as in schema/messages.toml
+MAX_LINE_BYTES = 1 << 21  # fits the largest event, with base64 and escapes
 
 
 class ProtocolError(ValueError):
@@ -77,6 +52,7 @@ _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
     "settle": {"within": (float, True)},
     "advertise": {"filter": (str, True)},
     "unadvertise": {"filter": (str, True)},
+    "status": {},
 }
 _TYPE_NAMES = {
     str: "a text",
@@ -94,7 +70,7 @@ def check_request(request: Mapping[str, Any]) -> None:
         raise ProtocolError(f'"do" is one of {", ".join(_REQUESTS)}')
     for key, value in request.items():
         if key != "do" and key not in keys:
-            raise ProtocolError(f'"{operation}" takes no {key!r}; it takes {" and ".join(keys)}')
+            raise ProtocolError(f'"{operation}" takes no {key!r}; it takes {" and ".join(keys) or "nothing"}')
         expected = keys[key][0] if key != "do" else str
         if expected is float and type(value) is int:
             continue
@@ -122,12 +98,8 @@ def decode_attributes(encoded: object) -> dict[str, object]:
 
 
 def _decode_value(name: str, value: object) -> object:
-    if isinstance(value, dict):
-        if set(value) != {"bytes"}:
-            raise ProtocolError(f'attribute {name!r}: bytes are {{"bytes": BASE64}}')
+    if isinstance(value, dict) and len(value) == 1 and isinstance(value.get("bytes"), str):
         return decode_bytes(f"attribute {name!r}", value["bytes"])
-    if not isinstance(value, str | int | float):
-        raise ProtocolError(f"attribute {name!r}: a value is text, a number, true, false or bytes")
     return value
 
 

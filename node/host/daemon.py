@@ -46,11 +46,13 @@ async def _main(settings: Settings) -> None:
         journal = None if settings.journal is None else JournalFile(settings.journal, budget)
         records = resources.enter_context(closing(FieldRecordLog(settings.records, settings.node, budget, journal)))
         env = HostEnvironment(settings, transport, epoch, records)
+        env.logs_neighbors = True
         transport.record = env.record
         broker = make_broker(settings, env, journal)
         control = None
         if settings.control is not None:
-            control = resources.enter_context(closing(ControlServer(settings.control, broker, env.tick, records)))
+            control = ControlServer(settings.control, broker, env.tick, records, env.totals)
+            resources.callback(control.close)
         transport.warn()
         tasks: list[Callable[[], Awaitable[None]]] = [env.watch_clock, partial(transport.follow, env.tick)]
         if settings.position or settings.gpsd:

@@ -16,17 +16,25 @@ from roamcast.node.broker import Broker
 from roamcast.node.host import print_status
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.settings import Settings
+from roamcast.node.host.status import Totals
 from roamcast.node.host.udp import UdpTransport
 from roamcast.node.link.endpoint import COUNTER_LIMIT
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing.flooding import TOO_LARGE
 from roamcast.node.types import Epoch
-from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket
 
 SYNC_INTERVAL = 0.5  # s
 CLOCK_INTERVAL = 60.0  # s between records of the wall clock
 CLOCK_TOLERANCE = 0.05  # s; a larger step of the wall clock is recorded at once
 MAX_WARNINGS = 256  # distinct ones on standard error
+NEIGHBOR_LINES = Rate(burst=256, per_second=1.0)  # on standard error; the records have all changes
+DOWN_REASONS = {
+    "silent": "no longer heard",
+    "one_way": "it no longer hears this node",
+    "restarted": "it restarted",
+    "channel": "it does not acknowledge data",
+}
 # Drop reasons that reveal a node with incompatible settings.
 INCOMPATIBLE = {
     "authenticated": "have a group key, but this node has none",
@@ -75,6 +83,9 @@ class HostEnvironment:
         self._now = min(trio.current_time() + self._offset, 0.0)  # it must not go back if `began` lies ahead
         self._wall_offset: float | None = None  # wall clock minus now(), as last recorded
         self._heap: list[tuple[float, int, _Timer]] = []
+        self.totals = Totals()
+        self.logs_neighbors = False  # on standard error
+        self._neighbor_lines = TokenBucket(NEIGHBOR_LINES, self._now)
         self._warnings: set[str] = set()
         self._timer_count = 0  # breaks ties between equal deadlines
         self._sleep: trio.CancelScope | None = None  # ends when the next timer is due
@@ -99,7 +110,15 @@ class HostEnvironment:
 
     def record(self, kind: str, **fields: Any) -> None:
         self.records.append(self._now, kind, fields)
+        self.totals.add(self._now, kind, fields)
         self._warn_operator(kind, fields)
+        if self.logs_neighbors and kind in ("neighbor_up", "neighbor_down"):
+            self._log_neighbor(fields["neighbor"], fields.get("reason"))
+
+    def _log_neighbor(self, neighbor: int, reason: str | None) -> None:
+        if self._neighbor_lines.try_consume(1, self._now):
+            change = "up" if reason is None else f"down: {DOWN_REASONS.get(reason, reason)}"
+            print_status(f"neighbor {neighbor} is {change}")
 
     def _warn_operator(self, kind: str, fields: dict[str, Any]) -> None:
         """Print a warning if the record shows a problem that the operator has to fix."""

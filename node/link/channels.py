@@ -196,6 +196,10 @@ class ChannelManager:
         count, size = len(channel.queue) + len(channel.backlog), channel.queued_bytes + channel.backlog.bytes
         return count < SHORT_QUEUE and 2 * size <= self._config.channel_queue
 
+    def channels(self) -> Iterable[Channel]:
+        """Return the open channels, for inspection only."""
+        return self._links.values()
+
     def is_open(self, link: LinkId) -> bool:
         return link in self._links
 

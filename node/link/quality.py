@@ -89,6 +89,11 @@ class QualityEstimator:
         self._signals.put(node, trend)
         trend.add(self._env.now(), signal)
 
+    def signal(self, node: NodeId) -> float | None:
+        """Return the smoothed signal strength (dBm) of a node, or None if the radio does not report it."""
+        trend = self._signals.get(node)
+        return None if trend is None else trend.predict(0.0)
+
     def of_neighbor(self, node: NodeId) -> Quality:
         """Return the quality by signal strength and beacon loss."""
         quality = Quality(min(1.0 - self._beacon_loss(node) / WEAK_LOSS, 1.0), "beacons")

@@ -62,6 +62,10 @@ class Traffic:
         )
         self._reset()
 
+    def unreported(self) -> tuple[int, int, dict[str, int]]:
+        """Return the datagrams sent, received and dropped (by reason) since the last record."""
+        return self._datagrams_sent, self._datagrams_received, dict(self._dropped)
+
     def sent(self, messages: tuple[wire.Message, ...], size: int) -> None:
         self._datagrams_sent += 1
         _count(self._sent, messages, size)

@@ -31,9 +31,11 @@ import trio
 
 from roamcast.node import wire
 from roamcast.node.auth.signing import SigningKeys
-from roamcast.node.client import MAX_QUEUED_EVENTS, POLL_INTERVAL, ClientError, Received, as_payload, report_denied
+from roamcast.node.client.blocking import POLL_INTERVAL
+from roamcast.node.client.core import MAX_QUEUED_EVENTS, ClientError, Received, as_payload, report_denied
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError
+from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import DaemonError, keyfile
 from roamcast.node.host import roster as rosters
 from roamcast.node.host.environment import HostEnvironment
@@ -148,7 +150,7 @@ class RoamingClient:
         payload = as_payload(payload)
 
         def publish_and_flush() -> str:
-            name = self._device.publish(CLIENT_NAME, attributes, payload)
+            name = self._device.publish(CLIENT_NAME, flatten(attributes), payload)
             self._env.records.flush()
             return str(name)
 
@@ -255,7 +257,7 @@ class RoamingClient:
         env.records.close()
 
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
-        content = dict(event.attributes), event.payload
+        content = unflatten(event.attributes), event.payload
         try:
             self._events.put_nowait(Received(str(id_of(event)), *content, event.hop_count, event.published, recovered))
         except queue.Full:

@@ -32,6 +32,7 @@ from roamcast.node.client import Client, ClientError, Received
 
 __all__ = [
     "AnalysisError",
+    "AsyncClient",
     "Client",
     "ClientError",
     "NodeConfig",
@@ -51,6 +52,7 @@ __all__ = [
 if TYPE_CHECKING:
     from roamcast.analysis import AnalysisError, Results, analyse, load
     from roamcast.api import Scenario, record, run, sweep
+    from roamcast.node.client.asynchronous import AsyncClient
     from roamcast.node.config import NodeConfig
     from roamcast.node.roaming.client import RoamingClient
     from roamcast.topologies import ScenarioError
@@ -58,6 +60,7 @@ else:
     _MODULES = {
         **dict.fromkeys(("AnalysisError", "Results", "analyse", "load"), "analysis"),
         **dict.fromkeys(("Scenario", "record", "run", "sweep"), "api"),
+        "AsyncClient": "node.client.asynchronous",
         "NodeConfig": "node.config",
         "RoamingClient": "node.roaming.client",
         "ScenarioError": "topologies",

@@ -128,7 +128,7 @@ def test_invalid_requests_raise_client_error(operation, found):
         lambda c: c.subscribe("c", "kind ="),
         lambda c: c.publish("c", {"x": None}),
         lambda c: c.publish("c", {"x": float("nan")}),
-        lambda c: c.publish("c", {f"a{i}": i for i in range(33)}),
+        lambda c: c.publish("c", {f"a{i}": i for i in range(129)}),
     ],
 )
 def test_bad_filters_and_attributes_are_refused_before_anything_happens(operation):

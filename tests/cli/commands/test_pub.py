@@ -30,9 +30,9 @@ def test_texts_numbers_and_truths():
     [
         (["a:=NaN"], "a:=NaN: a number must be finite"),
         (["a:=1e999"], "a:=1e999: a number must be finite"),
-        (["a:=" + "[" * 100_000], "takes a number, true or false"),
-        (["a:=" + "9" * 5000], "takes a number, true or false"),
-        (["a:=null"], "a:=null: := takes a number, true or false; for text write a=null"),
+        (["a:=" + "[" * 100_000], "takes a number, true, false or other JSON"),
+        (["a:=" + "9" * 5000], "takes a number, true, false or other JSON"),
+        (["a:=none"], "a:=none: := takes a number, true, false or other JSON; for text write a=none"),
         (["=x"], "=x: not an attribute; write x=TEXT or x:=NUMBER"),
         (["a"], "a: not an attribute; write a=TEXT or a:=NUMBER"),
         (["a=1", "a:=1"], "a: given twice"),

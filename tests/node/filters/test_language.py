@@ -327,7 +327,7 @@ def test_bounds_of_filters():
         {"x": 1j},
         {"\ud800": 1},
         {"x": "\ud800"},
-        {f"x{i}": 1 for i in range(33)},
+        {f"x{i}": 1 for i in range(129)},
     ],
 )
 def test_attributes_out_of_bounds_are_refused(wrong):

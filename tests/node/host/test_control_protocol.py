@@ -43,16 +43,14 @@ def test_the_control_socket_rounds_no_number(number):
 
 def test_attributes_cross_the_socket_unchanged():
     attributes = {"text": 'say "it"\n\u2028', "n": -0.5, "i": 2**53, "b": False, "raw": bytes(range(256))}
+    attributes |= {"none": None, "list": [], "received": {"bytes": 7}}
     line = control_protocol.decode(
         control_protocol.encode({"attributes": control_protocol.encode_attributes(attributes)})
     )
     assert control_protocol.decode_attributes(line["attributes"]) == attributes
     for bad in (
         [],
-        {"a": None},
-        {"a": []},
         {"a": {"bytes": "%"}},
-        {"a": {"byte": "AA=="}},
         *({"a": {"bytes": text}} for text in ("YR==", "YWJ=", "YQ", "YQ=", "Y Q==", "-_==", "YQ==YQ==")),
     ):
         with pytest.raises(control_protocol.ProtocolError):

@@ -115,7 +115,7 @@ def test_the_commands_pub_and_sub(three):
     joined([a, b])
     roamcast = [sys.executable, "-P", "-m", "roamcast.cli"]
     sub = subprocess.Popen(
-        [*roamcast, "sub", "--control", b.socket, 'kind = "temp"'],
+        [*roamcast, "sub", "--no-reconnect", "--control", b.socket, 'kind = "temp"'],
         env=environment(),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,

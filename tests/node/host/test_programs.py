@@ -111,7 +111,7 @@ def test_confirmed_publications_survive_a_kill(node, synced):
     reported: list[str] = []
 
     def publish(number: int) -> None:
-        with Client(node.socket) as client:
+        with Client(node.socket, reconnect=False) as client:
             for count in range(10_000):
                 try:
                     reported.append(client.publish({"kind": "walk", "from": number, "count": count}, synced=synced))
@@ -235,7 +235,7 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
     assert command("sub", "-W", "0.2", 'kind = "never"').returncode == 1
     for text, reported in (
         ("n:=1\nn\n", "line 2: n: not an attribute"),
-        ('{"n": [1]}\n', "line 1: n: found [1]; give a text"),
+        ('{"n": [1], "n.0": 2}\n', 'line 1: attribute "n.0" appears twice'),
         ("kind=x\n", "line 1: kind: given twice"),
         ('{"n": 1, "n": 2}\n', "a name appears twice"),
         ("n='1\n", "line 1: n='1: no closing quotation"),

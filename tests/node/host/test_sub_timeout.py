@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import contextlib
 import io
 
@@ -34,8 +33,8 @@ def test_events_that_still_wait_when_the_time_is_over_are_counted(node, monkeypa
             return super().write(text)
 
     node.ready()
-    monkeypatch.setattr("roamcast.node.client.MAX_QUEUED_EVENTS", 10)
-    args = argparse.Namespace(control=node.socket, live=None, host=None, filters=["*"], count=None, seconds=0.0)
+    monkeypatch.setattr("roamcast.node.client.core.MAX_QUEUED_EVENTS", 10)
+    args = sub_command.Arguments(control=node.socket, live=None, host=None, filters=["*"], count=None, seconds=0.0)
     with contextlib.redirect_stderr(Busy()) as said, contextlib.redirect_stdout(io.StringIO()) as printed:
         sub_command.run(args)
     [_, reported] = said.getvalue().splitlines()

@@ -265,7 +265,7 @@ def event_item(**changes: object) -> list:
         {"attributes": {"x": 2**63}},
         {"attributes": {"x": "é" * 513}},
         {"attributes": {"x": b"x" * 1025}},
-        {"attributes": {f"x{i}": 1 for i in range(33)}},
+        {"attributes": {f"x{i}": 1 for i in range(129)}},
         {"attributes": {"x": cbor2.undefined}},
         {"attributes": {"x": cbor2.CBORSimpleValue(99)}},
     ],

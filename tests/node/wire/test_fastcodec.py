@@ -83,7 +83,7 @@ def test_every_byte_changed_to_every_value():
         EVENT._replace(attributes=MappingProxyType({"a": 1})),
         EVENT._replace(attributes={"a": None}),
         EVENT._replace(attributes={"\ud800": 1}),
-        EVENT._replace(attributes={f"x{i}": 1 for i in range(33)}),
+        EVENT._replace(attributes={f"x{i}": 1 for i in range(129)}),
         EVENT._replace(payload="text"),
         7,
         None,

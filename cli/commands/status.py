@@ -1,0 +1,138 @@
+"""`roamcast status`: show a running node's view of the network."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any
+
+from roamcast.cli import console, signals
+from roamcast.cli.arguments import number
+from roamcast.cli.errors import UserError
+from roamcast.cli.hosts import NodeArguments, add_node_options, control_of, describe_client_error, run_has_ended
+
+if TYPE_CHECKING:
+    from roamcast.node.client import Client
+
+HELP = "show a node's neighbors, tree, subscriptions, queues and drops"
+MAX_SUBSCRIPTIONS = 20  # listed without --json
+WATCH_TIMEOUT = 3.0  # s
+CLEAR_SCREEN = "\x1b[H\x1b[2J"
+
+
+class Arguments(NodeArguments):
+    as_json: bool
+    watch: float | None
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add_node_options(parser)
+    parser.add_argument("--json", dest="as_json", action="store_true", help="print the status as one line of JSON")
+    parser.add_argument(
+        "--watch",
+        nargs="?",
+        const=1.0,
+        type=number(0.1, 86400, "seconds"),
+        metavar="S",
+        help="repeat every S seconds (default: 1) until Ctrl-C, also across restarts of the node",
+    )
+    parser.epilog = "Exit codes: 0 the node answered; 2 it cannot be reached."
+
+
+def run(args: Arguments) -> int:
+    from roamcast.node.client import Client, ClientError
+
+    try:
+        with Client(control_of(args), WATCH_TIMEOUT) if args.watch else Client(control_of(args)) as client:
+            if args.watch:
+                _watch(client, args.watch, args)
+            else:
+                _print(client.status(), args)
+    except ClientError as error:
+        raise UserError(describe_client_error(args, error)) from None
+    except KeyboardInterrupt:
+        signals.acknowledge()
+    return 0
+
+
+def _watch(client: Client, interval: float, args: Arguments) -> None:
+    from roamcast.node.client import ClientError
+
+    answered = True
+    while console.has_reader():
+        try:
+            _print(client.status(), args)
+            answered = True
+        except ClientError:
+            if run_has_ended(args):
+                return
+            if answered:
+                console.info("the node does not answer; waiting for it to return")
+            answered = False
+        time.sleep(interval)
+
+
+def _print(status: Mapping[str, Any], args: Arguments) -> None:
+    if args.watch and not args.as_json:
+        console.raw(sys.stdout).write(CLEAR_SCREEN if sys.stdout.isatty() else "\n")
+    print(json.dumps(status, ensure_ascii=False) if args.as_json else "\n".join(format_status(status)), flush=True)
+
+
+def format_status(status: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the lines that show the result of `Client.status`."""
+    counters, drops, subscriptions = status["counters"], status["drops"], status["subscriptions"]
+    yield f"node {status['node']}, version {status['version']}, up {timedelta(seconds=round(status['uptime']))}"
+    yield f"tree       {_describe_tree(status)}"
+    if position := status["position"]:
+        yield "position   " + ", ".join(f"{name} {value}" for name, value in position.items() if value is not None)
+    events = f"{counters['published']:,} published, {counters['delivered']:,} delivered"
+    yield f"events     {events}, {_describe_drops(drops['events'])}"
+    traffic = f"{counters['datagrams_sent']:,} sent, {counters['datagrams_received']:,} received"
+    yield f"datagrams  {traffic}, {_describe_drops(drops['datagrams'])}"
+    if counters["records_lost"]:
+        yield f"records    {counters['records_lost']:,} lost; is the disk full?"
+    neighbors = [_neighbor_row(neighbor, status) for neighbor in status["neighbors"]]
+    yield from _table(("neighbor", "loss", "signal", "heard", "tree"), neighbors, "no neighbors")
+    queues = [
+        (f"node {queue['neighbor']}", queue["bytes"], f"{queue['delay']:.2f} s", queue["filters"])
+        for queue in status["queues"]
+    ]
+    queues += [(client["client"], client["bytes"], "", "") for client in status["clients"] if client["bytes"]]
+    yield from _table(("queue to", "bytes", "delay", "subscriptions"), queues, "no queues")
+    listed = [(entry["client"], entry["filter"]) for entry in subscriptions[:MAX_SUBSCRIPTIONS]]
+    yield from _table(("client", "subscription"), listed, "no local subscriptions")
+    if len(subscriptions) > len(listed):
+        yield f"and {len(subscriptions) - len(listed):,} more; --json lists all"
+
+
+def _describe_tree(status: Mapping[str, Any]) -> str:
+    parent = "none" if status["parent"] is None else status["parent"]
+    if status["role"] == "device":
+        return f"roaming client, broker {parent}"
+    children = " ".join(map(str, status["children"])) or "none"
+    text = f"leader {status['leader']}, depth {status['depth']}, parent {parent}, children {children}"
+    return f"{text} (repairing)" if status["repairing"] else text
+
+
+def _describe_drops(drops: Mapping[str, int]) -> str:
+    reasons = ", ".join(f"{reason} {count:,}" for reason, count in sorted(drops.items()))
+    return f"{sum(drops.values()):,} dropped ({reasons})" if drops else "0 dropped"
+
+
+def _neighbor_row(neighbor: Mapping[str, Any], status: Mapping[str, Any]) -> tuple[object, ...]:
+    node = neighbor["node"]
+    signal = "-" if neighbor["signal"] is None else f"{neighbor['signal']} dBm"
+    role = "parent" if node == status["parent"] else "child" if node in status["children"] else ""
+    return node, f"{neighbor['loss']:.0%}", signal, f"{neighbor['last_heard']:.1f} s ago", role
+
+
+def _table(header: Sequence[str], rows: Sequence[Sequence[object]], if_empty: str) -> Iterator[str]:
+    yield ""
+    cells = [list(map(str, row)) for row in (header, *rows)] if rows else [[if_empty]]
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    for row in cells:
+        yield "  ".join(map(str.ljust, row, widths)).rstrip()

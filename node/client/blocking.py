@@ -1,0 +1,152 @@
+"""The blocking client, which needs only the standard library."""
+
+from __future__ import annotations
+
+import math
+import select
+import time
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Any, Self
+
+from roamcast.node.client.core import BaseClient, ClientError, Received, publication
+from roamcast.node.client.transport import RETRY_DELAY, Transport
+
+POLL_INTERVAL = 1.0  # s; the longest blocking call, so that signal handlers get to run
+
+
+class Client(BaseClient):
+    """A connection to a node's control socket, for one thread. Every method raises ClientError if it fails."""
+
+    def __init__(
+        self,
+        path: str | Path,
+        timeout: float = 10.0,
+        on_lost: Callable[[int], object] | None = None,
+        reconnect: bool = True,
+    ) -> None:
+        """Connect to the control socket at `path`, where a node must be running.
+
+        `timeout` (s) applies to connecting and to each request. `on_lost` is called with each count of lost events.
+        With `reconnect`, calls wait for a node that has gone away, and restore the subscriptions and advertisements
+        when it returns. Events published in between do not arrive, unless they are retained.
+        """
+        super().__init__(path, timeout, on_lost, reconnect)
+        self._transport = Transport(self._session)
+        try:
+            self._run_until(lambda: self.connected, timeout)
+            if not self.connected:
+                raise self._session.timeout_error(timeout)
+        except BaseException:
+            self.close()
+            raise
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *failure: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Disconnect, which ends the client's subscriptions and advertisements."""
+        self._transport.close()
+
+    def subscribe(self, filter: str) -> str:
+        """Receive events that match `filter`, each once even if several filters match. Returns its normal form.
+
+        When this returns, the subscription applies to events published at this node. It spreads through the tree hop by
+        hop, a few milliseconds each over a good radio; events published elsewhere before it gets there do not arrive.
+        No node knows when a subscription has reached all others; `settle` waits for the first hop.
+        """
+        return str(self._request({"do": "subscribe", "filter": filter})["filter"])
+
+    def unsubscribe(self, filter: str) -> bool:
+        """Stop receiving events for `filter`. Returns False if this client had not subscribed to it."""
+        return bool(self._request({"do": "unsubscribe", "filter": filter})["held"])
+
+    def advertise(self, filter: str) -> bool:
+        """Announce that this client publishes events that match `filter`; from now on, an event that matches none of
+        its advertisements is refused. Returns whether the node routes by advertisements (`node.advertisements`).
+
+        You can publish at once, and close afterwards. Events published before the subscriptions have arrived are
+        backfilled, and reach their subscribers marked as `recovered` (docs/concepts/recovery.md gives the limits).
+        """
+        return bool(self._request({"do": "advertise", "filter": filter})["routed"])
+
+    def unadvertise(self, filter: str) -> bool:
+        """Withdraw an advertisement. Returns False if this client had not advertised it."""
+        return bool(self._request({"do": "unadvertise", "filter": filter})["held"])
+
+    def settle(self, within: float = 5.0) -> bool:
+        """Wait until each tree neighbor of the node has acknowledged all subscriptions, this client's included.
+
+        Returns False if that takes longer than `within` s (60 at most). True means that events published at the tree
+        neighbors from now on arrive, as long as the tree stays as it is. It says nothing about hosts further away; each
+        hop takes about as long again. It returns True at once if the node has no tree neighbor, or if the strategy does
+        not spread subscriptions (`flood`, `event`).
+        """
+        return bool(self._request({"do": "settle", "within": within}, within)["settled"])
+
+    def publish(self, attributes: Mapping[str, object], payload: bytes = b"", synced: bool = False) -> str:
+        """Publish an event through the node; returns its id.
+
+        Attributes are JSON values, which may be nested, or bytes. The payload holds up to 262,144 bytes.
+
+        When this returns, the event is accepted and its record has been passed to the operating system: killing the
+        node loses no event, but a power cut may lose the last second. With `synced`, it returns when the record is on
+        disk; concurrent publications share one sync. Neither means that anybody received the event. If this raises
+        because the node went away or did not answer, the event may or may not have been published.
+
+        Afterwards, `congested` tells whether events are piling up at the node. If so, publish more slowly.
+        """
+        return str(self._request(publication(attributes, payload, synced=synced))["event"])
+
+    def status(self) -> dict[str, Any]:
+        """Return the node's neighbors, place in the tree, subscriptions, queues and drops.
+
+        docs/reference/control-protocol.md lists the fields.
+        """
+        return self._request({"do": "status"})
+
+    def receive(self, timeout: float | None = None) -> Received | None:
+        """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait)."""
+        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        while (event := self._session.next_event()) is None:
+            if not self._transport.advance(now := time.monotonic()):
+                if now >= deadline:
+                    return None
+                self._wait(deadline - now)
+        return event
+
+    def __iter__(self) -> Iterator[Received]:
+        """Yield events as they arrive, until the client is closed or, without `reconnect`, the node goes away."""
+        while True:
+            try:
+                event = self.receive()
+            except ClientError:
+                return
+            if event is not None:
+                yield event
+
+    def _request(self, fields: Mapping[str, object], extra_timeout: float = 0.0) -> dict[str, Any]:
+        request = self._session.submit(fields)
+        try:
+            self._run_until(lambda: request.reply is not None, self._timeout + extra_timeout)
+        finally:
+            self._session.withdraw(request)
+        return self._session.result(request, self._timeout)
+
+    def _run_until(self, done: Callable[[], bool], timeout: float) -> None:
+        deadline = (now := time.monotonic()) + timeout
+        while not done() and now <= deadline:
+            if not self._transport.advance(now):
+                self._wait(deadline - now)
+            now = time.monotonic()
+
+    def _wait(self, seconds: float) -> None:
+        if self._transport.socket is None:
+            time.sleep(min(seconds, RETRY_DELAY))
+            return
+        poll = select.poll()
+        poll.register(self._transport.socket, select.POLLOUT if self._session.data_to_send() else select.POLLIN)
+        poll.poll(1000 * min(seconds, POLL_INTERVAL))

@@ -1,0 +1,302 @@
+"""The client's side of the control protocol, without I/O.
+
+Only one request is in flight at a time, so a lost connection leaves at most one publication in doubt.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections import deque
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from roamcast.node.host import control_protocol
+
+MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 4096, 64 << 20  # buffered while the program waits for a reply
+
+log = logging.getLogger("roamcast")
+
+
+class ClientError(Exception):
+    """The node is unreachable, has disconnected, or refused a request; the message says which and why."""
+
+
+class Received(NamedTuple):
+    """A matching event: its id `source.epoch.sequence`, its attributes and payload, and how it arrived."""
+
+    id: str
+    attributes: Mapping[str, Any]
+    payload: bytes
+    hops: int
+    published: float  # s since the run started, by the publisher's clock
+    recovered: bool = False  # late and possibly out of order, from backfill, recovery or a handoff
+
+
+def as_payload(value: object) -> bytes:
+    """Return a bytes-like payload as bytes. Raises ClientError for any other type."""
+    if not isinstance(value, (bytes, bytearray, memoryview)):
+        raise ClientError(f"payload: found {type(value).__name__}; it takes bytes, so encode it first")
+    return bytes(value)
+
+
+def report_denied(denied: list[str], filter: str) -> None:
+    """Add a subscription that the broker refused to `denied`, and log a warning once."""
+    if filter not in denied:
+        denied.append(filter)
+        log.warning(
+            "subscription %s: the broker has no room for it, so its events do not arrive; use fewer filters", filter
+        )
+
+
+def publication(attributes: Mapping[str, object], payload: bytes, **options: object) -> dict[str, object]:
+    """Return a publish request, without the options that are None or False. Raises ClientError."""
+    for name in (name for name in attributes if not isinstance(name, str)):
+        raise ClientError(f"attribute's name: found {name!r}; expected text")
+    request: dict[str, object] = {"do": "publish", "attributes": control_protocol.encode_attributes(attributes)}
+    if len(payload := as_payload(payload)) > control_protocol.MAX_PAYLOAD:
+        raise ClientError(
+            f"payload: found {len(payload)} bytes; expected at most {control_protocol.MAX_PAYLOAD}, so split it"
+        )
+    if payload:
+        request["payload"] = control_protocol.encode_bytes(payload)
+    return request | {name: value for name, value in options.items() if value is not None and value is not False}
+
+
+class Request:
+    """A request and, once it has arrived, its reply. Raises ClientError if `fields` do not fit a line of JSON."""
+
+    def __init__(self, fields: Mapping[str, Any], restores: bool = False) -> None:
+        self.fields = fields
+        self.restores = restores  # repeats a request of an earlier connection
+        self.reply: dict[str, Any] | None = None
+        try:
+            self.line = control_protocol.encode(fields)
+        except (TypeError, ValueError) as error:
+            raise ClientError(
+                f"found an attribute of another type ({error}); give JSON values, or bytes at the top level"
+            ) from None
+        if len(self.line) > control_protocol.MAX_LINE_BYTES:
+            raise ClientError(
+                f"found a request of {len(self.line)} bytes; expected at most {control_protocol.MAX_LINE_BYTES}"
+            )
+
+
+class Session:
+    """The state of a client, which outlasts its connections."""
+
+    def __init__(self, path: str, reconnect: bool, on_lost: Callable[[int], object] | None) -> None:
+        self.path = path
+        self.greeting: dict[str, Any] = {}  # of the latest connection
+        self.connected = False
+        self.ended: str | None = None  # the reason, once there will be no further connection
+        self.lost = self.unrecorded = self.reconnects = 0
+        self.congested = False
+        self.denied: list[str] = []
+        self._reconnect, self._on_lost = reconnect, on_lost
+        self._events: deque[Received] = deque()
+        self._event_bytes = 0
+        self._state: dict[tuple[str, str], Mapping[str, Any]] = {}  # requests to repeat, by operation and filter
+        self._waiting: deque[Request] = deque()
+        self._in_flight: Request | None = None
+        self._incoming = bytearray()
+        self._outgoing = b""  # the rest of the request in flight
+
+    # ---- the program's side ----------------------------------------------------------------------------------------
+    def submit(self, fields: Mapping[str, Any]) -> Request:
+        """Queue a request. Raises ClientError if it cannot be encoded."""
+        self._waiting.append(request := Request(fields))
+        return request
+
+    def withdraw(self, request: Request) -> None:
+        """Drop a request that the program no longer waits for, unless it has been sent."""
+        if request in self._waiting:
+            self._waiting.remove(request)
+
+    def result(self, request: Request, timeout: float) -> dict[str, Any]:
+        """Return the reply's fields. Raises ClientError for a refusal, or if there is no reply after `timeout` s."""
+        if request.reply is None:
+            raise self.timeout_error(timeout)
+        if not request.reply["ok"]:
+            raise ClientError(str(request.reply.get("error", "refused")))
+        return {name: value for name, value in request.reply.items() if name != "ok"}
+
+    def timeout_error(self, timeout: float) -> ClientError:
+        problem = "went away and did not return" if self.greeting and not self.connected else "did not answer"
+        return ClientError(f"{self.path}: the node {problem} within {timeout:g} s; try again later")
+
+    def next_event(self) -> Received | None:
+        if not self._events:
+            return None
+        self._event_bytes -= len(self._events[0].payload)
+        return self._events.popleft()
+
+    def close(self) -> None:
+        self.connected, self.ended = False, "the client is closed"
+
+    # ---- the socket's side -----------------------------------------------------------------------------------------
+    def check_open(self) -> None:
+        """Raise ClientError if the session has ended."""
+        if self.ended:
+            raise ClientError(f"{self.path}: {self.ended}")
+
+    def connect_failed(self, error: OSError) -> None:
+        """End the session if no node has ever answered, unless the node's listen backlog is merely full."""
+        if not self.greeting and not isinstance(error, BlockingIOError):
+            self.ended = (
+                f"no node listens here ({error.strerror or error}); start `roamcast node --control` with this path"
+            )
+
+    def data_to_send(self) -> bytes:
+        """Return the bytes to write. They remain pending until `data_sent`."""
+        if not self.connected:
+            return b""
+        if self._in_flight is None and self._waiting:
+            self._in_flight = self._waiting.popleft()
+            self._outgoing = self._in_flight.line
+        return self._outgoing
+
+    def data_sent(self, count: int) -> None:
+        self._outgoing = self._outgoing[count:]
+
+    def send_failed(self) -> None:
+        """Stop sending. The transport reads on until the end, because events may still wait in the socket."""
+        self.connected = False
+
+    def data_received(self, data: bytes) -> None:
+        self._incoming += data
+
+    def connection_lost(self) -> None:
+        """Prepare the next connection, which first restores the subscriptions and advertisements."""
+        request, self._in_flight = self._in_flight, None
+        if request is not None and request.fields["do"] == "publish" and not self._outgoing:
+            error = f"{self.path}: the node went away, and may or may not have published the event"
+            request.reply = {"ok": False, "error": error}  # a repetition could duplicate the event
+        elif request is not None:
+            self._waiting.appendleft(request)
+        restoring = [Request(fields, restores=True) for fields in self._state.values()]
+        self._waiting = deque(restoring + [request for request in self._waiting if not request.restores])
+        self.connected, self._incoming, self._outgoing = False, bytearray(), b""
+        if not self._reconnect or not self.greeting:
+            self.ended = self.ended or "the node went away"
+
+    def process_line(self) -> bool:
+        """Handle the next received line. Return False if none is complete."""
+        end = self._incoming.find(b"\n")
+        if end < 0 and len(self._incoming) <= control_protocol.MAX_LINE_BYTES:
+            return False
+        try:
+            line = control_protocol.decode(bytes(self._incoming[:end]))
+        except control_protocol.ProtocolError:
+            self.ended = "found a program that is not a node; give a node's control socket"
+            return True
+        del self._incoming[: end + 1]
+        if "roamcast" in line or not self.greeting:
+            self._on_greeting(line)
+        elif "ok" in line:
+            self._on_reply(line)
+        elif "event" in line:
+            self._on_event(line)
+        elif "denied" in line:
+            report_denied(self.denied, str(line["denied"]))
+        elif "lost" in line:
+            self._count_lost(line["lost"])
+        return True
+
+    def _on_greeting(self, line: dict[str, Any]) -> None:
+        if line.get("ok") is False:
+            self.ended = str(line.get("error", "refused"))
+        elif line.get("roamcast") != control_protocol.PROTOCOL:
+            self.ended = "not the control socket of a node of this version; use one version for node and client"
+        else:
+            self.reconnects += bool(self.greeting)
+            self.greeting, self.connected = line, True
+
+    def _on_reply(self, reply: dict[str, Any]) -> None:
+        request, self._in_flight = self._in_flight, None
+        if request is None:  # a node at its connection limit refuses the reconnection
+            return
+        request.reply, operation = reply, request.fields["do"]
+        if not reply["ok"]:
+            if request.restores:
+                log.warning("%s %s failed after reconnecting: %s", operation, request.fields["filter"], reply["error"])
+        elif operation in ("subscribe", "advertise"):
+            self._state[operation, reply["filter"]] = request.fields
+        elif operation in ("unsubscribe", "unadvertise"):
+            self._state.pop((operation.removeprefix("un"), reply["filter"]), None)
+        elif operation == "publish":
+            self.unrecorded += not reply.get("recorded", True)
+            self.congested = reply.get("congested", False)
+
+    def _on_event(self, line: dict[str, Any]) -> None:
+        if len(self._events) >= MAX_QUEUED_EVENTS or self._event_bytes >= MAX_QUEUED_BYTES:
+            self._count_lost(1)
+            return
+        attributes, payload = line["attributes"], control_protocol.decode_bytes("payload", line["payload"])
+        with contextlib.suppress(control_protocol.ProtocolError):  # a nested object that only resembles bytes
+            attributes = control_protocol.decode_attributes(attributes)
+        self._event_bytes += len(payload)
+        self._events.append(
+            Received(line["event"], attributes, payload, line["hops"], line["published"], line.get("recovered", False))
+        )
+
+    def _count_lost(self, events: int) -> None:
+        self.lost += events
+        if self._on_lost is not None:
+            self._on_lost(events)
+
+
+class BaseClient:
+    """The properties that both clients share."""
+
+    def __init__(
+        self, path: str | Path, timeout: float, on_lost: Callable[[int], object] | None, reconnect: bool
+    ) -> None:
+        self._session = Session(str(path), reconnect, on_lost)
+        self._timeout = timeout
+
+    @property
+    def node(self) -> int:
+        """The node's id."""
+        return int(self._session.greeting["node"])
+
+    @property
+    def epoch(self) -> int:
+        """The node's epoch, which changes at each restart."""
+        return int(self._session.greeting["epoch"])
+
+    @property
+    def name(self) -> str:
+        """This client's name in the node's records."""
+        return str(self._session.greeting["client"])
+
+    @property
+    def connected(self) -> bool:
+        """Whether the node was there during the latest call."""
+        return self._session.connected
+
+    @property
+    def reconnects(self) -> int:
+        """The number of times that the client has connected again."""
+        return self._session.reconnects
+
+    @property
+    def lost(self) -> int:
+        """The number of events dropped because the program read too slowly, up to the latest event that it read."""
+        return self._session.lost
+
+    @property
+    def unrecorded(self) -> int:
+        """The number of events published while the node could not write their records, as on a full disk."""
+        return self._session.unrecorded
+
+    @property
+    def congested(self) -> bool:
+        """Whether events were piling up at the node during the latest `publish`. If so, publish more slowly."""
+        return self._session.congested
+
+    @property
+    def denied(self) -> list[str]:
+        """On a roaming host, the subscriptions that a broker had no capacity for. Each also logs a warning."""
+        return self._session.denied

@@ -1,0 +1,124 @@
+"""A node's status, as specified in docs/reference/control-protocol.md. Reading it changes no protocol state."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+from roamcast.node import __version__, wire
+from roamcast.node.broker import Broker
+from roamcast.node.link.channel import Channel
+from roamcast.node.roaming.device import Device
+from roamcast.node.types import NodeId
+
+MAX_LISTED_CHARACTERS = 1 << 18  # of all filters, so that the status fits a line of the control protocol
+# The records of dropped events, and the name under which each is counted.
+DROP_RECORDS = {
+    "event_dropped": "{reason}",
+    "event_rejected": "signature",
+    "undelivered": "slow_client",
+    "buffer_dropped": "device_buffer",
+    "publication_dropped": "device_buffer",
+}
+
+
+class Totals:
+    """Sums up a node's records since its start."""
+
+    def __init__(self) -> None:
+        self.started = 0.0  # s
+        self.position: dict[str, Any] | None = None
+        self.counters = Counter(published=0, delivered=0, datagrams_sent=0, datagrams_received=0)
+        self.dropped_events: Counter[str] = Counter()
+        self.dropped_datagrams: Counter[str] = Counter()
+
+    def add(self, now: float, kind: str, fields: dict[str, Any]) -> None:
+        if kind in ("published", "delivered"):
+            self.counters[kind] += 1
+        elif kind in DROP_RECORDS:
+            self.dropped_events[DROP_RECORDS[kind].format_map(fields)] += 1
+        elif kind == "limit_reached" and fields.get("event"):
+            self.dropped_events[fields["name"]] += 1
+        elif kind == "traffic":
+            self.counters.update({name: fields.get(name, 0) for name in ("datagrams_sent", "datagrams_received")})
+            self.dropped_datagrams.update({row["reason"]: row["datagrams"] for row in fields["dropped"]})
+        elif kind == "position":
+            self.position = fields
+        elif kind == "node_started":
+            self.started = now
+
+
+def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dict[str, Any]:
+    """Return the status, except for the queues of local clients."""
+    now = node.endpoint.env.now() * node.config.time_scale
+    sent, received, dropped = node.endpoint.traffic.unreported()
+    counters = totals.counters.copy()
+    counters.update(datagrams_sent=sent, datagrams_received=received, records_lost=records_lost)
+    return {
+        "version": __version__,
+        "wire_version": wire.VERSION,
+        "node": node.local.node,
+        "epoch": node.local.epoch,
+        "time": round(now, 3),
+        "uptime": round(now - totals.started, 3),
+        "position": totals.position,
+        **(_broker_topology(node) if isinstance(node, Broker) else _device_topology(node)),
+        "subscriptions": _subscriptions(node),
+        "queues": [_queue(node, channel) for channel in node.links.channels()],
+        "counters": dict(counters),
+        "drops": {"events": dict(totals.dropped_events), "datagrams": totals.dropped_datagrams + Counter(dropped)},
+    }
+
+
+def _broker_topology(broker: Broker) -> dict[str, Any]:
+    tree = broker.tree_status()
+    return {
+        "role": "broker",
+        "neighbors": [_neighbor(broker, neighbor) for neighbor in sorted(broker.neighbors.two_way)],
+        "leader": tree.leader,
+        "depth": tree.depth,
+        "parent": tree.parent,
+        "children": sorted(neighbor for neighbor in broker.tree_neighbors() if neighbor != tree.parent),
+        "repairing": tree.seeking,
+    }
+
+
+def _device_topology(device: Device) -> dict[str, Any]:
+    return {
+        "role": "device",
+        "neighbors": [],
+        "leader": None,
+        "depth": None,
+        "parent": device.broker,
+        "children": [],
+        "repairing": False,
+    }
+
+
+def _neighbor(broker: Broker, neighbor: NodeId) -> dict[str, Any]:
+    # The protocols' own estimate of the loss starts from a pessimistic prior, which would mislead an operator.
+    beacons, signal = broker.neighbors.beacons(neighbor), broker.qualities.signal(neighbor)
+    silence = broker.endpoint.env.now() - broker.neighbors.heard_at(neighbor)
+    return {
+        "node": neighbor,
+        "loss": round(beacons.count(False) / max(len(beacons), 1), 3),
+        "signal": None if signal is None else round(signal),
+        "last_heard": round(silence * broker.config.time_scale, 3),
+    }
+
+
+def _subscriptions(node: Broker | Device) -> list[dict[str, str]]:
+    subscriptions = node.clients.subscriptions()
+    limit = MAX_LISTED_CHARACTERS // max(len(subscriptions), 1)
+    texts = ((client, str(subscription)) for client, subscription in subscriptions)
+    return [{"client": client, "filter": text[:limit] + "..." * (len(text) > limit)} for client, text in texts]
+
+
+def _queue(node: Broker | Device, channel: Channel) -> dict[str, Any]:
+    return {
+        "neighbor": channel.peer,
+        "messages": len(channel.backlog) + len(channel.queue) + len(channel.in_flight),
+        "bytes": channel.backlog.bytes + channel.queued_bytes,
+        "delay": round(channel.backlog.delay(node.endpoint.env.now()) * node.config.time_scale, 3),
+        "filters": len(node.routing.table.filters_of(channel.link)) if isinstance(node, Broker) else 0,
+    }
