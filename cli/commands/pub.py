@@ -30,6 +30,10 @@ class Arguments(NodeArguments):
     advertise: list[str]
     lines: bool
     as_json: bool
+    retain: bool
+    retain_key: str | None
+    clear: bool
+    lifetime: float | None
     file: str | None
     message: str | None
     attributes: list[str]
@@ -43,6 +47,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     payload.add_argument(
         "-s", "--stdin", dest="file", action="store_const", const="-", help="send standard input as the payload"
     )
+    parser.add_argument(
+        "-r",
+        "--retain",
+        action="store_true",
+        help="keep the event for later subscribers, as the last value of its `topic`, or else of this node's `kind`",
+    )
+    parser.add_argument("--retain-key", metavar="KEY", help="like -r, but as the last value of KEY")
+    parser.add_argument("--clear", action="store_true", help="delete the retained value that this event would replace")
+    parser.add_argument("--lifetime", type=float, metavar="S", help="nodes store the event for at most S seconds")
     parser.add_argument(
         "--advertise",
         action="append",
@@ -124,7 +137,8 @@ def _advertise(client: Client, filters: list[str]) -> None:
 
 def _publish(client: Client, attributes: Attributes, payload: bytes, args: Arguments) -> None:
     before = client.unrecorded
-    event = client.publish(attributes, payload, synced=args.synced)
+    retain = args.retain if args.retain_key is None else args.retain_key
+    event = client.publish(attributes, payload, args.synced, retain=retain, clear=args.clear, lifetime=args.lifetime)
     recorded = client.unrecorded == before
     print(json.dumps({"event": event, "recorded": recorded}) if args.as_json else event, flush=args.lines)
     if not recorded:

@@ -142,6 +142,7 @@ def _format_event(event: Received) -> str:
             "hops": event.hops,
             "published": event.published,
             "recovered": event.recovered,
+            **({"retain": event.retain, "clear": event.clear} if event.retain else {}),
             **encode_attributes({"payload": payload} if payload else {}),
         },
         ensure_ascii=False,

@@ -72,9 +72,19 @@ class AsyncClient(BaseClient):
         """Wait until the tree neighbors have all subscriptions. Return False after `within` s."""
         return bool((await self._request({"do": "settle", "within": within}, within))["settled"])
 
-    async def publish(self, attributes: Mapping[str, object], payload: bytes = b"", synced: bool = False) -> str:
+    async def publish(
+        self,
+        attributes: Mapping[str, object],
+        payload: bytes = b"",
+        synced: bool = False,
+        *,
+        retain: bool | str = False,
+        clear: bool = False,
+        lifetime: float | None = None,
+    ) -> str:
         """Publish an event and return its id."""
-        return str((await self._request(publication(attributes, payload, synced=synced)))["event"])
+        request = publication(attributes, payload, synced=synced, retain=retain, clear=clear, lifetime=lifetime)
+        return str((await self._request(request))["event"])
 
     async def status(self) -> dict[str, Any]:
         """Return the node's neighbors, place in the tree, subscriptions, queues and drops."""

@@ -87,10 +87,23 @@ class Client(BaseClient):
         """
         return bool(self._request({"do": "settle", "within": within}, within)["settled"])
 
-    def publish(self, attributes: Mapping[str, object], payload: bytes = b"", synced: bool = False) -> str:
+    def publish(
+        self,
+        attributes: Mapping[str, object],
+        payload: bytes = b"",
+        synced: bool = False,
+        *,
+        retain: bool | str = False,
+        clear: bool = False,
+        lifetime: float | None = None,
+    ) -> str:
         """Publish an event through the node; returns its id.
 
         Attributes are JSON values, which may be nested, or bytes. The payload holds up to 262,144 bytes.
+
+        With `retain`, later subscribers also get the event, until another one with the same key replaces it. Give the
+        key, or True for the attribute `topic`, or else this node's id with `kind`. `clear` deletes the retained value
+        instead. `lifetime` (s) limits how long nodes store the event.
 
         When this returns, the event is accepted and its record has been passed to the operating system: killing the
         node loses no event, but a power cut may lose the last second. With `synced`, it returns when the record is on
@@ -99,7 +112,8 @@ class Client(BaseClient):
 
         Afterwards, `congested` tells whether events are piling up at the node. If so, publish more slowly.
         """
-        return str(self._request(publication(attributes, payload, synced=synced))["event"])
+        request = publication(attributes, payload, synced=synced, retain=retain, clear=clear, lifetime=lifetime)
+        return str(self._request(request)["event"])
 
     def status(self) -> dict[str, Any]:
         """Return the node's neighbors, place in the tree, subscriptions, queues and drops.

@@ -32,6 +32,8 @@ class Received(NamedTuple):
     hops: int
     published: float  # s since the run started, by the publisher's clock
     recovered: bool = False  # late and possibly out of order, from backfill, recovery or a handoff
+    retain: str | None = None  # the key of a retained event
+    clear: bool = False  # the event deletes the retained value
 
 
 def as_payload(value: object) -> bytes:
@@ -220,7 +222,7 @@ class Session:
         request.reply, operation = reply, request.fields["do"]
         if not reply["ok"]:
             if request.restores:
-                log.warning("%s %s failed after reconnecting: %s", operation, request.fields["filter"], reply["error"])
+                log.warning("%s failed after reconnecting: %s", request.fields, reply["error"])
         elif operation in ("subscribe", "advertise"):
             self._state[operation, reply["filter"]] = request.fields
         elif operation in ("unsubscribe", "unadvertise"):
@@ -236,10 +238,9 @@ class Session:
         attributes, payload = line["attributes"], control_protocol.decode_bytes("payload", line["payload"])
         with contextlib.suppress(control_protocol.ProtocolError):  # a nested object that only resembles bytes
             attributes = control_protocol.decode_attributes(attributes)
+        flags = {name: line[name] for name in ("recovered", "retain", "clear") if name in line}
         self._event_bytes += len(payload)
-        self._events.append(
-            Received(line["event"], attributes, payload, line["hops"], line["published"], line.get("recovered", False))
-        )
+        self._events.append(Received(line["event"], attributes, payload, line["hops"], line["published"], **flags))
 
     def _count_lost(self, events: int) -> None:
         self.lost += events

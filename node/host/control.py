@@ -41,6 +41,7 @@ from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import id_of
+from roamcast.node.wire.options import EventOptions, options_of
 
 CLIENT_PREFIX = "local-"  # followed by the connection's number
 MAX_CONNECTIONS = 128
@@ -266,7 +267,8 @@ class _Connection:
         _refuse_oversized(self._broker.config, self._broker.local, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
-        event = str(self._broker.publish(self._name, attributes, payload))
+        options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
+        event = str(self._broker.publish(self._name, attributes, payload, options))
         return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
 
     async def _commit(self, event: str, synced: bool) -> dict[str, Any]:
@@ -304,6 +306,7 @@ class _Connection:
         """Queue an event for the program. Return False if it is dropped."""
         if self._closing:
             return False
+        options = options_of(event)
         raw = encode(
             {
                 "event": str(id_of(event)),
@@ -312,6 +315,7 @@ class _Connection:
                 "hops": event.hop_count,
                 "published": event.published,
                 "recovered": recovered,
+                **({"retain": options.key, "clear": options.clear} if options.key else {}),
             }
         )
         if self._queued_bytes + len(raw) > min(max(MAX_QUEUED_BYTES, MIN_QUEUED_EVENTS * len(raw)), HARD_QUEUE_BYTES):

@@ -48,7 +48,14 @@ def decode(raw: bytes) -> dict[str, Any]:
 _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
     "subscribe": {"filter": (str, True)},
     "unsubscribe": {"filter": (str, True)},
-    "publish": {"attributes": (dict, True), "payload": (str, False), "synced": (bool, False)},
+    "publish": {
+        "attributes": (dict, True),
+        "payload": (str, False),
+        "synced": (bool, False),
+        "retain": (object, False),
+        "clear": (bool, False),
+        "lifetime": (float, False),
+    },
     "settle": {"within": (float, True)},
     "advertise": {"filter": (str, True)},
     "unadvertise": {"filter": (str, True)},
@@ -72,7 +79,7 @@ def check_request(request: Mapping[str, Any]) -> None:
         if key != "do" and key not in keys:
             raise ProtocolError(f'"{operation}" takes no {key!r}; it takes {" and ".join(keys) or "nothing"}')
         expected = keys[key][0] if key != "do" else str
-        if expected is float and type(value) is int:
+        if expected is object or expected is float and type(value) is int:  # the broker checks an `object`
             continue
         if type(value) is not expected:
             raise ProtocolError(f'"{operation}" takes "{key}", {_TYPE_NAMES[expected]}')

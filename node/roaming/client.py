@@ -50,6 +50,7 @@ from roamcast.node.schema import config_warnings
 from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import id_of
+from roamcast.node.wire.options import EventOptions, options_of
 
 T = TypeVar("T")
 CLIENT_NAME = "app"  # of the one client of this device, in its records
@@ -145,12 +146,22 @@ class RoamingClient:
     def unsubscribe(self, filter: str) -> None:
         self._call(lambda: self._device.unsubscribe(CLIENT_NAME, filter))
 
-    def publish(self, attributes: Mapping[str, object], payload: bytes = b"") -> str:
+    def publish(
+        self,
+        attributes: Mapping[str, object],
+        payload: bytes = b"",
+        *,
+        retain: bool | str = False,
+        clear: bool = False,
+        lifetime: float | None = None,
+    ) -> str:
         """Publish an event and return its id. The event is buffered until a broker serves this device."""
         payload = as_payload(payload)
 
         def publish_and_flush() -> str:
-            name = self._device.publish(CLIENT_NAME, flatten(attributes), payload)
+            name = self._device.publish(
+                CLIENT_NAME, flatten(attributes), payload, EventOptions(lifetime, retain, clear)
+            )
             self._env.records.flush()
             return str(name)
 
@@ -257,9 +268,10 @@ class RoamingClient:
         env.records.close()
 
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
-        content = unflatten(event.attributes), event.payload
+        content = unflatten(event.attributes), event.payload, event.hop_count, event.published
+        options = options_of(event)
         try:
-            self._events.put_nowait(Received(str(id_of(event)), *content, event.hop_count, event.published, recovered))
+            self._events.put_nowait(Received(str(id_of(event)), *content, recovered, options.key, options.clear))
         except queue.Full:
             self.lost += 1
             return False
