@@ -50,12 +50,13 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.location import LocationForwarding
 from roamcast.node.routing.overhearing import Overhearing
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.routing.tree_strategy import TreeStrategy
-from roamcast.node.schema.config import enabled_features
+from roamcast.node.schema.config import enabled_features, location_tables_need
 from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
@@ -153,6 +154,8 @@ class Broker:
         config = self.config
         if config.strategy == "subscription" and config.advertisements == "on":
             return AdvertisedForwarding(ctx)
+        if config.location_tables and not location_tables_need(asdict(config)):
+            return LocationForwarding(ctx)
         return STRATEGIES[config.strategy](ctx)
 
     def _create_exchange(self, interceptor: Interceptor | None) -> Exchange | None:
@@ -303,6 +306,8 @@ class Broker:
     def set_position(self, position: Position) -> None:
         """Tell the node where it is. The position holds until the next call."""
         self.clients.locator.update(position)
+        if (point := self.clients.locator.point) is not None:
+            self.routing.position_changed(*point)
 
     def rekey(self, keys: Keyring) -> None:
         """Replace the group keys; see `Endpoint.rekey`."""

@@ -13,7 +13,7 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode
-from roamcast.node.schema.config import defaults
+from roamcast.node.schema.config import as_text, defaults
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import SeenSet
 
@@ -22,7 +22,7 @@ MAX_VALUE_BYTES = 32  # as in schema/messages.toml
 _ANNOUNCED_CHOICES = {("advertisements", "on"), ("forwarding", "simple"), ("strategy", "hierarchical")}
 _COMMON_KEYS = ("strategy", "forwarding", "advertisements")
 # These apply only to subscription forwarding. SETTINGS omits trailing defaults.
-_PROTOCOL_KEYS = ("recovery", "reconcile", "optimize", "make_before_break")
+_PROTOCOL_KEYS = ("recovery", "reconcile", "optimize", "make_before_break", "location_tables")
 # Hop messages that reveal the sender's tree protocol.
 _TREE_BY_MESSAGE = {wire.Join: "maodv", wire.Rreq: "maodv", wire.AskPlace: "colored", wire.Flood: "none"}
 
@@ -31,7 +31,7 @@ def _shared_settings(config: NodeConfig) -> dict[str, str]:
     """Return the settings that all nodes must share, as text by key."""
     values = {key: getattr(config, key) for key in _COMMON_KEYS}
     if config.strategy == "subscription":
-        values |= {key: getattr(config, key) for key in _PROTOCOL_KEYS}
+        values |= {key: as_text(getattr(config, key)) for key in _PROTOCOL_KEYS}
     if config.strategy in ("leased", "wrapped"):
         values |= {key: f"{getattr(config, key):g}" for key in ("lease", "refresh")}
         values["hierarchical"] = str(config.hierarchical).lower()
@@ -65,7 +65,7 @@ class SettingsCheck:
         """Send SETTINGS, once for each link."""
         if self._announced.add_if_new(link):
             values = dict(self._ours)
-            while (last := next(reversed(values))) in _PROTOCOL_KEYS and values[last] == defaults()[last]:
+            while (last := next(reversed(values))) in _PROTOCOL_KEYS and values[last] == as_text(defaults()[last]):
                 del values[last]
             self._channels.send([link], wire.Settings(tuple(values.values())))
 
@@ -75,7 +75,7 @@ class SettingsCheck:
         theirs = dict(zip(self._ours, message.values))
         if "subscription" in (strategies := {theirs.get("strategy"), self._ours["strategy"]}):
             if len(strategies) == 1:
-                theirs |= {key: defaults()[key] for key in _PROTOCOL_KEYS if key not in theirs}
+                theirs |= {key: as_text(defaults()[key]) for key in _PROTOCOL_KEYS if key not in theirs}
             else:  # the remaining values belong to other keys
                 theirs = {key: theirs[key] for key in _COMMON_KEYS if key in theirs}
         for key, value in theirs.items():

@@ -9,6 +9,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.delivery.areas import Area, destination
 from roamcast.analysis.delivery.matching import Attributes
 
 # The record kinds that refer to an event. For speed, a record is a plain tuple of these fields.
@@ -35,6 +36,8 @@ Records = dict[str, list[tuple[Any, ...]]]  # by kind
 
 class Event:
     """An event and all records that refer to it. Its `id` is "source.epoch.sequence"."""
+
+    area: Area | None = None  # to which the event was published
 
     def __init__(self, id: str, records: Records) -> None:
         self.id = id
@@ -63,6 +66,7 @@ class PublishedEvent(Event):
         self.published, self.source, _, self.attributes, self.payload = min(
             records["published"], key=lambda record: record[:3]
         )
+        self.area = destination(self.attributes)
 
     @property
     def kind(self) -> str | None:

@@ -2,7 +2,7 @@
 
 Liveness (jaeger-self-managing-thesis, definition 5) requires delivery to every subscriber. In a finite run, an event
 published at p is expected at each client that had some matching subscription throughout [p - grace, p + deadline],
-and whose host was up throughout that time.
+and whose host was up throughout that time. An event for an area also needs the host to stay in it (areas.py).
 """
 
 from __future__ import annotations

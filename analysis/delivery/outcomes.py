@@ -115,6 +115,9 @@ def _outcomes(
     config, source, published = state.config, event.source, event.published
     deadline = round_time(published + config.deadline)
     expected = subscribers.expected(round_time(published - config.grace), deadline)
+    if event.area is not None:
+        start = round_time(published - config.grace)
+        expected = [pair for pair in expected if state.positions.stayed_in(event.area, pair[0][0], start, deadline)]
     if not expected:
         return
     kind, source_down = event.kind, not state.uptime.was_up(source, published, deadline)
@@ -177,7 +180,7 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
     counts["repeats_after_restart"] += totals.safety.check_repeats(event, state.uptime)
     totals.safety.check_publication(event, state.publications)
     if subscribers is not None:
-        totals.error_times.update(totals.safety.check_subscriptions(event, subscribers))
+        totals.error_times.update(totals.safety.check_subscriptions(event, subscribers, state.positions))
 
     if "forwarded" in event.kinds:
         sent, misrouted = count_messages(event, interested_brokers(state, event, subscribers))
@@ -212,6 +215,7 @@ def _count_arrivals(attachments: AssociationIndex, event: Event, totals: EventTo
 def _count_leavers(state: NetworkState, event: PublishedEvent, subscribers: Subscribers, totals: EventTotals) -> None:
     deadline = round_time(event.published + state.config.deadline)
     for client in subscribers.leaving(event.published, deadline):
-        if client[0] != event.source:
+        addressed = event.area is None or state.positions.was_in(event.area, client[0], event.published)
+        if addressed and client[0] != event.source:
             totals.counts["left"] += 1
             totals.counts["left_served"] += any(t <= deadline for t, _, _ in event.deliveries.get(client, ()))

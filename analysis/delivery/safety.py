@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Mapping
 from itertools import pairwise
 from typing import NamedTuple
 
+from roamcast.analysis.delivery.areas import PositionIndex
 from roamcast.analysis.delivery.event import Client, Event, PublishedEvent
 from roamcast.analysis.delivery.expected import Subscribers, UptimeIndex
 
@@ -76,12 +77,13 @@ class SafetyLog:
         for t, host, name, *_ in (*deliveries, *event.records("falsely_delivered")):
             self._add("unpublished", [(t, (host, name), event.id)])
 
-    def check_subscriptions(self, event: Event, subscribers: Subscribers) -> list[float]:
-        """Check (c). Return the times (s) of the unwanted deliveries."""
+    def check_subscriptions(self, event: Event, subscribers: Subscribers, positions: PositionIndex) -> list[float]:
+        """Check (c), which includes the event's area. Return the times (s) of the unwanted deliveries."""
         unwanted = []
         for client, deliveries in event.deliveries.items():
             for t, _, _ in deliveries:
-                if not subscribers.is_subscribed(client, t, t):
+                outside = event.area is not None and not positions.was_in(event.area, client[0], t)
+                if outside or not subscribers.is_subscribed(client, t, t):
                     self._add("unsubscribed", [(t, client, event.id)])
                     unwanted.append(t)
         return unwanted

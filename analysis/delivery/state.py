@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
+from roamcast.analysis.delivery.areas import PositionIndex
 from roamcast.analysis.delivery.evidence import Evidence, collect_evidence
 from roamcast.analysis.delivery.expected import SubscriptionIndex, UptimeIndex
 from roamcast.analysis.delivery.matching import FilterIndex
@@ -35,6 +36,7 @@ class NetworkState:
     uptime: UptimeIndex
     filters: FilterIndex
     subscriptions: SubscriptionIndex
+    positions: PositionIndex
     radio: ContactGraph
     tree_changes: np.ndarray  # s, ascending: when tree links closed
     attachments: AssociationIndex | None = None  # None unless clients roam
@@ -56,6 +58,7 @@ class NetworkState:
             uptime=uptime,
             filters=FilterIndex(dict(iter_rows(tables["subscribed"].drop_duplicates("hash"), "hash", "constraints"))),
             subscriptions=SubscriptionIndex(intervals.requested, intervals.registered, uptime),
+            positions=PositionIndex(tables),
             radio=ContactGraph.from_intervals(intervals.radio_links, intervals.uptime, hosts),
             tree_changes=np.sort(intervals.tree_links["down"].to_numpy(float)),
         )

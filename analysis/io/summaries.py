@@ -22,6 +22,7 @@ KEPT = {
     "host_down": ["host"],
     "node_started": ["epoch", "version"],
     "node_stopped": ["epoch"],
+    "position": ["x", "y"],
     "radio_up": ["from", "to"],
     "radio_down": ["from", "to"],
     "radio_load": ["load_max", "congested"],

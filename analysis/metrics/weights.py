@@ -24,7 +24,7 @@ PAPER_WEIGHTS = {
 WEIGHTS = {
     **PAPER_WEIGHTS,
     "SUB_FLUSH": Weight(per_message=0.1, per_filter=1),
-    **dict.fromkeys(("RESERVE", "RESERVED", "BROKEN", "PATH_REFUSED"), Weight(per_message=0.1)),
+    **dict.fromkeys(("RESERVE", "RESERVED", "BROKEN", "PATH_REFUSED", "LOC"), Weight(per_message=0.1)),
     **dict.fromkeys(("SNAPSHOT", "ADV", "UNADV", "ADV_SNAPSHOT"), Weight(per_filter=1)),
     "TAGGED_EVENT": PAPER_WEIGHTS["EVENT"],
 }

@@ -16,6 +16,7 @@ import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.delivery.areas import destination
 from roamcast.analysis.delivery.reasons import REASONS, WITHOUT_RADIO
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
@@ -47,7 +48,7 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     The data has these keys:
         reasons: `name`, `meaning` and `count` of each loss cause, the most frequent first.
         events: By id, `t`, `source`, and two flat lists with times since `t`: `hops` (departure, sender, receiver,
-            arrival or -1) and `deliveries` (time, host).
+            arrival or -1) and `deliveries` (time, host). An event for an area also has `area` (m).
         losses: `t`, `event`, `node`, `client`, `reason`, `detail`, the failed hop `near` and `far`, the `path` through
             the tree at time `t`, and the `latency` of a late delivery. Unknown values are None.
         lost: The number of lost pairs in the whole run.
@@ -116,6 +117,9 @@ def _trace(tables: RunTables, event_ids: Sequence[str], links: pd.DataFrame) -> 
             "hops": list(chain(*_hops(records, ends, start))),
             "deliveries": list(chain(*((_ticks(t - start), node) for t, node in sorted(records["delivered"])))),
         }
+    for event, attributes in _read(tables, "published", ["attributes"], event_ids):
+        if (area := destination(attributes)) is not None:
+            events[event]["area"] = area
     return events
 
 

@@ -15,7 +15,9 @@ import pandas as pd
 from matplotlib.ticker import MaxNLocator
 
 from roamcast import mobility
+from roamcast.analysis.delivery.areas import Area, subscribed_area
 from roamcast.analysis.io.filesystem import local_copy
+from roamcast.analysis.network.intervals import build_intervals, iter_rows
 from roamcast.analysis.report.charts import axis_limit
 from roamcast.analysis.report.event_traces import trace_events
 from roamcast.analysis.report.run_details import mininet_script
@@ -75,6 +77,7 @@ def playback_data(result: RunResult) -> Playback:
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
         "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "seeking"]),
+        "areas": _subscribed_areas(result),
         "shape": {name: result.shape[name].astype(int).tolist() for name in curves},
         "shapeLimit": axis_limit(result.shape[curves].max(axis=1).to_numpy(float)) if curves else None,
         "range": None if mininet_script(run) or run.per_host("range") else run.scenario.get("radio", {}).get("range"),
@@ -128,6 +131,16 @@ def _bounding_box(run: Run, trajectories: Sequence[mobility.Trajectory]) -> list
     stacked = np.concatenate(points) if points else np.zeros((1, 2))
     low = stacked.min(axis=0)
     return _round(np.concatenate([low, np.maximum(stacked.max(axis=0), low + 1)]) * LENGTH_SCALE)
+
+
+def _subscribed_areas(result: RunResult) -> list[tuple[Area, int, int, int]]:
+    """Return the area (m), host, start and end of each subscription to an area."""
+    filters = iter_rows(result.ingest.tables["subscribed"].drop_duplicates("hash"), "hash", "constraints")
+    if not (areas := {hash_: area for hash_, constraints in filters if (area := subscribed_area(constraints))}):
+        return []
+    periods = build_intervals(result.ingest.tables, result.run.ended).registered
+    rows = iter_rows(periods[periods["hash"].isin(areas)].head(MAX_INTERVALS), "hash", "node", "up", "down")
+    return [(areas[hash_], host, round(up * TIME_SCALE), round(down * TIME_SCALE)) for hash_, host, up, down in rows]
 
 
 def _leader_changes(states: pd.DataFrame) -> pd.DataFrame:

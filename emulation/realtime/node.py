@@ -197,6 +197,7 @@ class _Client:
             counts=_Counts(self._stats),
             log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
+            trajectories=plan.movement.trajectories,
             down=plan.churn.silent_periods(host, start),
         )
         self._corrupter = Corrupter(self._clock, scenario, [host], self._running_broker, Path("saved"))

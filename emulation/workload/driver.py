@@ -12,6 +12,8 @@ from typing import Any, Protocol
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.workload import advertisements, schedule
 from roamcast.emulation.workload.plan import Event, generate, kind_names, table_events
+from roamcast.emulation.workload.positions import PositionSource
+from roamcast.mobility import Trajectory
 from roamcast.node.filters import Filter, parse
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.publications import Publication
@@ -55,12 +57,14 @@ class Driver:
         log: Sequence[Publication] = (),
         advertise: bool = False,
         down: Spans | None = None,
+        trajectories: Sequence[Trajectory] = (),
     ) -> None:
         """Schedule the workload of `hosts` hosts until `end` (s).
 
         `broker_of(host)` returns the host's broker, or None while the host is down. `only` selects the hosts of this
         process. `log` has publications to replay, sorted by time. With `advertise`, publishers advertise their events.
         `down` suppresses publications even if a stop signal has not reached the node yet.
+        `trajectories` supplies the hosts' positions, if the workload needs them.
         """
         self.counts = LocalCounts() if counts is None else counts
         self._clock = clock
@@ -70,6 +74,10 @@ class Driver:
         self._advertising = advertise
         self._advertised: list[Counter[Filter]] = [Counter() for _ in range(hosts)]  # reference counts
         driven = range(hosts) if only is None else only
+        self._positions = {
+            host: PositionSource(clock, trajectories[host], end, partial(broker_of, host))
+            for host in (driven if trajectories and workload.has_positions else ())
+        }
         for host in driven if workload.hosts is None else [host for host in workload.hosts if host in driven]:
             subscriptions, events = generate(workload, host, seed, end)
             for text in subscriptions:
@@ -100,6 +108,8 @@ class Driver:
 
     def started(self, host: int, broker: Any) -> None:
         """Attach the client to a broker that has just started, and renew subscriptions and advertisements."""
+        if self._positions:
+            self._positions[host].update(broker)
         broker.attach(CLIENT, self._deliver)
         for text, _ in self._filters[host].values():
             broker.subscribe(CLIENT, text)
@@ -173,6 +183,8 @@ class Driver:
     def _publish(self, host: int, attributes: Mapping[str, object], payload: bytes) -> None:
         broker = self._broker_of(host)
         if broker is not None:
+            if self._positions:
+                self._positions[host].update(broker)
             broker.publish(CLIENT, attributes, payload)
             self.counts.published += 1
 

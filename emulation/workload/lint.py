@@ -9,9 +9,13 @@ from typing import NamedTuple
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.workload import plan, schedule
+from roamcast.emulation.workload.positions import point_at
+from roamcast.mobility import Trajectory
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.filters import parse, why_unsatisfiable
+from roamcast.node.location.attributes import X, Y
+from roamcast.node.location.geometry import Rectangle
 from roamcast.node.routing.flooding import MAX_EVENT_BYTES, rebroadcast_rate
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.util.ratelimit import TokenBucket
@@ -46,6 +50,10 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         _Publication(source, host, event.time, event.attributes, len(event.payload))
         for source, host, event in plan.all_events(scenario)
     ]
+    if scenario.workload.has_positions:
+        paths = scenario.movement().trajectories
+        events = [_with_position(event, paths[event.host]) for event in events]
+        yield from _check_destinations(scenario, paths)
     yield from _check_sizes(scenario, events)
     yield from _check_simultaneous(scenario, events)
     yield from _check_flooding_rate(scenario, events)
@@ -56,6 +64,19 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         yield from _check_sources(scenario, measured)
         if measured and not scenario.has_external_programs:
             yield from _check_subscriptions(scenario, downtime, events)
+
+
+def _with_position(event: _Publication, path: Trajectory) -> _Publication:
+    x, y = point_at(path, event.time)
+    return event._replace(attributes={**event.attributes, X: x, Y: y})
+
+
+def _check_destinations(scenario: Scenario, paths: Sequence[Trajectory]) -> Iterator[Diagnostic]:
+    extents = [Rectangle(*path.points.min(axis=0)[:2], *path.points.max(axis=0)[:2]) for path in paths]
+    for index, table in enumerate(scenario.workload.publish):
+        if table.area is not None and not any(map(Rectangle(*table.area).intersects, extents)):
+            key, hint = f"workload.publish[{index}].area", "give the area in the meters of the movement"
+            yield Diagnostic("unmeasured-events", key, "no host ever enters this area", hint)
 
 
 def _is_measured(scenario: Scenario, downtime: Spans, event: _Publication) -> bool:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.workload import sampling, schedule
+from roamcast.node.location.attributes import destination_attributes
 from roamcast.topologies import Scenario
 from roamcast.topologies.schema.distributions import Scalar
 from roamcast.topologies.schema.workload import Publish, Workload
@@ -57,8 +58,9 @@ def _generate_events(workload: Workload, host: int, seed: int, rng: random.Rando
         1,
         keyed_random.stream(seed, "workload.payload/generator", host),
     )
+    destination = destination_attributes(radius=workload.radius)
     while time < stop:
-        attributes = {"kind": rng.choice(names), **sample_attributes(attribute_rng)}
+        attributes = {"kind": rng.choice(names), **sample_attributes(attribute_rng), **destination}
         payload = payload_rng.randbytes(workload.payload)
         shift = workload.publish_jitter * (2.0 * rng.random() - 1.0)
         yield Event(time, attributes, payload)
@@ -73,9 +75,10 @@ def table_events(
         sampling.event_sampler(table.event),
         keyed_random.stream(seed, f"workload.values/{index}/{host}"),
     )
+    destination = destination_attributes(table.area, table.radius)
     times = schedule.publication_times(table, index, host, rank, hosts, seed, end)
     return (
-        Event(time, sample_attributes(rng), payload)
+        Event(time, {**sample_attributes(rng), **destination}, payload)
         for time, payload in zip(times, schedule.payloads(table, index, host, seed))
     )
 

@@ -9,6 +9,7 @@ from roamcast.emulation.workload import advertisements
 from roamcast.node.capacity import CLIENT_ADVERTISEMENTS
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.language import check_attributes
+from roamcast.node.location.attributes import X, Y, destination_attributes, restrict
 from roamcast.topologies import Scenario
 from roamcast.topologies.errors import one_line
 from roamcast.topologies.schema.distributions import Choice, Distribution, Scalar, Zipf
@@ -23,6 +24,7 @@ def check(scenario: Scenario) -> None:
     """Raise WorkloadError if a node would refuse a filter, an event or an advertisement of the workload."""
     check_tables(scenario.workload)
     _check_log(scenario)
+    _check_positions(scenario)
     _check_advertisements(scenario)
 
 
@@ -32,14 +34,21 @@ def check_tables(workload: Workload) -> None:
     for k, table in enumerate(workload.subscribe):
         for key, text in _filters(table):
             try:
-                parse(text)
+                subscription = parse(text)
+                if table.area is not None:
+                    restrict(subscription, table.area)
             except FilterError as error:
                 problems.append(f"workload.subscribe[{k}].{key}: {error}")
-    events = [(f"workload.publish[{k}].event", row.event) for k, row in enumerate(workload.publish)]
-    for key, event in [("workload.event", {"kind": "k00", **workload.event}), *events]:
+    events = [
+        (f"workload.publish[{k}].event", row.event | destination_attributes(row.area, row.radius))
+        for k, row in enumerate(workload.publish)
+    ]
+    generated = {"kind": "k00", **workload.event, **destination_attributes(radius=workload.radius)}
+    position = {X: 0.0, Y: 0.0} if workload.has_positions else {}
+    for key, event in [("workload.event", generated), *events]:
         try:
             for attributes in _example_events(event):
-                check_attributes(attributes)
+                check_attributes(attributes | position)
         except FilterError as error:
             problems.append(f"{key}: {error}")
     if problems:
@@ -71,6 +80,13 @@ def _example_values(value: Scalar | Distribution) -> Iterable[Scalar]:
         if not isinstance(value, Distribution)
         else [bound if math.isfinite(bound) else value.mean() for bound in value.bounds()]
     )
+
+
+def _check_positions(scenario: Scenario) -> None:
+    if scenario.workload.has_positions and (trace := scenario.trace()) is not None and trace.links is not None:
+        raise WorkloadError(
+            "workload: found areas or positions with a contact trace, which has no positions; leave them out"
+        )
 
 
 def _check_log(scenario: Scenario) -> None:

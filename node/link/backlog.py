@@ -21,7 +21,7 @@ from roamcast.node.link.segment import Segment
 
 URGENT = frozenset(
     {wire.Leader, wire.Sub, wire.Unsub, wire.Owned, wire.Resync, wire.Snapshot, wire.Flush, wire.SubFlush}
-    | {wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
+    | {wire.Loc, wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
 )
 BACKFILL = frozenset({wire.Late, wire.BackfillOffer})
 MIN_STANDING_BYTES = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing

@@ -25,6 +25,8 @@ from roamcast.node.wire.events import AnyEvent, id_of, size_of
 MAX_OFFERED_EVENTS, MAX_OFFERED_BYTES = 32, 16384  # in one offer; the bytes are those of the events
 OFFER_TIMEOUT = 30.0  # s; an unanswered offer must not block the link forever
 
+EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
+
 
 class CachedEvent:
     """An event that passed through this broker."""
@@ -73,7 +75,9 @@ class RecentEvents:
         for entry in self._events:
             entry.links.discard(link)
 
-    def missed(self, link: LinkId, filters: Collection[Filter], since: float) -> list[CachedEvent]:
+    def missed(
+        self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None
+    ) -> list[CachedEvent]:
         """Return the matching events that arrived since `since` (s) and have not crossed the link, oldest first.
 
         From now on they count as having crossed it.
@@ -81,6 +85,8 @@ class RecentEvents:
         if since <= self._evicted_until:
             self._limiter.limit_reached("backfill_bytes", capacity.BACKFILL_BYTES, f"link {link}")
         candidates = [entry for entry in self._events if entry.arrived_at >= since and link not in entry.links]
+        if only is not None:
+            candidates = [entry for entry in candidates if only(entry.event)]
         if not candidates:
             return []
         index = Index()
@@ -123,10 +129,10 @@ class Backfill:
         self._forward = forward
         self._links: dict[LinkId, _Transfer] = {}
 
-    def start(self, link: LinkId, filters: Collection[Filter], since: float) -> None:
+    def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
         """Offer the matching events that arrived since `since` (s) and have not crossed the link."""
         transfer = self._links.setdefault(link, _Transfer())
-        transfer.waiting.extend(self._recent.missed(link, filters, since))
+        transfer.waiting.extend(self._recent.missed(link, filters, since, only))
         self._recent.expire(self._env.now())
         self._drop_evicted(link, transfer)
         # A request does not name its offer, so only one offer may be open.

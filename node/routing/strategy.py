@@ -81,6 +81,9 @@ class Strategy:
         """Return the messages to append to the beacon that is about to be sent."""
         return ()
 
+    def position_changed(self, x: float, y: float) -> None:
+        """Called when the node learns its position (m)."""
+
     def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
         """Called for each beacon of a two-way neighbor."""
 

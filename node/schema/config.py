@@ -257,6 +257,16 @@ def _finding(name: str, choice: Choice, feature: str, owner: str, chosen: Mappin
     return name, found, "use " + ", or ".join(fixes)
 
 
+def location_tables_need(values: Mapping[str, Any]) -> str:
+    """Return the setting that location tables lack, or "". Some protocols need every subscription at every broker."""
+    if values["strategy"] != "subscription":
+        return 'node.strategy = "subscription"'
+    for name, key in keys().items():
+        if key.choices and "advertised" in (choice := key.choices[values[name]]).excludes + choice.supplies:
+            return f"node.{name} = {_shown(key.default)}"
+    return ""
+
+
 def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
     """Yield (keys without effect, the setting that would give them one)."""
     present = enabled_features(values)
@@ -275,6 +285,10 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
         yield ("digest", "reconcile") if no_digest else ("reconcile",), 'node.strategy = "subscription"'
     if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'
+    if requirement := location_tables_need(values):
+        yield ("location_tables", "location_margin"), requirement
+    elif not values["location_tables"]:
+        yield ("location_margin",), "node.location_tables = true"
     if values["hello_up"] == 1:  # the beacon that has just come is enough
         yield ("hello_window",), "node.hello_up above 1"
     if values["forwarding"] == "flooding":

@@ -41,6 +41,7 @@ __all__ = [
     "Settings",
     "Adv",
     "Unadv",
+    "Loc",
     "AdvResync",
     "AdvSnapshot",
     "Relay",
@@ -352,7 +353,7 @@ class InColor(_InColor, Message):
     """An event that follows the tree and the tables of one color."""
 
 class _Settings(NamedTuple):
-    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, and hierarchical or root; with strategy subscription also recovery, reconcile, optimize and make_before_break, without defaults at the end
+    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, and hierarchical or root; with strategy subscription also recovery, reconcile, optimize, make_before_break and location_tables, without defaults at the end
 
 class Settings(_Settings, Message):
     """The sender's routing settings, once per link, so that the receiver can report a difference."""
@@ -368,6 +369,12 @@ class _Unadv(NamedTuple):
 
 class Unadv(_Unadv, Message):
     """Withdraws these advertisements over this link."""
+
+class _Loc(NamedTuple):
+    box: tuple[int, int, int, int] | None  # m: x_min, y_min, x_max, y_max, each in zigzag encoding (0, -1, 1 as 0, 1, 2); null if no broker has a position
+
+class Loc(_Loc, Message):
+    """Announces where the brokers behind this link are, for the peer's location table."""
 
 class _AdvResync(NamedTuple):
     position: int  # channel position of the comparison; the request is void if advertisements were sent after it, unless it is 2^32 - 1

@@ -19,6 +19,8 @@ MAX_PAYLOAD = 32_768  # bytes
 MIN_INTERVAL = 1e-3  # s: of an on or off period, and between two events of a table
 
 Filter = Annotated[str, Field(min_length=1, max_length=4096)]
+Area = Annotated[tuple[Annotated[float, Field(ge=-1e9, le=1e9)], ...], AsTuple]
+Radius = Annotated[float, Field(gt=0, le=1e9)]
 
 
 def _constants_first(event: dict[str, Value]) -> dict[str, Value]:
@@ -48,6 +50,9 @@ class Subscribe(Section):
     pick: Annotated[int, Field(ge=1, le=MAX_FILTERS)] | None = Field(
         None, description="number of `filters` drawn for each host and on period; by default all"
     )
+    area: Area | None = Field(
+        None, description="m: receive only events published in [x_min, y_min, x_max, y_max]; by default anywhere"
+    )
     at: NotNegative = Field(0.0, description="s: time of the subscription")
     until: Positive | None = Field(None, description="s: time of the unsubscription; by default never")
     on: Amount | None = Field(None, description="s: length of each subscribed period; a number or a distribution")
@@ -60,7 +65,13 @@ class Subscribe(Section):
 
     @property
     def all_filters(self) -> tuple[str, ...]:
-        return self.filters if self.filter is None else (self.filter, *self.filters)
+        """The texts of the filters, restricted to `area` (node/location/attributes.py)."""
+        texts = self.filters if self.filter is None else (self.filter, *self.filters)
+        if self.area is None:
+            return texts
+        operations = '"@x" >=', '"@y" >=', '"@x" <=', '"@y" <='
+        bounds = " and ".join(f"{operation} {value!r}" for operation, value in zip(operations, self.area))
+        return tuple(bounds if text.strip() == "*" else f"{text} and {bounds}" for text in texts)
 
     def expected_changes(self, duration: float) -> float:
         """Return the mean number of subscriptions and unsubscriptions of one host in a run of `duration` s."""
@@ -100,6 +111,10 @@ class Publish(Section):
     night: Share = Field(0.0, description="lowest rate of the day as a share of the highest")
     noon: NotNegative | None = Field(None, description="s: time of the highest rate; by default `day` / 2")
     payload: Amount = Field(0, description="bytes: payload size, rounded, at most 32,768; a number or a distribution")
+    area: Area | None = Field(
+        None, description="m: deliver only to subscribers in [x_min, y_min, x_max, y_max]; by default anywhere"
+    )
+    radius: Radius | None = Field(None, description="m: deliver only within this distance of the publisher")
     event: Event = Field(min_length=1, max_length=64, description="attributes of the event: values or distributions")
 
     @property
@@ -157,6 +172,12 @@ class Workload(Section):
     event: Event = Field(
         default={}, max_length=63, description="further attributes of the generator's events: values or distributions"
     )
+    radius: Radius | None = Field(
+        None, description="m: deliver the generator's events only within this distance of their publisher"
+    )
+    positions: bool | None = Field(
+        None, description="give the nodes their positions; by default only if the workload has an area or a radius"
+    )
     log: str | None = Field(
         None, min_length=1, description="a log of publications to replay, CSV, relative to the scenario's file"
     )
@@ -165,6 +186,17 @@ class Workload(Section):
     )
     subscribe: Annotated[tuple[Subscribe, ...], AsTuple] = Field((), description="explicit subscriptions")
     publish: Annotated[tuple[Publish, ...], AsTuple] = Field((), description="explicit events")
+
+    @property
+    def uses_areas(self) -> bool:
+        """Whether any subscription or event has an area or a radius."""
+        published = any(table.area or table.radius for table in self.publish)
+        return bool(self.radius) or published or any(table.area for table in self.subscribe)
+
+    @property
+    def has_positions(self) -> bool:
+        """Whether the nodes learn their positions from the movement."""
+        return self.positions or self.uses_areas
 
     def expected_events(self, hosts: int, duration: float) -> float:
         """Return the mean number of events in a run of `hosts` hosts and `duration` s, without those of the log."""

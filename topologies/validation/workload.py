@@ -34,6 +34,8 @@ def check(scenario: Scenario) -> Iterator[Finding]:
     if 0 < workload.publish_interval < 1e-3:
         yield "workload.publish_interval", f"{workload.publish_interval:g}", "expected 0.001 s or more, or 0 for none"
     yield from _check_size(scenario)
+    if workload.positions is False and workload.uses_areas:
+        yield "workload.positions", "false in a workload with areas", "leave it out"
     yield from _check_roaming(scenario)
     if workload.kinds and workload.start >= duration:
         yield "workload.start", f"{workload.start:g} in a run of {duration:g} s", "expected a time within the run"
@@ -133,10 +135,27 @@ def _check_size(scenario: Scenario) -> Iterator[Finding]:
 def _check_table(key: str, table: Subscribe | Publish) -> Iterator[Finding]:
     """Check the keys of one explicit table against each other."""
     yield from _check_on_off(key, table.on, table.off)
+    yield from _check_area(key, table)
     if isinstance(table, Subscribe):
         yield from _check_filters(key, table)
     else:
         yield from _check_timing(key, table)
+
+
+def _check_area(key: str, table: Subscribe | Publish) -> Iterator[Finding]:
+    if (area := table.area) is None:
+        return
+
+    def show(numbers: Sequence[float]) -> str:
+        return f"[{', '.join(f'{number:.12g}' for number in numbers)}]"
+
+    expected = "expected [x_min, y_min, x_max, y_max]"
+    if len(area) != 4:
+        yield f"{key}.area", show(area), f"{expected} in meters"
+    elif area != (ordered := (min(area[::2]), min(area[1::2]), max(area[::2]), max(area[1::2]))):
+        yield f"{key}.area", f"{show(area)}, which is inverted", f"{expected}, such as {show(ordered)}"
+    elif isinstance(table, Publish) and table.radius is not None:
+        yield f"{key}.radius", "it beside `area`", "give one of the two"
 
 
 def _check_on_off(key: str, on: Any, off: Any) -> Iterator[Finding]:

@@ -6,6 +6,7 @@
   const canvas = $("map");
   if (!canvas) return;
   const hosts = data.waypoints.length;
+  const AREA_TIME = 300; // how long an event's destination stays visible
   // After Okabe and Ito: colorblind-safe, on light and dark backgrounds.
   const COLORS = ["#2f7fc1", "#e08214", "#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#d1495b", "#4aa3a2"];
   const preferredColor = new Map(); // by leader; the larger fragment wins a conflict
@@ -138,6 +139,8 @@
       width,
       height - footer - 2,
     );
+    if ($("show-areas")?.checked)
+      drawAreas(ctx, (x, y) => [x0 + zoom * (10 * x - left), height - footer - y0 - zoom * (10 * y - bottom)]);
     if ($("show-radio").checked) {
       ctx.strokeStyle = theme.radio;
       ctx.lineWidth = 1;
@@ -257,6 +260,44 @@
       [0, 0],
       [4, 7],
     ]);
+    ctx.restore();
+  }
+
+  // Draw the subscribed areas, and the destinations of recent events. `pixel` converts meters to a point on the canvas.
+  function drawAreas(ctx, pixel) {
+    const t = player.now;
+    const paint = (rows, color, dash, label) => {
+      const groups = new Map(); // the hosts' names, by area
+      for (const [area, host] of rows) groups.set(`${area}`, (groups.get(`${area}`) ?? new Set()).add(data.names[host]));
+      ctx.strokeStyle = ctx.fillStyle = color;
+      ctx.setLineDash(dash);
+      for (const [key, names] of groups) {
+        const [a, b, c, d] = key.split(",").map(Number);
+        const isCircle = d === undefined;
+        const [left, bottom] = isCircle ? pixel(a - c, b - c) : pixel(a, b);
+        const [right, top] = isCircle ? pixel(a + c, b + c) : pixel(c, d);
+        ctx.beginPath();
+        if (isCircle) ctx.arc(...pixel(a, b), (right - left) / 2, 0, 2 * Math.PI);
+        else ctx.rect(left, top, right - left, bottom - top);
+        ctx.globalAlpha = 0.08 / Math.sqrt(groups.size);
+        ctx.fill();
+        ctx.globalAlpha = 1;
+        ctx.stroke();
+        const who = names.size > 3 ? `${names.size} hosts` : [...names].join(", ");
+        ctx.fillText(`${label} ${who}`, (left + right) / 2, dash.length ? top + 14 : bottom - 8);
+      }
+    };
+    ctx.save();
+    ctx.font = "600 11px system-ui, sans-serif";
+    ctx.textAlign = "center";
+    ctx.lineWidth = 1.5;
+    const subscribed = data.areas.filter(([, , up, down]) => up <= t && t < down);
+    paint(subscribed, theme.good, [6, 5], "subscribed by");
+    const destinations = Object.entries(data.events)
+      .filter(([id, event]) => (player.loss ? id === player.loss.event : t < event.t / 100 + AREA_TIME))
+      .filter(([, event]) => event.area && (player.loss || event.t / 100 <= t))
+      .map(([, event]) => [event.area, event.source]);
+    paint(destinations, theme.warm, [], "event from");
     ctx.restore();
   }
 
@@ -432,5 +473,6 @@
 
   for (const id of ["show-names", "show-radio", "show-parts", "show-events"])
     $(id).addEventListener("change", player.draw);
+  $("show-areas")?.addEventListener("change", player.draw);
   player.views.push(draw);
 })();

@@ -27,6 +27,7 @@ ROUTING_MESSAGES = (
     wire.ForTable,
     wire.Adv,
     wire.Unadv,
+    wire.Loc,
     wire.AdvSnapshot,
 )
 

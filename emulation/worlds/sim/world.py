@@ -86,6 +86,7 @@ class ScenarioSimulation:
             self.simulation.brokers.__getitem__,
             log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
+            trajectories=movement.trajectories,
         )
         self.simulation.started.append(self.workload.started)
         corrupter = Corrupter(clock, scenario, range(hosts), self.simulation.brokers.__getitem__)
