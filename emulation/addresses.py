@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from ipaddress import IPv4Address, IPv6Address
 
+from roamcast.node.schema.seeds import FIRST_HOST
+
 INTERFACE = "wlan0"
 INDEX = 77  # of the interface, in every namespace
 IPV4_PREFIX = 8
@@ -19,7 +21,7 @@ _UNIQUE_LOCAL = int(IPv6Address("fd72:6f61:6d63::1"))
 _MAC_PREFIX = b"\x02\x00"
 NOBODY = -1  # host id for addresses outside the plan
 
-_FIRST_IPV4 = int(IPv4Address("10.0.0.1"))
+_FIRST_IPV4 = int(FIRST_HOST)
 
 
 def ipv4(host: int) -> IPv4Address:

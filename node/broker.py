@@ -98,11 +98,13 @@ class Broker:
         self._features = enabled_features(asdict(config))
 
         # Link layer
-        self.endpoint = endpoint = Endpoint(node, epoch, config, env, decode, keys, self.is_established)
+        endpoint_class, neighbors_class = getattr(TREES[config.tree], "link_layer", (Endpoint, Neighbors))
+        endpoint: Endpoint = endpoint_class(node, epoch, config, env, decode, keys, self.is_established)
+        self.endpoint = endpoint
         endpoint.work.budget = work_budget
         self.local = endpoint.local
         self._monitor = monitor = CongestionMonitor(endpoint.config.data_rate)
-        self.neighbors = Neighbors(endpoint, self, monitor, self._is_attached)
+        self.neighbors: Neighbors = neighbors_class(endpoint, self, monitor, self._is_attached)
         self.signatures = Signatures(endpoint, signing) if config.signatures else None
         self.relay = Relay(endpoint, self.neighbors, monitor)
         self.source_router = SourceRouter(endpoint, self.relay, self)

@@ -11,7 +11,7 @@ import random
 from collections.abc import Callable
 from typing import Protocol
 
-from roamcast.node.types import NodeId
+from roamcast.node.types import Address, NodeId
 
 
 class Timer(Protocol):
@@ -42,8 +42,8 @@ class Environment(Runtime, Protocol):
     def broadcast(self, datagram: bytes) -> None:
         """Send a datagram to all hosts in range, unreliably."""
 
-    def unicast(self, destination: NodeId, datagram: bytes) -> None:
-        """Send a datagram to one host in range."""
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
+        """Send a datagram to one host in range or, with `tree = "fixed"`, to an address as from `source`."""
 
     def source(self) -> bytes:
         """Return the source address and ports that receivers see. The MAC covers them."""

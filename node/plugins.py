@@ -16,17 +16,20 @@ from roamcast.node.reconcile import Reconciler
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.tree_strategy import TreeStrategy
+from roamcast.node.schema import encryption
 from roamcast.node.schema.config import keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError
-from roamcast.node.types import NodeId
+from roamcast.node.types import Address, NodeId
 
 _INTERFACES: dict[str, type] = {"strategy": Strategy, "reconcile": Reconciler}
 
 
 def check(config: NodeConfig) -> None:
-    """Raise PluginError if a selected plug-in is unusable, or if signatures are on and their library is missing."""
+    """Raise PluginError if a selected plug-in is unusable, or if signatures or encryption lack their library."""
     if config.signatures:
         signing.require_library()
+    if config.encryption:
+        encryption.require_library()
     plugins = selected_plugins(asdict(config))
     if not plugins:
         return
@@ -34,7 +37,7 @@ def check(config: NodeConfig) -> None:
         if problem := next(_interface_errors(key, plugin), None):
             raise PluginError(f"{plugin.source}: {plugin.name}: {problem}")
     try:
-        Broker(0, 1, replace(config, signatures=False), _NullEnvironment()).start()
+        Broker(0, 1, replace(config, signatures=False, encryption=False), _NullEnvironment()).start()
     except Exception as error:  # a plug-in may raise anything
         names = ", ".join(f"{plugin.source}: {plugin.name}" for plugin in plugins.values())
         raise PluginError(
@@ -83,5 +86,5 @@ class _NullEnvironment:
 
     def cancel(self) -> None: ...
     def broadcast(self, datagram: bytes) -> None: ...
-    def unicast(self, destination: NodeId, datagram: bytes) -> None: ...
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None: ...
     def record(self, kind: str, **fields: object) -> None: ...

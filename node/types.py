@@ -7,6 +7,7 @@ from typing import NamedTuple, final
 NodeId = int  # 0 <= id < 2**32, unique in a network
 Epoch = int  # 1 <= epoch < 2**32; changes at every start: it increases, or is random with a group key
 Route = tuple[NodeId, ...]
+Address = bytes  # on a routed network: the IPv4 address and UDP port (schema/seeds.py)
 
 DEVICE_PREFIX = "@"  # starts the client name of a roaming device in routing tables
 

@@ -9,12 +9,13 @@ import os
 import re
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
-from roamcast.node.schema import config
+from roamcast.node.schema import config, seeds
 from roamcast.node.schema.ieee80211 import default_rates
 from roamcast.topologies.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
 from roamcast.topologies.groups import add_hosts, names_beside_trace, subtables
@@ -22,6 +23,7 @@ from roamcast.topologies.hosts import HostError, Naming
 from roamcast.topologies.schema.run import NAME
 
 Tables = dict[str, Any]
+DEFAULT_SEEDS = 3  # hosts
 MAX_NUMBER = 1e15  # a TOML integer can be too large to convert to float
 
 
@@ -151,7 +153,7 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
     problems: list[str] = []
     broken: set[str] = set()
 
-    def resolve(value: Any, location: tuple[Any, ...], lookup: Callable[[Any], int] = naming.host) -> Any:
+    def resolve(value: Any, location: tuple[Any, ...], lookup: Callable[[Any], object] = naming.host) -> Any:
         if not isinstance(value, str) and type(value) is not int:
             return value
         if len(problems) >= MAX_REPORTED:  # each further hint would search all names
@@ -170,6 +172,12 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
                 table[key] = resolve(table[key], (*location, key))
             elif isinstance(table.get(key), list):  # the schema reports other types
                 table[key] = [resolve(item, (*location, key, k)) for k, item in enumerate(table[key])]
+    node = _table(tables, "node")
+    if node.get("tree") == "fixed" and node.get("seeds", "") in ("", []):
+        node["seeds"] = seeds.join(seeds.FIRST_HOST + host for host in range(min(naming.count, DEFAULT_SEEDS)))
+    elif isinstance(node.get("seeds"), list):
+        lookup = partial(_seed_address, naming)
+        node["seeds"] = seeds.join(resolve(seed, ("node", "seeds", k), lookup) for k, seed in enumerate(node["seeds"]))
     each: Tables = {}
     for key, table in (_table(hosts, "each") if "each" in hosts else {}).items():
         before = len(problems)
@@ -186,6 +194,15 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
     if hosts.get("numbers") == "names" or "numbers" not in hosts and naming.is_ambiguous:
         hosts["numbers"] = "ids"  # all references are ids now
     return problems, broken
+
+
+def _seed_address(naming: Naming, seed: int | str) -> str:
+    """Return the address of a seed that is given as a host or as an address. Raises HostError."""
+    if isinstance(seed, str) and re.fullmatch(r"[0-9]+\.[0-9.:]+", seed):
+        return seed
+    if not 0 <= (host := naming.host(seed)) < naming.count:
+        raise HostError(f"{host}, which is not a host", f"expected an id from 0 to {naming.count - 1}")
+    return str(seeds.FIRST_HOST + host)
 
 
 def naming_of(hosts: Tables) -> Naming:

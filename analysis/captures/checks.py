@@ -9,6 +9,7 @@ from typing import Any
 
 import pyarrow as pa
 
+from roamcast.analysis.captures import datagrams
 from roamcast.analysis.captures.files import Capture, CaptureSet
 from roamcast.analysis.captures.headers import ENCRYPTED, LOOPBACK, MONITOR, RELAYED, is_placeholder
 from roamcast.analysis.captures.links import MAX_CLOCK_OFFSET, SEQUENCE_MODULUS
@@ -165,7 +166,11 @@ def _check_network(summary: CaptureSummary) -> Iterator[Diagnostic]:
 
 
 def _check_coverage(summary: CaptureSummary) -> Iterator[Diagnostic]:
-    if nodes := _nodes(row for row in summary.profile if row["sender"] not in {None, *summary.known_neighborhoods}):
+    if datagrams.ENCRYPTED in summary.aggregates["airtime"]["type"].to_pylist():
+        how = "encrypted with another key" if summary.captures.secrets else "encrypted"
+        message = f"datagrams are {how}, so the tables lack their beacons, events and message types"
+        yield problem("", message, "give the network's key file with --keys")
+    elif nodes := _nodes(row for row in summary.profile if row["sender"] not in {None, *summary.known_neighborhoods}):
         message = f"the hidden terminals leave out nodes whose full neighbor list was not captured ({nodes})"
         yield Diagnostic("capture-info", "", message, "capture for longer")
     if types := sorted(_OPAQUE_MESSAGES.intersection(summary.aggregates["airtime"]["type"].to_pylist())):

@@ -10,6 +10,7 @@ from typing import Any
 import pyarrow.parquet as pq
 
 from roamcast.analysis.captures import checks, store, text
+from roamcast.analysis.captures.datagrams import Secrets
 from roamcast.analysis.captures.files import CAPTURE_FILE, Capture, CaptureSet, capture_name
 from roamcast.analysis.captures.pcap import format_error
 from roamcast.analysis.captures.summary import CaptureSummary
@@ -28,9 +29,11 @@ FILES = "captures"  # the run id of captures that are given without a run
 GetSession = Callable[[], Any]  # returns the SparkSession; called only if there is work
 
 
-def frames(paths: Sequence[PathLike], get_session: GetSession, out: Path | None = None) -> Iterator[str]:
+def frames(
+    paths: Sequence[PathLike], get_session: GetSession, out: Path | None = None, secrets: Secrets = ()
+) -> Iterator[str]:
     """Analyse captures and runs, and yield the lines of the report. `out` is a new folder for the complete tables."""
-    sets = find_capture_sets(paths)
+    sets = [captures._replace(secrets=secrets) for captures in find_capture_sets(paths)]
     if out is not None and out.exists():
         raise AnalysisError(f"{out}: exists already; choose another folder with --out, or remove it")
     if out is not None and not out.parent.is_dir():
@@ -51,12 +54,13 @@ def frames(paths: Sequence[PathLike], get_session: GetSession, out: Path | None 
         yield f"All rows: {out}"
 
 
-def ingest(paths: Sequence[PathLike], get_session: GetSession) -> Iterator[str]:
+def ingest(paths: Sequence[PathLike], get_session: GetSession, secrets: Secrets = ()) -> Iterator[str]:
     """Update the tables of runs, including `frames`, and yield status lines. Failed runs raise after all others."""
     sets = _read_runs([path for pattern in paths for path in expand(pattern)])
+    sets = [captures._replace(secrets=secrets) for captures in sets]
     statuses = analyse_runs(get_session, [captures.run for captures in sets if captures.run])
     analysed = [(captures, status) for captures, status in zip(sets, statuses, strict=True) if not status.error]
-    if pending := [captures for captures, _ in analysed if captures.captures and not store.read_marker(captures)]:
+    if pending := [captures for captures, _ in analysed if captures.captures and not store.is_usable(captures)]:
         _ingest_frames(get_session(), pending)
     for captures, status in analysed:
         marker = store.read_marker(captures) or {}

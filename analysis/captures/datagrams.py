@@ -1,6 +1,7 @@
 """Decode Roamcast datagrams by the message schema (node/schema/), independently of the node's codec.
 
 Types and bounds are checked as strictly as by a node. Authentication tags, attributes and filters are not verified.
+An encrypted datagram that no given key opens counts as one message of the type ENCRYPTED.
 """
 
 from __future__ import annotations
@@ -9,12 +10,13 @@ import json
 import math
 from collections.abc import Callable
 from functools import cache, lru_cache
+from importlib.util import find_spec
 from typing import Any, NamedTuple
 
 import cbor2
 
 from roamcast.node import schema
-from roamcast.node.schema import canonical
+from roamcast.node.schema import canonical, encryption, secret
 
 HEADER = schema.header()
 PORT = HEADER.port
@@ -26,6 +28,10 @@ _AUTHENTICATED = 1  # bit of the header's flags
 _ADDRESSED, _COPY_FLAGS = 2, 0x0C  # version 5: the flags about copies need an addressee
 _EVENT_ID = ("source", "epoch", "sequence")  # fields whose values name an event
 _NOT_AN_ENVELOPE = "RELAYED"  # holds a message, but nodes count it under its own name
+ENCRYPTED = "ENCRYPTED"
+_ENCRYPTION_SINCE = 8  # wire version
+_FLAGS_OFFSET = 3
+Secrets = tuple[bytes, ...]  # group keys
 Validator = Callable[[Any], bool]
 
 
@@ -64,7 +70,7 @@ class Malformed(Exception):
 
 
 @lru_cache(maxsize=1 << 15)  # the captures of all receivers hold the same datagram
-def decode_datagram(payload: bytes, with_fields: bool = True) -> Datagram | None:
+def decode_datagram(payload: bytes, with_fields: bool = True, secrets: Secrets = ()) -> Datagram | None:
     """Decode a UDP payload, or return None if it lacks Roamcast's magic number. Raises Malformed."""
     if not payload.startswith(HEADER.magic):
         return None
@@ -73,18 +79,44 @@ def decode_datagram(payload: bytes, with_fields: bool = True) -> Datagram | None
     header = dict(zip(_HEADER_FIELDS, _LAYOUT.unpack_from(payload), strict=True))
     if header["version"] not in VERSIONS:
         raise Malformed(f"version: {header['version']}, and this is version {HEADER.version}")
-    flags = header["flags"]
+    encrypted = is_encrypted(payload)
+    flags, overhead = (header["flags"] ^ encryption.FLAG, encryption.OVERHEAD) if encrypted else (header["flags"], 0)
     if flags and (not flags & _AUTHENTICATED or flags & _COPY_FLAGS and not flags & _ADDRESSED):
         raise Malformed(f"flags: {flags:#x}")
     if not header["epoch"]:
         raise Malformed("epoch: 0")
     tag = HEADER.tag_bytes if flags & _AUTHENTICATED else 0
-    if len(payload) > HEADER.max_datagram:
+    if len(payload) > HEADER.max_datagram + overhead:
         raise Malformed(f"oversize: {len(payload)} bytes")
-    if len(payload) < _LAYOUT.size + 1 + tag:
+    if len(payload) < _LAYOUT.size + 1 + tag + overhead:
         raise Malformed("short: no room for the tag")
-    messages = _messages(payload[_LAYOUT.size : len(payload) - tag], len(payload), header["version"], with_fields)
+    if plain := decrypt(payload, secrets) if encrypted else payload:
+        messages = _messages(plain[_LAYOUT.size : len(plain) - tag], len(payload), header["version"], with_fields)
+    else:
+        messages = [Message(ENCRYPTED, None, len(payload), [], None, None)]
     return Datagram(header["sender"], header["epoch"], header["counter"], bool(tag), len(payload), messages)
+
+
+def is_encrypted(payload: bytes) -> bool:
+    if len(payload) < _LAYOUT.size or not payload.startswith(HEADER.magic):
+        return False
+    version, flags = payload[_FLAGS_OFFSET - 1 : _FLAGS_OFFSET + 1]
+    return version >= _ENCRYPTION_SINCE and bool(flags & _AUTHENTICATED and flags & encryption.FLAG)
+
+
+def decrypt(payload: bytes, secrets: Secrets) -> bytes | None:
+    """Return an encrypted datagram in its plain form, or None. Without `secrets`, try the public key of emulations."""
+    header, body, tag = payload[: _LAYOUT.size], payload[_LAYOUT.size : -HEADER.tag_bytes], payload[-HEADER.tag_bytes :]
+    for key in secrets or _emulation_secrets():
+        if plain := encryption.decrypt(key, header, body):
+            flags = bytes([header[_FLAGS_OFFSET] ^ encryption.FLAG])
+            return header[:_FLAGS_OFFSET] + flags + header[_FLAGS_OFFSET + 1 :] + plain + tag
+    return None
+
+
+@cache
+def _emulation_secrets() -> Secrets:
+    return (secret.derive_key(secret.PLACEHOLDER),) if find_spec("cryptography") else ()
 
 
 def claimed_sender(payload: bytes) -> int | None:

@@ -80,11 +80,15 @@ _NO_DATAGRAM = (None,) * len(datagrams.Datagram._fields)
 
 
 def decode_frames(
-    packets: Iterable[Packet], capture: str, rates: DefaultRates = DefaultRates(), schema: pa.Schema = SCHEMA
+    packets: Iterable[Packet],
+    capture: str,
+    rates: DefaultRates = DefaultRates(),
+    schema: pa.Schema = SCHEMA,
+    secrets: datagrams.Secrets = (),
 ) -> Iterator[pa.RecordBatch]:
     """Yield a row per packet. `schema` may leave out columns of SCHEMA, and trailing fields of MESSAGE."""
     message_fields = len(schema.field("messages").type.value_type) if "messages" in schema.names else 0
-    rows = _rows(packets, capture, rates, with_fields=message_fields == len(MESSAGE))
+    rows = _rows(packets, capture, rates, secrets, with_fields=message_fields == len(MESSAGE))
     while batch := list(islice(rows, BATCH_ROWS)):
         columns: dict[str, Any] = dict(zip(SCHEMA.names, zip(*batch, strict=True), strict=True))
         if 0 < message_fields < len(MESSAGE):
@@ -100,13 +104,15 @@ def drop_senders(packets: Iterable[Packet], senders: Collection[int]) -> Iterato
             yield packet
 
 
-def extract_datagram(headers: Headers, with_fields: bool = True) -> tuple[datagrams.Datagram | None, str | None]:
+def extract_datagram(
+    headers: Headers, with_fields: bool = True, secrets: datagrams.Secrets = ()
+) -> tuple[datagrams.Datagram | None, str | None]:
     """Return a frame's Roamcast datagram and its defect. Both are None for valid foreign traffic."""
     if headers.error:
         return None, headers.error
     if headers.ports and datagrams.PORT in headers.ports:
         try:
-            return datagrams.decode_datagram(headers.payload or b"", with_fields), None
+            return datagrams.decode_datagram(headers.payload or b"", with_fields, secrets), None
         except datagrams.Malformed as error:
             return None, str(error)
     if _UDP_HEADER.search(headers.undecoded or headers.payload or b""):
@@ -116,7 +122,9 @@ def extract_datagram(headers: Headers, with_fields: bool = True) -> tuple[datagr
     return None, None
 
 
-def _rows(packets: Iterable[Packet], capture: str, rates: DefaultRates, with_fields: bool) -> Iterator[tuple[Any, ...]]:
+def _rows(
+    packets: Iterable[Packet], capture: str, rates: DefaultRates, secrets: datagrams.Secrets, with_fields: bool
+) -> Iterator[tuple[Any, ...]]:
     previous, reassembler = Headers(), Reassembler()
     for packet in packets:
         record = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
@@ -124,7 +132,7 @@ def _rows(packets: Iterable[Packet], capture: str, rates: DefaultRates, with_fie
             yield (*record, *[None] * (len(COLUMNS) - len(record) - 1), packet.error)
             continue
         headers = decode_headers(packet.link_type, packet.length, packet.data, packet.has_fcs, reassembler)
-        datagram, error = (None, packet.error) if packet.error else extract_datagram(headers, with_fields)
+        datagram, error = (None, packet.error) if packet.error else extract_datagram(headers, with_fields, secrets)
         airtime, is_broadcast = _recorded_airtime(headers, previous), headers.is_broadcast
         estimate = 0.0 if headers.kind in (LOOPBACK, MONITOR) else airtime
         if estimate is None:

@@ -39,6 +39,7 @@ class CaptureSet(NamedTuple):
     captures: Sequence[Capture]
     run: Run | None = None
     skipped: Sequence[str] = ()  # as from `list_captures`
+    secrets: tuple[bytes, ...] = ()  # group keys, for encrypted datagrams
 
     @classmethod
     def of_run(cls, run: Run, run_id: str = "") -> CaptureSet:

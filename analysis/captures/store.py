@@ -36,6 +36,11 @@ def read_marker(captures: CaptureSet) -> dict[str, Any] | None:
     return marker if is_complete and marker["inputs"] == input_fingerprint(captures.run) else None
 
 
+def is_usable(captures: CaptureSet) -> bool:
+    """Return whether the stored frames can stand in for the captures. Given keys may decrypt more than was stored."""
+    return not captures.secrets and read_marker(captures) is not None
+
+
 def clear(run: Run) -> None:
     """Delete a run's stored frames, under any run id."""
     remove_tree(run.tables / TABLE)

@@ -61,13 +61,14 @@ def read_frames(
     """
     scans, stored = [], []
     for captures in sets:
-        if store.read_marker(captures):
+        if store.is_usable(captures):
             stored.append(captures)
         elif paths := {name: str(path.resolve()) for name, path in captures.captures}:
             is_complete = captures.run and captures.run.world in ETHERNET_WORLDS and not captures.is_truncated
             sent_only = sorted(captures.hosts) if is_complete and not receptions else []
             scans.append(Scan(captures.run_id, paths, captures.rates, sent_only))
-    parts = [read_scans(spark, scans, schema, parallelism(spark))] if scans else []
+    secrets = tuple(dict.fromkeys(secret for captures in sets for secret in captures.secrets))
+    parts = [read_scans(spark, scans, schema, parallelism(spark), secrets)] if scans else []
     if stored or not scans:
         parts.append(read_stored(spark, stored, schema=schema))
     return _union(*parts)

@@ -12,7 +12,15 @@ from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
 # Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
 ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent")
-_KEY_OR_VERSION_DROPS = ("authenticated", "unauthenticated", "key", "forged", "version")  # of record_values.DROPPED
+_KEY_OR_VERSION_DROPS = (
+    "authenticated",
+    "unauthenticated",
+    "key",
+    "forged",
+    "version",
+    "encrypted",
+    "unencrypted",
+)  # of record_values.DROPPED
 _OLD_FLOOD_RATE = "flooded events to repeat, a second"
 
 Tables = Mapping[str, pd.DataFrame]

@@ -13,6 +13,7 @@ import json
 import weakref
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
+from uuid import uuid4
 
 import pyarrow as pa
 from pyspark.sql import DataFrame, SparkSession
@@ -22,6 +23,7 @@ from pyspark.sql.types import StructType
 
 from roamcast.analysis.captures import decode, pcap
 from roamcast.analysis.captures.airtime import DefaultRates
+from roamcast.analysis.captures.datagrams import Secrets
 from roamcast.analysis.captures.files import Capture, capture_name, list_captures
 from roamcast.analysis.io.filesystem import as_path
 
@@ -41,6 +43,8 @@ class Scan(NamedTuple):
 class PcapDataSource(DataSource):
     """Options: `path`, or `scans` (a JSON list of `Scan`); `numPartitions`, a hint for inputs of medium size."""
 
+    secrets: Secrets = ()
+
     @classmethod
     def name(cls) -> str:
         return "pcap"
@@ -55,13 +59,14 @@ class PcapDataSource(DataSource):
             scans = [Scan(*fields) for fields in json.loads(self.options["scans"])]
         else:
             scans = [Scan("", {name: str(path.resolve()) for name, path in _find(self.options.get("path", "."))})]
-        return PcapReader(scans, to_arrow_schema(schema), int(self.options.get("numPartitions", 8)))
+        return PcapReader(scans, to_arrow_schema(schema), int(self.options.get("numPartitions", 8)), self.secrets)
 
 
 class PcapReader(DataSourceReader):
     """Splits large files, and packs small ones into shared partitions."""
 
-    def __init__(self, scans: Sequence[Scan], schema: pa.Schema, parallelism: int) -> None:
+    def __init__(self, scans: Sequence[Scan], schema: pa.Schema, parallelism: int, secrets: Secrets = ()) -> None:
+        self._secrets = secrets
         self._scans, self._schema, self._parallelism = scans, schema, parallelism
 
     def partitions(self) -> list[InputPartition]:
@@ -88,7 +93,7 @@ class PcapReader(DataSourceReader):
             scan, packets = self._scans[index], pcap.read_packets(split)
             if scan.sent_only:
                 packets = decode.drop_senders(packets, {host for host in scan.sent_only if str(host) != name})
-            for batch in decode.decode_frames(packets, name, DefaultRates(*scan.rates), decoded):
+            for batch in decode.decode_frames(packets, name, DefaultRates(*scan.rates), decoded, self._secrets):
                 yield batch.append_column("run_id", pa.repeat(scan.run_id, len(batch))).select(self._schema.names)
 
 
@@ -99,11 +104,29 @@ def register(spark: SparkSession) -> None:
         _registered.add(spark)
 
 
-def read_scans(spark: SparkSession, scans: Sequence[Scan], schema: pa.Schema, parallelism: int) -> DataFrame:
+def read_scans(
+    spark: SparkSession, scans: Sequence[Scan], schema: pa.Schema, parallelism: int, secrets: Secrets = ()
+) -> DataFrame:
     """Return the frames of many runs: `run_id`, then the columns of `schema`."""
     register(spark)
-    reader = spark.read.format("pcap").schema(from_arrow_schema(pa.schema([("run_id", pa.string()), *schema])))
+    source = _register_with_keys(spark, secrets) if secrets else "pcap"
+    reader = spark.read.format(source).schema(from_arrow_schema(pa.schema([("run_id", pa.string()), *schema])))
     return reader.load(scans=json.dumps(scans), numPartitions=parallelism)
+
+
+def _register_with_keys(spark: SparkSession, keys: Secrets) -> str:
+    """Register a format that holds the keys, and return its name. Options would appear in Spark's plans and logs."""
+    unique_name = f"pcap_{uuid4().hex}"
+
+    class DecryptingSource(PcapDataSource):
+        secrets = keys
+
+        @classmethod
+        def name(cls) -> str:
+            return unique_name
+
+    spark.dataSource.register(DecryptingSource)
+    return unique_name
 
 
 def _find(location: str) -> list[Capture]:

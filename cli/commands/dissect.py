@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.console import info
+from roamcast.cli.keys import add_keys_argument, load_secrets
 
 if TYPE_CHECKING:
     from roamcast.analysis.captures.packet import Packet
@@ -20,6 +21,7 @@ HELP = "print a capture, or write the dissector for Wireshark"
 class Arguments(argparse.Namespace):
     capture: Path | None
     out: Path | None
+    keys: Path | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -31,6 +33,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="write the dissector (Lua) to FILE, for example in Wireshark's plug-in folder",
     )
+    add_keys_argument(parser)
 
 
 def run(args: Arguments) -> int:
@@ -47,7 +50,7 @@ def run(args: Arguments) -> int:
         elif args.capture is not None:  # one of the two is required
             if owner := describe_owner(args.capture):
                 info(owner)
-            print_lines(lines(args.capture))
+            print_lines(lines(args.capture, load_secrets(args.keys)))
     except OSError as error:
         hint = (
             "choose another with --out" if args.out is not None else "give captures/N.pcap of a run, or another capture"
@@ -58,7 +61,7 @@ def run(args: Arguments) -> int:
     return 0
 
 
-def lines(path: Path) -> Iterator[str]:
+def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
     """Yield one line per frame: UTC time of day, addresses, messages, and the signal or retries if recorded.
 
     Raises OSError. Raises ValueError for an empty, truncated or damaged capture, after yielding the readable frames.
@@ -73,7 +76,7 @@ def lines(path: Path) -> Iterator[str]:
         error = packet.error or ""
         if packet.link_type is not None:
             empty = False
-            yield _format_frame(packet, packet.link_type, reassembler)
+            yield _format_frame(packet, packet.link_type, reassembler, secrets)
         if error.startswith(("cut:", "gzip:")):
             raise ValueError(
                 f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
@@ -86,7 +89,7 @@ def lines(path: Path) -> Iterator[str]:
         raise ValueError(f"{path}: a capture without frames")
 
 
-def _format_frame(packet: Packet, link: int, reassembler: Reassembler) -> str:
+def _format_frame(packet: Packet, link: int, reassembler: Reassembler, secrets: tuple[bytes, ...]) -> str:
     from roamcast.analysis.captures import datagrams, headers
     from roamcast.analysis.captures.decode import extract_datagram
     from roamcast.emulation.capture import dissect
@@ -96,12 +99,18 @@ def _format_frame(packet: Packet, link: int, reassembler: Reassembler) -> str:
     if packet.time is not None:
         timestamp = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
     frame = headers.decode_headers(link, packet.length or 0, packet.data, packet.has_fcs, reassembler)
+    payload, note = frame.payload, ""
+    if payload and datagrams.is_encrypted(payload):
+        if plain := datagrams.decrypt(payload, secrets):
+            payload, note = plain, " (decrypted)"
+        else:
+            note = " (the keys do not fit)" if secrets else " (needs --keys)"
     # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
-    datagram = frame.payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(frame.payload)
+    datagram = payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(payload)
     summary = f"{frame.source} > {frame.destination} {datagram}" if datagram else dissect.summary(link, packet.data)
     if frame.fragment and not datagram:
         summary = f"{frame.source} > {frame.destination} UDP fragment at offset {frame.fragment.offset}"
-    line = f"{timestamp} {summary}"
+    line = f"{timestamp} {summary}{note}"
     if frame.signal is not None:
         line += f" {frame.signal} dBm"
     if frame.retries:
@@ -112,6 +121,8 @@ def _format_frame(packet: Packet, link: int, reassembler: Reassembler) -> str:
         line += f" ({packet.error})"
     elif len(packet.data) < (packet.length or 0):
         line += f" (only {len(packet.data)} of {packet.length} bytes were captured)"
-    if error := frame.error if packet.error else extract_datagram(frame)[1]:  # scapy validates less than a node
+    if (
+        error := frame.error if packet.error else extract_datagram(frame, secrets=secrets)[1]
+    ):  # scapy validates less than a node
         line += f" (malformed: {error})"
     return one_line(line)

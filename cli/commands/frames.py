@@ -10,6 +10,7 @@ from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.console import info, print_report
 from roamcast.cli.errors import UserError
+from roamcast.cli.keys import add_keys_argument, load_secrets
 
 HELP = "show who heard whom, losses and airtime, from captures alone"
 
@@ -17,6 +18,7 @@ HELP = "show who heard whom, losses and airtime, from captures alone"
 class Arguments(argparse.Namespace):
     paths: list[str]
     out: Path | None
+    keys: Path | None
     master: str | None
     remote: str | None
     quiet: bool
@@ -33,6 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--out", type=Path, metavar="DIR", help="also write all rows of the tables, as Parquet, into this new folder"
     )
+    add_keys_argument(parser)
     spark_options.add_arguments(parser)
     add_verbosity(parser)
 
@@ -49,7 +52,7 @@ def run(args: Arguments) -> int:
         return get_session(master=args.master, remote=args.remote)
 
     try:
-        for line in commands.frames(args.paths, session, args.out):
+        for line in commands.frames(args.paths, session, args.out, load_secrets(args.keys)):
             print_report(line)
     except AnalysisError as error:
         raise UserError(str(error)) from None

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import argparse
 from functools import cache
+from pathlib import Path
 
 from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.console import info, print_report
 from roamcast.cli.errors import UserError
+from roamcast.cli.keys import add_keys_argument, load_secrets
 
 HELP = "read the records and captures of runs into Parquet tables"
 
 
 class Arguments(argparse.Namespace):
     runs: list[str]
+    keys: Path | None
     master: str | None
     remote: str | None
     quiet: bool
@@ -27,6 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "`frames` reuse the tables."
     )
     parser.add_argument("runs", nargs="+", metavar="RUN", help="run directory, with or without captures")
+    add_keys_argument(parser)
     spark_options.add_arguments(parser)
     add_verbosity(parser)
 
@@ -43,7 +47,7 @@ def run(args: Arguments) -> int:
         return get_session(master=args.master, remote=args.remote)
 
     try:
-        for line in commands.ingest(args.runs, session):
+        for line in commands.ingest(args.runs, session, load_secrets(args.keys)):
             print_report(line)
     except AnalysisError as error:
         raise UserError(str(error)) from None

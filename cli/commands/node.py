@@ -25,7 +25,7 @@ STATE, RUNTIME = Path("/var/lib/roamcast"), Path("/run/roamcast")  # created by 
 class Arguments(argparse.Namespace):
     config: Path | None
     id: int | None
-    interface: str | None
+    interface: list[str] | None
     bind: str | None
     family: str | None
     broadcast: str | None
@@ -55,7 +55,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--id", type=int, help="id of this node, unique in the network")
     binding = parser.add_mutually_exclusive_group()
-    binding.add_argument("--interface", metavar="NAME", help="radio interface; the node uses its addresses")
+    binding.add_argument(
+        "--interface",
+        metavar="NAME",
+        action="append",
+        help="radio interface; the node uses its addresses; repeat it for a gateway",
+    )
     binding.add_argument("--bind", metavar="ADDRESS", help="select the interface by its IPv4 address instead")
     parser.add_argument("--family", choices=("ipv4", "ipv6"), help="address family (default: ipv4)")
     parser.add_argument("--broadcast", metavar="ADDRESS", help="broadcast address (default: the interface's)")
@@ -127,7 +132,7 @@ def run(args: Arguments) -> int:
 def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
     """Return the file's settings, overridden by the flags."""
     from roamcast.node.host import print_status
-    from roamcast.node.host.settings import PATHS, Settings, path_error, value_error
+    from roamcast.node.host.settings import PATHS, Settings, path_error, split_interfaces, value_error
     from roamcast.node.schema.record_values import MAX_UPTIME
 
     flags = {"node": args.id, "address": args.bind} | {
@@ -152,6 +157,8 @@ def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
         )
     }
     flags = {key: value for key, value in flags.items() if value is not None}
+    if args.interface:
+        flags |= split_interfaces(args.interface, "--interface")
     scalars = {("id" if key == "node" else key): value for key, value in flags.items() if not isinstance(value, Path)}
     if (problem := value_error(scalars)) is not None:
         key = {"address": "bind"}.get(problem[0], problem[0])
@@ -160,7 +167,7 @@ def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
         raise UserError(f"--began {args.began:g}: it takes a Unix time within three years of now")
     keys: dict[str, Any] = {} if file is None else dict(file.keys)  # validated by settings.read
     if "interface" in flags or "address" in flags:
-        keys = {key: value for key, value in keys.items() if key not in ("interface", "address")}
+        keys = {key: value for key, value in keys.items() if key not in ("interface", "more_interfaces", "address")}
     keys |= flags
     source = args.config or "roamcast node"
     if "node" not in keys:
@@ -171,7 +178,9 @@ def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
         raise UserError(
             f'{source}: interface: not found; set `interface = "wlan0"` in node.toml or give --interface wlan0'
         )
-    addressing: dict[str, Any] = {key: keys[key] for key in ("family", "address", "broadcast") if key in keys}
+    addressing: dict[str, Any] = {
+        key: keys[key] for key in ("family", "address", "broadcast", "more_interfaces") if key in keys
+    }
     if (problem := value_error(addressing) or path_error(keys)) is not None:
         raise UserError(f"{source}: {problem[0]}: found {problem[1]}; it takes {problem[2]}")
     if args.config is not None and args.config.resolve().parent != Path.cwd():
@@ -210,6 +219,8 @@ def _load_keys(settings: Settings, config: Path | None) -> Keyring | None:
     secret = settings.config.secret
     if secret and settings.key_file is not None:
         raise UserError(f"{config}: node.secret: found together with a key file; give only one of the two")
+    if settings.config.encryption and not secret and settings.key_file is None:
+        raise UserError(f"{config}: node.encryption: found true without a group key; use `roamcast key new` and `keys`")
     if secret == PLACEHOLDER:
         raise UserError(
             f'{config}: node.secret: found "{PLACEHOLDER}", which everybody knows; use `roamcast key new` and `keys`'

@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli.console import info, print_lines
 from roamcast.cli.errors import UserError
 from roamcast.cli.hosts import describe_owner
+from roamcast.cli.keys import load_keys
 
 if TYPE_CHECKING:
-    from roamcast.node.auth.keys import Keyring
+    pass
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
@@ -70,7 +71,7 @@ def run(args: Arguments) -> int:
                 f"{position}: the node restarts the clock here, and --until stops before that; to replay it, copy "
                 "the lines from here on into a file of their own"
             )
-        replayed = _until(replay(args.journal, info, _load_keys(args.keys) if args.keys else None), until)
+        replayed = _until(replay(args.journal, info, load_keys(args.keys) if args.keys else None), until)
         if args.check is not None:
             rotated = earlier or args.journal.suffix[1:].isdecimal()
             epochs = _journaled_epochs(args.journal) if rotated else None
@@ -88,19 +89,6 @@ def _journaled_epochs(journal: Path) -> list[object]:
     from roamcast.node.host.journal_replay import read_lines
 
     return [line.get("epoch") for _, line in read_lines(journal, "a line of a journal") if "journal" in line]
-
-
-def _load_keys(path: Path) -> Keyring:
-    from roamcast.node.auth.keys import Keyring
-    from roamcast.node.host import keyfile, settings
-
-    try:
-        return keyfile.read(path)
-    except keyfile.KeyFileError as error:
-        with contextlib.suppress(settings.SettingsError):
-            if keys := Keyring.from_passphrase(settings.read(path).config.secret):
-                return keys
-        raise UserError(str(error)) from None
 
 
 def _find_skipped_restart(journal: Path, until: float) -> str | None:

@@ -269,7 +269,12 @@ function roamcast.dissector(buffer, pinfo, root)
   local stop = buffer:len()
   if values.flags % 2 == 1 then stop = stop - TAG_BYTES end
   local names = {}
-  local ok, problem = pcall(add_body, tree, tvb, stop, names)
+  local ok, problem = true, nil
+  if values.flags % 8 >= 4 then
+    names = {"ENCRYPTED"}
+  else
+    ok, problem = pcall(add_body, tree, tvb, stop, names)
+  end
   if ok and stop < buffer:len() then tree:add(fields.tag, buffer(stop)) end
   local summary = string.format("%d.%d #%d %s", values.sender, values.epoch, values.counter, table.concat(names, ", "))
   if not ok then

@@ -33,6 +33,7 @@ from scapy.packet import Packet, bind_layers
 from roamcast.node import schema
 from roamcast.node.filters import Filter, FilterError
 from roamcast.node.filters.language import value_text
+from roamcast.node.schema import encryption
 from roamcast.topologies.errors import one_line
 
 _HEADER = schema.header()
@@ -190,7 +191,7 @@ def _header_field(name: str, form: str) -> Field[Any, Any]:
         return StrFixedLenField(name, _HEADER.magic, len(_HEADER.magic))
     if name == "flags":
         return FlagsField(
-            name, 0, 8, ["authenticated", "addressed", "reserved2", "reserved3", "key1", "key2", "key4", "key8"]
+            name, 0, 8, ["authenticated", "addressed", "encrypted", "reserved3", "key1", "key2", "key4", "key8"]
         )
     plain = {"B": ByteField, "H": ShortField, "I": IntField, "Q": LongField}[form]
     return plain(name, {"version": _HEADER.version, "epoch": 1}.get(name, 0))
@@ -218,11 +219,23 @@ class Roamcast(Packet):
     def dispatch_hook(cls, _pkt: bytes | None = None, *_: Any, **__: Any) -> type[Packet]:
         """Other programs use our port too, and other versions other layouts."""
         prefix = _HEADER.magic + bytes([_HEADER.version])
+        if _pkt and _pkt.startswith(prefix) and len(_pkt) > len(prefix) and _pkt[len(prefix)] & encryption.FLAG:
+            return RoamcastEncrypted
         return cls if _pkt is None or _pkt.startswith(prefix) else conf.raw_layer
 
     def mysummary(self) -> str:
         names = ", ".join(map(_nested_name, self.messages))
         return f"Roamcast {self.sender}.{self.epoch} #{self.counter} {names}"
+
+
+class RoamcastEncrypted(Packet):
+    """The header of an encrypted datagram. The rest is its raw payload."""
+
+    name = "Roamcast (encrypted)"
+    fields_desc = [_header_field(name, form) for name, form, _ in _HEADER.fields]
+
+    def mysummary(self) -> str:
+        return f"Roamcast {self.sender}.{self.epoch} #{self.counter} ENCRYPTED"
 
 
 def _nested_name(message: Packet) -> str:
@@ -251,7 +264,7 @@ def datagram_summary(payload: bytes) -> str | None:
         packet = Roamcast(payload)
     except Exception:  # as in `summary`
         return None
-    return packet.mysummary() if isinstance(packet, Roamcast) else None
+    return packet.mysummary() if isinstance(packet, Roamcast | RoamcastEncrypted) else None
 
 
 # ---- Wireshark -----------------------------------------------------------------------------------------

@@ -67,7 +67,7 @@ def collect(
     """
     settings = config or NodeConfig()
     settings = replace(
-        settings, secret=PLACEHOLDER if settings.secret or settings.signatures else ""
+        settings, secret=PLACEHOLDER if settings.secret or settings.signatures or settings.encryption else ""
     )  # never the real key
     with stage("scan the records"):
         node_logs = _scan(sources)

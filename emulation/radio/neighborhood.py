@@ -54,6 +54,13 @@ class Neighborhood:
         if propagation.varies:
             scheduler.call_at(scheduler.now() + TRUTH_INTERVAL, self._sample_links)
 
+    def delivery_ratio(self, sender: int, receiver: int) -> float:
+        """Return the probability that a frame arrives now, if it does not collide."""
+        if receiver not in self.of[sender]:
+            return 0.0
+        probability = self._propagation.probability(sender, receiver, self._scheduler.now())
+        return probability * (1.0 - self._losses(sender, receiver))
+
     # ---- faults ------------------------------------------------------------------------------
     def cut(self, a: int, b: int) -> None:
         """Block all frames between two hosts until `restore`."""
@@ -121,10 +128,7 @@ class Neighborhood:
 
     def _record_change(self, sender: int, receiver: int) -> None:
         recorded = self._recorded[sender]
-        exists = receiver in self.of[sender] and link_exists(
-            self._propagation.probability(sender, receiver, self._scheduler.now())
-            * (1.0 - self._losses(sender, receiver))
-        )
+        exists = link_exists(self.delivery_ratio(sender, receiver))
         if exists and receiver not in recorded:
             recorded.add(receiver)
             self._record("radio_up", **{"from": sender, "to": receiver})

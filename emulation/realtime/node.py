@@ -42,6 +42,7 @@ from roamcast.node.host import daemon
 from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.logs import JournalFile, RecordLog
+from roamcast.node.host.routed import RoutedTransport
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.udp import UdpTransport
 from roamcast.node.roaming.device import Device
@@ -79,7 +80,7 @@ async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel
         config=NodeConfig(**plan.scenario.node.model_dump()),
     )
     stats = plan.nodes[host]
-    radio = UdpTransport(settings)
+    radio = (RoutedTransport if settings.config.tree == "fixed" else UdpTransport)(settings)
     control = None
     try:
         first = began is None

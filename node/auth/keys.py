@@ -6,8 +6,8 @@ The header carries the key number, so a receiver computes only one MAC.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from functools import lru_cache
-from hashlib import scrypt
+
+from roamcast.node.schema.secret import derive_key
 
 KEY_BYTES = 32
 KEY_NUMBERS = range(16)  # four bits of the header's flags
@@ -44,7 +44,7 @@ class Keyring:
     @classmethod
     def from_passphrase(cls, secret: str) -> Keyring | None:
         """Return a keyring with key 0 derived from the passphrase, or None if the passphrase is empty."""
-        return cls((Key(0, _derive_key(secret)),), 0) if secret else None
+        return cls((Key(0, derive_key(secret)),), 0) if secret else None
 
     @property
     def numbers(self) -> list[int]:
@@ -59,12 +59,3 @@ class Keyring:
             if key.number == number:
                 return key
         return None
-
-
-@lru_cache(maxsize=4)
-def _derive_key(passphrase: str) -> bytes:
-    """Apply scrypt (RFC 7914) with 32 MiB, because one captured datagram allows offline guessing.
-
-    The salt is fixed: nodes that have never met must derive the same key.
-    """
-    return scrypt(passphrase.encode(), salt=b"roamcast group key", n=2**15, r=8, p=1, maxmem=2**26, dklen=KEY_BYTES)

@@ -19,9 +19,11 @@ from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
+from roamcast.node.host.gateway import GatewayTransport
 from roamcast.node.host.gpsd import GpsdClient
 from roamcast.node.host.journal import JournaledBroker
 from roamcast.node.host.logs import FieldRecordLog, JournalFile
+from roamcast.node.host.routed import RoutedTransport
 from roamcast.node.host.settings import MEGABYTE, Settings
 from roamcast.node.host.udp import UdpTransport
 from roamcast.node.location.geometry import Position
@@ -40,7 +42,7 @@ def run(settings: Settings) -> None:
 async def _main(settings: Settings) -> None:
     state = settings.state or default_state(settings.node)
     with lock_files({"records": settings.records, "journal": settings.journal, "state": state}) as resources:
-        transport = resources.enter_context(closing(UdpTransport(settings)))
+        transport = resources.enter_context(closing(open_transport(settings)))
         epoch = random_epoch() if settings.keyed else next_epoch(state, settings.node)
         budget = settings.disk * MEGABYTE // (2 if settings.journal else 1)
         journal = None if settings.journal is None else JournalFile(settings.journal, budget)
@@ -49,6 +51,8 @@ async def _main(settings: Settings) -> None:
         env.logs_neighbors = True
         transport.record = env.record
         broker = make_broker(settings, env, journal)
+        if isinstance(transport, GatewayTransport):
+            transport.keys = lambda: broker.endpoint.keys
         control = None
         if settings.control is not None:
             control = ControlServer(settings.control, broker, env.tick, records, env.totals)
@@ -62,10 +66,19 @@ async def _main(settings: Settings) -> None:
         await serve(env, broker, control, *tasks, started=partial(_announce, settings, env))
 
 
+def open_transport(settings: Settings) -> UdpTransport | GatewayTransport:
+    """Open the node's sockets. Raises DaemonError."""
+    if settings.config.tree == "fixed":
+        return RoutedTransport(settings)
+    return GatewayTransport(settings) if settings.more_interfaces else UdpTransport(settings)
+
+
 def _announce(settings: Settings, env: HostEnvironment) -> None:
     shared = shared_settings(asdict(settings.config))
     env.record("settings", shared=[{"key": key, "value": value} for key, value in shared.items()])
     print_status(f"node {settings.node}, epoch {env.epoch}, on {env.transport.describe()}")
+    if settings.config.tree == "fixed" and not settings.config.seeds:
+        print_status("node.seeds: not set, so this node waits until another one names it as a seed")
     if not settings.keyed:
         print_status(
             "no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`"

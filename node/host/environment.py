@@ -14,6 +14,7 @@ import trio
 
 from roamcast.node.broker import Broker
 from roamcast.node.host import print_status
+from roamcast.node.host.gateway import GatewayTransport
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.status import Totals
@@ -32,6 +33,7 @@ NEIGHBOR_LINES = Rate(burst=256, per_second=1.0)  # on standard error; the recor
 DOWN_REASONS = {
     "silent": "no longer heard",
     "one_way": "it no longer hears this node",
+    "idle": "the tree no longer uses it",
     "restarted": "it restarted",
     "channel": "it does not acknowledge data",
 }
@@ -41,6 +43,8 @@ INCOMPATIBLE = {
     "unauthenticated": "have no group key, but this node has one",
     "key": "have a group key with a number that this node lacks",
     "forged": "have a different group key, or are forged",
+    "encrypted": "are encrypted, but node.encryption is false here",
+    "unencrypted": "are not encrypted, but node.encryption is true here",
     "version": "use a different version of the protocol",
 }
 
@@ -69,7 +73,11 @@ class HostEnvironment:
     """Passes timers and datagrams to a broker or device, one input at a time."""
 
     def __init__(
-        self, settings: Settings, transport: UdpTransport, epoch: Epoch, records: RecordLog | None = None
+        self,
+        settings: Settings,
+        transport: UdpTransport | GatewayTransport,
+        epoch: Epoch,
+        records: RecordLog | None = None,
     ) -> None:
         self.epoch = epoch
         self.transport = transport
@@ -144,6 +152,10 @@ class HostEnvironment:
                 f"dropped an event in the name of node {publisher}, from node {fields['giver']} ({fields['reason']}); "
                 "unless it is forged, give both nodes the same roster and group keys, and `signatures = true`"
             )
+        elif kind == "seed_unreachable":
+            print_status(f"seed {fields['address']} does not answer (attempt {fields['attempts']}); still trying")
+        elif kind == "seed_reached":
+            print_status(f"seed {fields['address']} answers now, as node {fields['other']}")
         elif kind == "diameter_exceeded":
             print_status(
                 f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter"

@@ -129,6 +129,7 @@ class JournaledBroker(Broker):
                 **as_json(signing),
                 "config": asdict(config) | {"secret": secret.redacted(config.secret)},
                 "work_budget": work_budget,
+                **({"source": env.source().hex()} if config.seeds else {}),  # a node skips itself among the seeds
                 "random": env.random.getstate(),
                 "t": env.now(),  # components read the clock in their constructors
             }

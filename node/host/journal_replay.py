@@ -26,7 +26,7 @@ from roamcast.node.local_clients import ClientError
 from roamcast.node.location.geometry import Position
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
-from roamcast.node.types import NodeId
+from roamcast.node.types import Address, NodeId
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import EventOptions
 
@@ -101,6 +101,7 @@ class ReplayEnvironment:
         self.random = random.Random()
         self.random.setstate((random_state[0], tuple(random_state[1]), random_state[2]))
         self.time = time
+        self.address = b""
         self.records: list[Record] = []
         self.timers: dict[int, Callable[[], None]] = {}
         self._node = node
@@ -112,11 +113,11 @@ class ReplayEnvironment:
     def broadcast(self, datagram: bytes) -> None:
         pass
 
-    def unicast(self, destination: NodeId, datagram: bytes) -> None:
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         pass
 
     def source(self) -> bytes:
-        return b""
+        return self.address
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         number = next(self._timer_numbers)
@@ -142,6 +143,7 @@ class _Incarnation:
         for name, found, expected in config.errors():
             raise JournalError(f"{name} of the config is {found}, and a node takes {expected}: {_RESTORE}")
         self._env = ReplayEnvironment(node, header["random"], float(header.get("t", 0.0)))
+        self._env.address = bytes.fromhex(header.get("source", ""))
         keys = self._keyring(header) if "keys" in header else None
         signing = from_json(node, header["roster"]) if "roster" in header else None
         self._broker = Broker(node, header["epoch"], config, self._env, keys=keys, signing=signing, work_budget=budget)

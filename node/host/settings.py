@@ -20,6 +20,7 @@ from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import gpsd, wifi_setup
 from roamcast.node.location.geometry import coordinates
+from roamcast.node.schema import seeds
 from roamcast.node.schema.config import keys as known_keys
 from roamcast.node.schema.ieee80211 import default_rates
 from roamcast.node.types import NodeId
@@ -68,6 +69,7 @@ class Settings:
     position: Sequence[float] | None = None  # x and y (m) at the start
     gpsd: str | None = None  # HOST or HOST:PORT
     origin: Sequence[float] | None = None  # latitude and longitude of x = y = 0
+    more_interfaces: tuple[str, ...] = ()  # of a gateway
 
     @property
     def keyed(self) -> bool:
@@ -97,7 +99,11 @@ def read(path: Path) -> NodeFile:
     if isinstance(document.get("run"), dict) or isinstance(document.get("hosts"), dict):
         return _from_scenario(path, document, config)
     keys = {key: value for key, value in document.items() if key not in ("node", "radio")}
+    interfaces = (
+        split_interfaces(keys.pop("interface"), f"{path}: interface") if type(keys.get("interface")) is list else {}
+    )
     _check_types(path, "", keys, TOP_LEVEL_KEYS, ("node", "radio"))
+    keys |= interfaces
     if (problem := value_error(keys)) is not None:
         raise SettingsError(f"{path}: {problem[0]}: found {problem[1]}; it takes {problem[2]}")
     if "interface" in keys and "address" in keys:
@@ -105,6 +111,13 @@ def read(path: Path) -> NodeFile:
     keys = {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
     network = _network(path, _table(path, document, "radio")) if "radio" in document else None
     return NodeFile(keys, network, config, tuple(_table(path, document, "node")))
+
+
+def split_interfaces(names: Sequence[object], where: str) -> dict[str, Any]:
+    """Return the settings `interface` and `more_interfaces` for a list of names. Raises SettingsError."""
+    if not names or not all(isinstance(name, str) and name for name in names) or len(set(names)) < len(names):
+        raise SettingsError(f'{where}: found {names!r}; it takes one name, or different ones as in ["wlan0", "eth0"]')
+    return {"interface": names[0], "more_interfaces": tuple(names[1:])}
 
 
 def _from_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) -> NodeFile:
@@ -149,6 +162,8 @@ def value_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
                 return key, repr(pair), f"two numbers: {meaning}"
     if keys.get("gpsd") is not None and gpsd.parse_address(keys["gpsd"]) is None:
         return "gpsd", repr(keys["gpsd"]), 'gpsd\'s HOST or HOST:PORT, such as "localhost"'
+    if keys.get("more_interfaces") and keys.get("broadcast") not in (None, "255.255.255.255"):
+        return "broadcast", repr(keys["broadcast"]), "255.255.255.255 or no value with several interfaces"
     if keys.get("family", "ipv4") not in FAMILIES:
         return "family", repr(keys["family"]), "ipv4 or ipv6"
     if keys.get("family") == "ipv6":
@@ -225,6 +240,8 @@ def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> Node
     """Build a NodeConfig from a [node] table. Omitted keys keep their defaults."""
     types = {name: key.python for name, key in known_keys().items()}
     values = dict(table)
+    if isinstance(values.get("seeds"), list):
+        values["seeds"] = seeds.join(values["seeds"])
     for name, value in table.items():
         if type(value) is int and abs(value) > 2**63:
             raise SettingsError(f"{path}: {section}.{name}: found a whole number beyond 2**63; give a smaller one")

@@ -33,7 +33,7 @@ from roamcast.node.host.record_kinds import RECEIVE_QUEUE
 from roamcast.node.host.rssi import SignalMonitor, stations
 from roamcast.node.host.send_buffer import SendBufferGuard, resolve_address
 from roamcast.node.host.settings import Settings
-from roamcast.node.types import NodeId
+from roamcast.node.types import Address, NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import RateLimiter
 
@@ -77,7 +77,9 @@ class Receiver(Protocol):
 class UdpTransport:
     """Sends and receives on one interface. Raises DaemonError if the interface or port is unusable."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, needs_address: bool = True) -> None:
+        self.address = ""
+        self.samples_sent = True  # record some sent datagrams
         self.unsent = 0  # datagrams
         self.refused = 0  # of those, for a socket error or a full buffer
         self.broadcasts_sent = self.received = 0
@@ -95,7 +97,8 @@ class UdpTransport:
         self._buffer_guard = SendBufferGuard()
         self._scope: tuple[int, ...] = ()
         self._state = interface_state(self.interface, self._family)
-        self._check(self._state)
+        if needs_address or self._state is None or self._state.address:
+            self._check(self._state)
         self._adopt(self._state)
         self._socket = self._open()
 
@@ -109,10 +112,14 @@ class UdpTransport:
             if len(self._echoes) > MAX_ECHOES:
                 del self._echoes[next(iter(self._echoes))]
         self.broadcasts_sent += self._send(datagram, self.broadcast_address)
-        if self.record is not None and (counter := _HEADER.unpack_from(datagram)[-1]) % SAMPLE == 0:
+        self._sample(datagram)
+
+    def _sample(self, datagram: bytes) -> None:
+        if self.record and self.samples_sent and (counter := _HEADER.unpack_from(datagram)[-1]) % SAMPLE == 0:
             self.record("datagram_sent", counter=counter)
 
-    def unicast(self, destination: NodeId, datagram: bytes) -> None:
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
+        assert isinstance(destination, int), "addresses need a RoutedTransport"
         address = self._sender_address if destination == self._sender else self._addresses.get(destination)
         if address is None:
             self.unsent += 1
@@ -126,12 +133,15 @@ class UdpTransport:
 
     def source(self) -> bytes:
         """Return the source that receivers see in this node's datagrams."""
-        return source(self.address, self._port, self._port)
+        return self._source_of(self.address, self._port)
 
-    def _send(self, datagram: bytes, address: str) -> bool:
+    def _source_of(self, address: str, port: int) -> bytes:
+        return source(address, port, self._port)
+
+    def _send(self, datagram: bytes, address: str, port: int | None = None) -> bool:
         """Return whether the kernel accepted the datagram."""
         try:
-            self._socket.sendmsg([datagram], [self._packet_info()], 0, (address, self._port, *self._scope))
+            self._socket.sendmsg([datagram], [self._packet_info()], 0, (address, port or self._port, *self._scope))
         except OSError as error:
             if not self.unsent and not isinstance(error, BlockingIOError):
                 print_status(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
@@ -161,7 +171,7 @@ class UdpTransport:
         end = env.tick() + TIME_SLICE
         while self._queue and env.tick() <= end:
             self._sender_address, source_port, datagram = self._queue.popleft()
-            self._dispatch(broker, datagram, source(self._sender_address, source_port, self._port))
+            self._dispatch(broker, datagram, self._source_of(self._sender_address, source_port))
         return ok
 
     def _fetch(self, env: InputClock) -> bool:
@@ -174,7 +184,7 @@ class UdpTransport:
             except OSError:
                 self.unsent += 1
                 return False
-            if address == self.address and source_port == self._port and hash(datagram) in self._echoes:
+            if self._is_echo(address, source_port, datagram):
                 continue
             self.received += 1
             if len(self._queue) < MAX_QUEUED:
@@ -183,6 +193,9 @@ class UdpTransport:
                 env.tick()
                 env.limiter.limit_reached(RECEIVE_QUEUE, MAX_QUEUED)
         return True
+
+    def _is_echo(self, address: str, port: int, datagram: bytes) -> bool:
+        return address == self.address and port == self._port and hash(datagram) in self._echoes
 
     def _dispatch(self, broker: Receiver, datagram: bytes, origin: bytes) -> None:
         node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]  # not yet verified
@@ -314,8 +327,7 @@ class UdpTransport:
                 sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
             else:
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-            bind_to_device(sock, self.interface)
-            sock.bind(("", self._port))
+            self._bind(sock)
         except OSError as error:
             sock.close()
             if error.errno == errno.EADDRINUSE:
@@ -325,3 +337,7 @@ class UdpTransport:
                 ) from None
             raise DaemonError(f"UDP port {self._port} on {self.interface}: {error.strerror}") from None
         return sock
+
+    def _bind(self, sock: socket.socket) -> None:
+        bind_to_device(sock, self.interface)
+        sock.bind(("", self._port))

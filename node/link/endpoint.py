@@ -12,6 +12,7 @@ from roamcast.node.environment import Environment
 from roamcast.node.link.fallback import RateFallback
 from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
 from roamcast.node.link.traffic import Traffic
+from roamcast.node.schema.encryption import SALT_BYTES
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -57,6 +58,9 @@ class Endpoint:
         self.keyed = self.keys is not None
         self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key)
         self._is_established = is_established
+        if config.encryption and self.keys is None:
+            raise ValueError("encryption: found true without a group key")
+        self._salt = env.random.randbytes(SALT_BYTES) if config.encryption else b""
 
     def start(self) -> None:
         self.running = True
@@ -84,10 +88,13 @@ class Endpoint:
         """Authenticate and decode a datagram. If it is invalid or `accept` rejects it, count a drop and return None."""
         if not self.running:
             return None
+        plain = datagram
         try:
             if self.keys is not None:
                 wire.verify(datagram, self.keys, source, self.local.node)
-            decoded = self._decode(datagram, self.keyed)
+                if self._salt:
+                    plain = wire.decrypt(datagram, self.keys)
+            decoded = self._decode(plain, self.keyed)
         except wire.Malformed as error:
             self.dropped(error.reason)
             return None
@@ -158,7 +165,7 @@ class Endpoint:
             return None
         mac = None if self.keys is None else wire.MacContext(self.keys.sending_key, self.env.source(), destination)
         try:
-            datagram = wire.encode(self.local, self.counter + 1, messages, mac)
+            datagram = wire.encode(self.local, self.counter + 1, messages, mac, self._salt)
         except wire.TooLong:  # a neighbor's message can grow when it is forwarded
             self.dropped("oversize")
             return None

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, Timer
-from roamcast.node.types import NodeId
+from roamcast.node.types import Address, NodeId
 
 DURATION_FIELDS = ("seconds", "queued_seconds", "away", "mean_delay", "max_delay")  # of records
 
@@ -54,7 +54,7 @@ class ScaledEnvironment:
     def broadcast(self, datagram: bytes) -> None:
         self._env.broadcast(datagram)
 
-    def unicast(self, destination: NodeId, datagram: bytes) -> None:
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         self._env.unicast(destination, datagram)
 
     def source(self) -> bytes:

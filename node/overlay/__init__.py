@@ -37,7 +37,10 @@ class Context(NamedTuple):
 
 
 class Tree(Protocol):
-    """A tree maintenance protocol at one node."""
+    """A tree maintenance protocol at one node.
+
+    To replace radio discovery, the class sets `link_layer` to its own subclasses of `Endpoint` and `Neighbors`.
+    """
 
     hop_handlers: HopHandlers  # for unacknowledged messages
     relay_handlers: HopHandlers  # for messages that the relay acknowledges

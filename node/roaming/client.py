@@ -95,6 +95,8 @@ class RoamingClient:
         if problem := value_error(given) or path_error(given):
             raise ClientError(f"{problem[0]}: found {problem[1]}; it takes {problem[2]}")
         _check_config(config := config or NodeConfig())
+        if config.encryption and keys is None and not config.secret:
+            raise ClientError("config.encryption: found true without a group key; give `keys` as well")
         if keys is not None and config.secret:
             raise ClientError("keys: found together with config.secret; give only one of the two")
         try:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from roamcast.node.schema import SchemaError, check_keys, plugins, read
+from roamcast.node.schema import SchemaError, check_keys, plugins, read, seeds
 from roamcast.node.schema.plugins import Plugin, PluginError
 
 Finding = tuple[str, str, str]  # key, the value found, and what would work
@@ -186,6 +186,10 @@ def value_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
         if low and value < values[key.at_least] or high and value > values[key.at_most]:
             within = f"at least {low[0]}" if low else f"at most {high[0]}"
             yield name, f"{value:g}", f"a number from {low[0]} to {high[0]}" if low and high else within
+    try:
+        seeds.parse(values["seeds"], default_port=0)
+    except ValueError as error:
+        yield "seeds", str(error), seeds.EXPECTED
     if values["advertisements"] == "on" and values["replay_window"] < MIN_BACKFILL:
         found = f'{values["replay_window"]:g} with node.advertisements = "on"'
         yield "replay_window", found, f"at least {MIN_BACKFILL:g}, because a new publisher's first events need backfill"
@@ -281,7 +285,7 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
     for fix, names in without.items():
         yield tuple(names), fix
     if "tables" not in present:
-        no_digest = values["tree"] == "maodv" and ("renewals" in present or "announcements" not in present)
+        no_digest = values["tree"] in ("maodv", "fixed") and ("renewals" in present or "announcements" not in present)
         yield ("digest", "reconcile") if no_digest else ("reconcile",), 'node.strategy = "subscription"'
     if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'

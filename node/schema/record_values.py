@@ -49,6 +49,7 @@ def number_range(name: str, whole: bool) -> tuple[float, float]:
 
 LINK_LOST = {
     "silent": "the neighbor was silent for hello_losses intervals",
+    "idle": "on a fixed network, the tree no longer uses the neighbor",
     "one_way": "the neighbor reports that it no longer hears this node",
     "restarted": "the neighbor's node restarted and lost its tables",
     "channel": "the reliable channel gave up: too many retransmissions, or too long without an acknowledgement",
@@ -88,6 +89,8 @@ DROPPED = {
     "scope": "a message where it is not allowed",
     "field": "a message with a field outside its limits",
     "authenticated": "has a MAC, but this node has no secret",
+    "encrypted": "is encrypted, but this node has encryption off",
+    "unencrypted": "is not encrypted, but this node has encryption on",
     "unauthenticated": "has no MAC, but this node has a secret",
     "forged": "its MAC does not match this node's key, its source address, or its destination",
     "copy": "older nodes: the copy of a unicast by broadcast: meant for another node, or already received",
@@ -159,7 +162,7 @@ REMOVED_MESSAGES = {"CLAIM": "links", "LACK": "links", "KNOCK": "clients", "INVI
 MAX_SHOWN = 16  # characters of an unknown value
 # A reason for closing a channel or dropping a neighbor also appears in the records of its users.
 _CHANNEL = "channel reset overflow malformed out_of_sync forged"
-_NEIGHBOR = "silent one_way restarted channel"
+_NEIGHBOR = "silent one_way restarted channel idle"
 _FALLBACK = "link_lost timeout overflow"
 _SESSION = "stopped left idle expired restarted unclaimed room identity flood"  # the last two: older nodes
 _STATE = "up down gone"
@@ -183,6 +186,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "link_replaced": {"role": "old_near old_far new_near new_far on_path"},
         "repair_started": {"cause": "repair merge"},
         "repair_ended": {"cause": "repair merge", "outcome": "joined elected refused timeout"},
+        "adopted": {"procedure": "local global root merge"},
         "link_fading": {"cause": "signal beacons retries parent"},
         "unsubscriptions_processed": {"cause": "timer flush rec abandoned broken"},
         "link_activated": {"cause": "informed shared no_path timeout refused broken"},

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
+from hashlib import scrypt
 
 PLACEHOLDER = "emulated"  # a public passphrase for experiments, which real nodes refuse
 MIN_LENGTH = 16  # characters, below which there is a warning
@@ -28,3 +30,12 @@ def warning(secret: str) -> str | None:
             f"has fewer than {MIN_LENGTH} characters, so an outsider may guess it from one datagram; use a longer one"
         )
     return None
+
+
+@lru_cache(maxsize=4)
+def derive_key(passphrase: str) -> bytes:
+    """Apply scrypt (RFC 7914) with 32 MiB, because one captured datagram allows offline guessing.
+
+    The salt is fixed: nodes that have never met must derive the same key.
+    """
+    return scrypt(passphrase.encode(), salt=b"roamcast group key", n=2**15, r=8, p=1, maxmem=2**26, dklen=32)

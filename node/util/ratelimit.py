@@ -48,6 +48,7 @@ LIMITS: Mapping[str, Limit] = {
     "route_requests_to_parent": Limit(per_neighbor=Rate(16, 16), total=Rate(32, 16)),
     "offers_to_parent": Limit(per_neighbor=Rate(16, 16), total=Rate(32, 16)),
     "joins_to_parent": Limit(per_neighbor=Rate(24, 32), total=Rate(48, 32)),
+    "peer_requests": Limit(total=Rate(512, 128)),  # on a fixed network, where all starting brokers ask the seeds
     "colored_tree_joins": Limit(total=Rate(128, 4)),
     # Roaming. Each attachment may send a STOP through the whole tree.
     "attachments": Limit(total=Rate(256, 32)),

@@ -36,6 +36,8 @@ REASONS = (
     "oversize",  # too many bytes or items
     "short",  # the header, the MAC or the messages are missing
     *("magic", "version", "flags", "epoch"),  # this header field is invalid
+    "encrypted",  # but this node has encryption off
+    "unencrypted",  # but this node has encryption on
     "unauthenticated",  # no MAC, but this node has a key
     "authenticated",  # a MAC, but this node has no key
     "key",  # unknown key number

@@ -2,6 +2,9 @@
 
 The MAC is keyed BLAKE2s over a pseudo-header, the header and the body, as in RFC 8967, section 4.1. `verify` is
 separate from `decode` because only the MAC depends on the receiver: the simulator decodes a broadcast once for all.
+
+Encryption (schema/encryption.py) replaces the body before the MAC is computed, so a capture can be decrypted without
+knowing the pseudo-header.
 """
 
 from __future__ import annotations
@@ -13,17 +16,20 @@ from hmac import compare_digest
 from typing import NamedTuple, Protocol
 
 from roamcast.node import schema
+from roamcast.node.schema import encryption
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.wire.codec import Malformed, TooLong, decode_body, encode_body, encoded_size
 from roamcast.node.wire.messages import Message
 
 __all__ = [
     "MAX_BODY", "MAX_DATAGRAM", "PORT", "Datagram", "MacContext", "decode", "encode", "fits", "overhead", "verify",
+    "claimed_sender", "decrypt", "replace_mac",
 ]  # fmt: skip
 
 _HEADER = schema.header()
 _LAYOUT, _MAC_BYTES = _HEADER.layout, _HEADER.tag_bytes
-_AUTHENTICATED, _UNICAST, _RESERVED = 1, 2, 0b1100  # header flags
+_AUTHENTICATED, _UNICAST, _ENCRYPTED, _RESERVED = 1, 2, encryption.FLAG, 8  # header flags
+_FLAGS_OFFSET = 3
 _KEY_SHIFT = 4  # the upper four flag bits hold the key number
 _new_tuple = tuple.__new__  # faster than a NamedTuple's constructor
 
@@ -34,7 +40,7 @@ def overhead(authenticated: bool = False) -> int:
 
 
 PORT = _HEADER.port
-MAX_DATAGRAM = _HEADER.max_datagram  # bytes, including header and MAC
+MAX_DATAGRAM = _HEADER.max_datagram  # bytes, including header and MAC; encryption adds its overhead
 MAX_BODY = MAX_DATAGRAM - overhead(authenticated=True)  # bytes of messages
 
 
@@ -63,18 +69,27 @@ class MacContext(NamedTuple):
     destination: NodeId | None = None  # None for a broadcast
 
 
-def encode(sender: Peer, counter: int, messages: Iterable[Message], mac: MacContext | None = None) -> bytes:
-    """Return one datagram. Raises TooLong, or ValueError if a field is invalid or there is no message."""
+def encode(
+    sender: Peer, counter: int, messages: Iterable[Message], mac: MacContext | None = None, salt: bytes = b""
+) -> bytes:
+    """Return one datagram, which is encrypted if `mac` and `salt` are given.
+
+    Raises TooLong, or ValueError if a field is invalid or there is no message.
+    """
     messages = tuple(messages)
     if not messages:
         raise ValueError("a datagram carries at least one message")
     flags = 0
     if mac is not None:
         flags = _AUTHENTICATED | (0 if mac.destination is None else _UNICAST) | mac.key.number << _KEY_SHIFT
+        flags |= _ENCRYPTED if salt else 0
     datagram = _LAYOUT.pack(_HEADER.magic, _HEADER.version, flags, *sender, counter) + encode_body(messages)
     if mac is not None:
+        if salt:
+            header = datagram[: _LAYOUT.size]
+            datagram = header + encryption.encrypt(mac.key.secret, header, salt, datagram[_LAYOUT.size :])
         datagram += _compute_mac(datagram, *mac)
-    if len(datagram) > MAX_DATAGRAM:
+    if len(datagram) > MAX_DATAGRAM and _is_oversize(datagram):
         names = ", ".join(message.name for message in messages)
         raise TooLong(f"{len(datagram)} bytes of {names}; a datagram has at most {MAX_DATAGRAM}")
     return datagram
@@ -91,9 +106,34 @@ def verify(datagram: bytes, keys: MacKeys, source: bytes, receiver: NodeId) -> N
         raise Malformed("forged")
 
 
+def decrypt(datagram: bytes, keys: MacKeys) -> bytes:
+    """Return a datagram that has passed `verify` in its plain form, for `decode`. Raises Malformed."""
+    header, flags = datagram[: _LAYOUT.size], datagram[_FLAGS_OFFSET]
+    if not flags & _ENCRYPTED:
+        raise Malformed("unencrypted")
+    key = keys.get(flags >> _KEY_SHIFT)
+    if key is None or not (body := encryption.decrypt(key.secret, header, datagram[_LAYOUT.size : -_MAC_BYTES])):
+        raise Malformed("cbor", "the body cannot be decrypted")
+    header = header[:_FLAGS_OFFSET] + bytes([flags ^ _ENCRYPTED]) + header[_FLAGS_OFFSET + 1 :]
+    return header + body + datagram[-_MAC_BYTES:]
+
+
+def replace_mac(datagram: bytes, mac: MacContext) -> bytes:
+    """Return an authenticated datagram with the MAC for another source address."""
+    content, destination = datagram[:-_MAC_BYTES], mac.destination if datagram[_FLAGS_OFFSET] & _UNICAST else None
+    return content + _compute_mac(content, mac.key, mac.source, destination)
+
+
+def claimed_sender(datagram: bytes) -> NodeId:
+    """Return the header's sender field, without validating anything."""
+    return int(_LAYOUT.unpack_from(datagram.ljust(_LAYOUT.size))[-3])
+
+
 def decode(datagram: bytes, authenticated: bool = False) -> Datagram:
     """Parse a datagram, or raise Malformed. With `authenticated`, a MAC must be present; `verify` checks it."""
-    _, node, epoch, counter = _parse_header(datagram, authenticated)
+    flags, node, epoch, counter = _parse_header(datagram, authenticated)
+    if flags & _ENCRYPTED:
+        raise Malformed("encrypted")
     messages = decode_body(datagram[_LAYOUT.size : -_MAC_BYTES if authenticated else None])
     return _new_tuple(Datagram, (_new_tuple(Peer, (node, epoch)), counter, messages))
 
@@ -106,9 +146,13 @@ def fits(message: Message) -> bool:
         return False
 
 
+def _is_oversize(datagram: bytes) -> bool:
+    return len(datagram) > MAX_DATAGRAM + (encryption.OVERHEAD if datagram[_FLAGS_OFFSET] & _ENCRYPTED else 0)
+
+
 def _parse_header(datagram: bytes, authenticated: bool) -> tuple[int, NodeId, int, int]:
     """Check the size and the header. Return (flags, sender, epoch, counter)."""
-    if len(datagram) > MAX_DATAGRAM:
+    if len(datagram) > MAX_DATAGRAM and _is_oversize(datagram):
         raise Malformed("oversize", f"{len(datagram)} bytes")
     if len(datagram) < _LAYOUT.size:
         raise Malformed("short", f"{len(datagram)} bytes")

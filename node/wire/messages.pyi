@@ -30,6 +30,12 @@ __all__ = [
     "Owned",
     "Switch",
     "ForTable",
+    "Ping",
+    "Pong",
+    "AdoptRequest",
+    "AdoptReply",
+    "Relatives",
+    "OtherTree",
     "Recolor",
     "Recolored",
     "AskPlace",
@@ -290,6 +296,53 @@ class _ForTable(NamedTuple):
 
 class ForTable(_ForTable, Message):
     """A control message for one of the wrapper's two routing tables, or for the table of one color."""
+
+class _Ping(NamedTuple):
+    request: int  # returned in the PONG
+    leader: NodeId | None  # of the sender's tree; null during a repair
+
+class Ping(_Ping, Message):
+    """Fixed network: asks a seed or a cached broker which tree it is in."""
+
+class _Pong(NamedTuple):
+    request: int  # as in PING
+    leader: NodeId | None  # as in PING
+    contacts: tuple[tuple[NodeId, bytes], ...]  # some brokers that the sender has heard lately, each with its IPv4 address and port
+
+class Pong(_Pong, Message):
+    """The answer to PING."""
+
+class _AdoptRequest(NamedTuple):
+    request: int  # returned in the ADOPT_REPLY
+    depth: int | None  # global repair: the new parent's depth must be lower
+    lost: NodeId | None  # the former parent
+
+class AdoptRequest(_AdoptRequest, Message):
+    """Fixed network: a root asks to become the receiver's child."""
+
+class _AdoptReply(NamedTuple):
+    request: int  # as in ADOPT_REQUEST
+    answer: str  # accept, reject, busy, up or down
+    referrals: tuple[tuple[NodeId, bytes], ...]  # with up or down: the broker to ask next
+    path: tuple[NodeId, ...]  # with accept: the sender's root path
+
+class AdoptReply(_AdoptReply, Message):
+    """The answer to ADOPT_REQUEST. After accept, the two are neighbors, and JOIN follows."""
+
+class _Relatives(NamedTuple):
+    ancestors: tuple[tuple[NodeId, bytes], ...]  # of the sender, nearest first
+    children: tuple[tuple[NodeId, bytes], ...]  # of the sender
+
+class Relatives(_Relatives, Message):
+    """Fixed network, from a parent: the brokers to ask if it fails."""
+
+class _OtherTree(NamedTuple):
+    leader: NodeId  # of that tree
+    contact: tuple[NodeId, bytes]  # one of its brokers
+    hop_count: int  # links crossed so far
+
+class OtherTree(_OtherTree, Message):
+    """Fixed network, up to the root: a tree with a lower leader id was found."""
 
 class _Recolor(NamedTuple):
     color: int  # of the new tree: 0, 1 or 2

@@ -109,8 +109,9 @@ def _check_node(scenario: Scenario) -> Iterator[Finding]:
         yield f"node.{key}", found, f"expected {hint}"
     for key, found, hint in config.conflicts(node.model_dump()):
         yield f"node.{key}", found, hint
-    if node.signatures and not node.secret:
-        yield "node.signatures", "true without a group key", 'set node.secret = "emulated" as well'
+    for key in ("signatures", "encryption"):
+        if getattr(node, key) and not node.secret:
+            yield f"node.{key}", "true without a group key", 'set node.secret = "emulated" as well'
     for rate in ("base_rate", "data_rate"):
         if getattr(node, rate) != getattr(radio, rate):
             yield (

@@ -101,6 +101,9 @@ def _check_roaming(scenario: Scenario) -> Iterator[Finding]:
             'hosts that roam with node.tree = "none"',
             'use node.tree = "maodv", because a handoff goes through the tree',
         )
+    if roam and scenario.node.tree == "fixed":
+        found = 'hosts that roam with node.tree = "fixed"'
+        yield "workload.roam", found, 'use node.tree = "maodv", because devices find brokers by their broadcasts'
     if roam and scenario.node.tree == "colored":
         found = 'hosts that roam with node.tree = "colored"'
         yield "workload.roam", found, 'use node.tree = "maodv", because a handoff needs one tree, not three'

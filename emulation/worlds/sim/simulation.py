@@ -13,6 +13,7 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Capture, Medium
 from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.worlds.sim.underlay import Packet, Underlay
 from roamcast.mobility import Movement
 from roamcast.node import wire
 from roamcast.node.broker import Broker
@@ -31,13 +32,17 @@ class SimEnvironment:
         self._timer = simulation.clock.timer
         self.record = simulation.recorders[host]
         self._transmit = simulation.medium.transmit
+        self._underlay = simulation.underlay
         self._source = simulation.sources[host]
 
     def broadcast(self, datagram: bytes) -> None:
         self._transmit(self.host, None, datagram)
 
-    def unicast(self, to: int, datagram: bytes) -> None:
-        self._transmit(self.host, to, datagram)
+    def unicast(self, to: int | bytes, datagram: bytes) -> None:
+        if isinstance(to, int):
+            self._transmit(self.host, to, datagram)
+        elif self._underlay is not None:
+            self._underlay.send(self.host, to, datagram)
 
     def source(self) -> bytes:
         return self._source
@@ -94,6 +99,9 @@ class Simulation:
             capture=capture,
             off=off,
         )
+        self.underlay = Underlay(self.medium, self.clock.now) if config.tree == "fixed" else None
+        if self.underlay is not None:
+            self.sources = self.underlay.addresses
 
     def start(self, host: int) -> None:
         """Start a host's node with the next boot epoch, unless it is running."""
@@ -153,6 +161,12 @@ class Simulation:
     def _deliver(self, receiver: int, frame: Frame) -> None:
         broker = self.brokers[receiver]
         if broker is None:
+            return
+        if self.underlay is not None and isinstance(frame, Packet):
+            if frame.target == receiver:
+                broker.datagram_received(frame.payload, None, self.sources[frame.origin])
+            else:
+                self.underlay.forward(receiver, frame)
             return
         signal = self.medium.signal(frame.sender, receiver) if self._signals else None
         broker.datagram_received(frame.payload, signal, self.sources[frame.sender])

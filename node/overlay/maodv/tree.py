@@ -8,6 +8,7 @@ that corrupted state has caused.
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from functools import partial
 
@@ -32,8 +33,10 @@ RATE_LIMIT_CLASSES: dict[type[wire.Message], str] = {
 }
 
 
-class Maodv:
-    """A `Tree` and `ExchangeableTree`. Every node starts as its own leader, and trees grow by merging."""
+class RootedTree(ABC):
+    """The base of a `Tree` with leader beacons and joins. Every node starts as its own leader."""
+
+    join_class = Join
 
     def __init__(self, ctx: Context) -> None:
         self._endpoint, self._relay = ctx.endpoint, ctx.relay
@@ -54,22 +57,18 @@ class Maodv:
         self._schedule = DriftFreeSchedule(self._env)
         self._leader_heard_at = 0.0
         self._reported: TreeStatus | None = None
-        self.join = Join(ctx, self)
-        self.repair = Repair(ctx, self, self.join)
-        self.merge = Merge(ctx, self, self.join)
-        self._reroot = reroot = Reroot(ctx, self, self.join)
-        self.link_to, self.may_link, self.hold = reroot.link_to, reroot.may_link, reroot.hold
-        self.commit, self.release, self.missed = reroot.commit, reroot.release, reroot.missed
-        self.relay_handlers: HopHandlers = {
-            **self.join.relay_handlers,
-            wire.Rreq: self.repair.on_relayed_rreq,
-            wire.Rrep: self.repair.on_rrep,
-            wire.Offer: self.merge.on_offer,
-            wire.Leave: self._on_leave,
-            wire.Probe: self._on_probe,
-        }
-        self.hop_handlers: HopHandlers = {wire.Rreq: self.repair.on_broadcast_rreq}
-        self.link_handlers: LinkHandlers = {wire.Leader: self._on_beacon, wire.Turn: reroot.on_turn}
+        self.join = self.join_class(ctx, self)
+        self.relay_handlers: HopHandlers = {wire.Leave: self._on_leave, wire.Probe: self._on_probe}
+        self.relay_handlers |= self.join.relay_handlers
+        self.hop_handlers: HopHandlers = {}
+        self.link_handlers: LinkHandlers = {wire.Leader: self._on_beacon}
+
+    @abstractmethod
+    def _find_parent(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
+        """Start this orphan's search, given its position before the loss."""
+
+    def _has_better_parent(self, parent: NodeId) -> bool:
+        return False
 
     def start(self) -> None:
         self._report_status()
@@ -80,10 +79,9 @@ class Maodv:
         return TreeStatus(self.leader, self.depth, self.parent, not self.has_leader)
 
     def neighbor_up(self, peer: Peer) -> None:
-        self.repair.neighbor_up()
+        return
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        self.merge.neighbor_down(peer.node)
         if (link := self.links.get(peer.node)) is not None:
             self.close_link(link, reason, notify=reason == "channel")
 
@@ -94,7 +92,7 @@ class Maodv:
             self._relay.send(peer.node, wire.Probe(link.link_token), failed, tries=tries)
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
-        self.merge.hello_received(peer.node, hello)
+        return
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self.close_link(link, reason, notify=True)
@@ -114,10 +112,8 @@ class Maodv:
 
     def set_parent(self, node: NodeId) -> None:
         """Make a tree neighbor the parent. Leader, depth and root path are stale until its first beacon."""
-        self.repair.cancel()
         self.parent = node
         self._first_child_beacon.clear()
-        self._reroot.parent_changed()
         self._set_state(TreeState.ATTACHING)
         self._leader_heard_at = self._env.now()
         self._report_status()
@@ -125,7 +121,6 @@ class Maodv:
     def become_root(self, state: TreeState) -> None:
         """Become a LEADER or an ORPHAN, and inform the subtree."""
         self.parent = None
-        self._reroot.parent_changed()
         self._set_state(state)
         self.leader, self.leader_epoch = self._endpoint.local
         self.depth = 0
@@ -136,7 +131,7 @@ class Maodv:
         """Become an orphan and search for a link to replace `lost`. `old_path` is the root path before the loss."""
         old_depth = max(self.depth, 1)
         self.become_root(TreeState.ORPHAN)
-        self.repair.start(lost, old_path, old_depth)
+        self._find_parent(lost, old_path, old_depth)
 
     def _set_state(self, state: TreeState) -> None:
         self.state = transition(TRANSITIONS, self.state, state)
@@ -237,7 +232,7 @@ class Maodv:
             self._originate_beacon()
         elif self._env.now() - self._leader_heard_at > self._leader_timeout():
             self.link_failed(self.links[self.parent], "no_leader")
-        elif self.repair.has_better_parent(self.parent):
+        elif self._has_better_parent(self.parent):
             self.link_failed(self.links[self.parent], "lossy")
 
     def _leader_timeout(self) -> float:
@@ -255,7 +250,6 @@ class Maodv:
         self._report_status()
         if children := self.children():
             self._send_beacon(children)
-        self.merge.tree_changed()
 
     def _send_beacon(self, links: list[LinkId]) -> None:
         seeking = self.state in SEEKING
@@ -300,3 +294,51 @@ class Maodv:
             self._first_child_beacon.put(link, now)
         elif now - self._first_child_beacon[link] > self._config.leader_interval * self._config.leader_losses:
             self.link_failed(link, "exchange")
+
+
+class Maodv(RootedTree):
+    """A `Tree` and `ExchangeableTree` that repairs and merges over radio neighbors."""
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self.repair = Repair(ctx, self, self.join)
+        self.merge = Merge(ctx, self, self.join)
+        self._reroot = reroot = Reroot(ctx, self, self.join)
+        self.link_to, self.may_link, self.hold = reroot.link_to, reroot.may_link, reroot.hold
+        self.commit, self.release, self.missed = reroot.commit, reroot.release, reroot.missed
+        self.relay_handlers |= {
+            wire.Rreq: self.repair.on_relayed_rreq,
+            wire.Rrep: self.repair.on_rrep,
+            wire.Offer: self.merge.on_offer,
+        }
+        self.hop_handlers[wire.Rreq] = self.repair.on_broadcast_rreq
+        self.link_handlers[wire.Turn] = reroot.on_turn
+
+    def neighbor_up(self, peer: Peer) -> None:
+        self.repair.neighbor_up()
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        self.merge.neighbor_down(peer.node)
+        super().neighbor_down(peer, reason)
+
+    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
+        self.merge.hello_received(peer.node, hello)
+
+    def set_parent(self, node: NodeId) -> None:
+        self.repair.cancel()
+        self._reroot.parent_changed()
+        super().set_parent(node)
+
+    def become_root(self, state: TreeState) -> None:
+        self._reroot.parent_changed()
+        super().become_root(state)
+
+    def _find_parent(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
+        self.repair.start(lost, old_path, old_depth)
+
+    def _has_better_parent(self, parent: NodeId) -> bool:
+        return self.repair.has_better_parent(parent)
+
+    def _propagate(self) -> None:
+        super()._propagate()
+        self.merge.tree_changed()

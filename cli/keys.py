@@ -1,0 +1,49 @@
+"""The option --keys of the commands that read journals and captures. Keys are never arguments themselves."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from roamcast.cli.errors import UserError
+
+if TYPE_CHECKING:
+    from roamcast.node.auth.keys import Keyring
+
+
+def add_keys_argument(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--keys",
+        type=Path,
+        metavar="FILE",
+        help="decrypt datagrams with this key file, or with the `secret` of this node file or scenario",
+    )
+
+
+def load_secrets(path: Path | None) -> tuple[bytes, ...]:
+    """Return the group keys for decrypting captures. Raises UserError, or PluginError without the library."""
+    from roamcast.node.schema import encryption
+
+    if path is None:
+        return ()
+    encryption.require_library()
+    return tuple(key.secret for key in load_keys(path).keys)
+
+
+def load_keys(path: Path) -> Keyring:
+    """Return the keys of a key file, or the key of a file's `node.secret`. Raises UserError."""
+    import tomllib
+
+    from roamcast.node.auth.keys import Keyring
+    from roamcast.node.host import keyfile
+
+    try:
+        return keyfile.read(path)
+    except keyfile.KeyFileError as error:
+        with contextlib.suppress(OSError, ValueError, LookupError, TypeError):
+            secret = tomllib.loads(path.read_text(encoding="utf-8-sig"))["node"]["secret"]
+            if keys := Keyring.from_passphrase(str(secret)):
+                return keys
+        raise UserError(str(error)) from None

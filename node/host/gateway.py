@@ -1,0 +1,121 @@
+"""The transport of a node with several interfaces, such as a radio and a cable.
+
+The broker sees one neighborhood. A broadcast leaves on every interface, and a unicast on the one that delivered the
+neighbor's latest datagram. If a neighbor shares two links, the replay window discards the slower copy of its broadcasts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from dataclasses import replace
+
+import trio
+
+from roamcast.node import wire
+from roamcast.node.auth.keys import Keyring
+from roamcast.node.host.settings import Settings
+from roamcast.node.host.udp import MAX_ADDRESSES, InputClock, Receiver, UdpTransport
+from roamcast.node.types import Address, NodeId
+from roamcast.node.util.containers import BoundedDict
+
+
+class GatewayTransport:
+    """One `UdpTransport` per interface. Only the first needs an address at the start. Raises DaemonError."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.keys: Callable[[], Keyring | None] = lambda: None  # returns the broker's current keys
+        with ExitStack() as stack:
+            self._transports = [stack.enter_context(closing(UdpTransport(settings)))]
+            for name in settings.more_interfaces:
+                transport = UdpTransport(replace(settings, interface=name), needs_address=False)
+                transport.samples_sent = False
+                self._transports.append(stack.enter_context(closing(transport)))
+            self._resources = stack.pop_all()
+        self._routes: BoundedDict[NodeId, UdpTransport] = BoundedDict(MAX_ADDRESSES)
+        self._first_source: BoundedDict[NodeId, tuple[UdpTransport, bytes]] = BoundedDict(MAX_ADDRESSES)
+        # While a datagram is handled:
+        self._reading = self._transports[0]
+        self._sender: NodeId | None = None
+        self._broker: Receiver
+
+    def close(self) -> None:
+        self._resources.close()
+
+    @property
+    def record(self) -> Callable[..., None] | None:
+        return self._transports[0].record
+
+    @record.setter
+    def record(self, record: Callable[..., None] | None) -> None:
+        for transport in self._transports:
+            transport.record = record
+
+    # ---- sending
+    def source(self) -> bytes:
+        return self._transports[0].source()
+
+    def broadcast(self, datagram: bytes) -> None:
+        for transport in self._transports:
+            if transport.address:
+                transport.broadcast(self._authenticate(datagram, transport, None))
+
+    def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
+        assert isinstance(destination, int)
+        transport = self._reading if destination == self._sender else self._routes.get(destination)
+        if transport is not None and transport.address:
+            transport.unicast(destination, self._authenticate(datagram, transport, destination))
+
+    def _authenticate(self, datagram: bytes, transport: UdpTransport, destination: NodeId | None) -> bytes:
+        """The MAC covers the source address, and the broker has computed it for the first interface."""
+        if transport is self._transports[0] or (keys := self.keys()) is None:
+            return datagram
+        return wire.replace_mac(datagram, wire.MacContext(keys.sending_key, transport.source(), destination))
+
+    # ---- receiving
+    async def wait(self) -> None:
+        async def wait_for(transport: UdpTransport) -> None:
+            await transport.wait()
+            nursery.cancel_scope.cancel()
+
+        async with trio.open_nursery() as nursery:
+            for transport in self._transports:
+                nursery.start_soon(wait_for, transport)
+
+    def read(self, env: InputClock, broker: Receiver) -> bool:
+        self._broker, ok = broker, True
+        for transport in self._transports:
+            self._reading = transport
+            ok &= transport.read(env, self)
+        return ok
+
+    def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
+        self._sender = node = wire.claimed_sender(datagram)
+        transport, first_source = self._first_source.get(node, (self._reading, source))
+        if transport is not self._reading and self.keys() is None:
+            source = first_source  # without a key, a second address would look like a duplicate id (link/binding.py)
+        accepted = self._broker.datagram_received(datagram, signal, source)
+        self._sender = None
+        if accepted:
+            self._routes.put(node, self._reading)
+            self._first_source.put(node, (transport, source))
+        return accepted
+
+    def is_established(self, node: NodeId, /) -> bool:
+        return self._broker.is_established(node)
+
+    # ---- the interfaces
+    def describe(self) -> str:
+        return " and ".join(
+            transport.describe() if transport.address else f"{transport.interface} (waiting for an address)"
+            for transport in self._transports
+        )
+
+    def warn(self) -> None:
+        for transport in self._transports:
+            transport.warn()
+
+    async def follow(self, tick: Callable[[], object]) -> None:
+        async with trio.open_nursery() as nursery:
+            for transport in self._transports:
+                nursery.start_soon(transport.follow, tick)
