@@ -243,6 +243,7 @@ class _Client:
 
     def _count(self) -> None:
         counters, port = self._stats.counters, self._port
+        assert isinstance(port.transport, UdpTransport)
         ended = self._journal is not None and self._journal.ended  # with a line that could not be written
         for k, count in (
             (RECORDS_LOST, port.records.lost + ended),

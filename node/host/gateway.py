@@ -1,7 +1,7 @@
 """The transport of a node with several interfaces, such as a radio and a cable.
 
 The broker sees one neighborhood. A broadcast leaves on every interface, and a unicast on the one that delivered the
-neighbor's latest datagram. If a neighbor shares two links, the replay window discards the slower copy of its broadcasts.
+neighbor's latest datagram. If a neighbor shares two links, the replay window discards the second copies.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
     salt (8 bytes) | synthetic IV (16 bytes) | ciphertext
 
 The cipher is AES-SIV (RFC 5297), under a key derived from the group key. The nonce is the datagram's header, with its
-sender, epoch and packet counter, followed by the salt. A real node draws epoch and salt at each start, so no stored state
-can make a nonce repeat. If the random numbers did repeat, SIV would reveal only whether two datagrams are identical.
+sender, epoch and packet counter, followed by the salt. A real node draws epoch and salt at each start, so no stored
+state can make a nonce repeat. If the random numbers did, SIV would reveal only whether two datagrams are identical.
 """
 
 from __future__ import annotations

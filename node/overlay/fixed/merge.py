@@ -1,7 +1,7 @@
 """Finding other trees. A starting broker is a tree of its own, so this is also how it enters the network.
 
 Brokers send PING to their seeds and to random cached brokers. PING and PONG carry the tree's id, which is its leader's,
-and the tree with the higher id joins the other. PONG also fills the cache. In the paper only roots do this. Here members
+and the tree with the higher id joins the other. PONG also fills the cache. In the paper only roots ping. Here members
 do so too, at a lower rate, because a member may be the only one to know a broker of the other tree.
 """
 
