@@ -15,7 +15,8 @@ import pytest
 from roamcast.node.schema import generate
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
 
-NODE_IO = ("node/host/", "node/client/", "node/roaming/client.py")  # may use sockets, threads and the clock
+# These may use sockets, threads and the clock.
+NODE_IO = ("node/host/", "node/client/", "node/mqtt/", "node/roaming/client.py")
 IO_MODULES = {
     "asyncio",
     "multiprocessing",

@@ -34,11 +34,16 @@ class AsyncClient(BaseClient):
         self._polled = trio.Event()  # wakes the other tasks
 
     async def __aenter__(self) -> Self:
+        await self.connect()
+        return self
+
+    async def connect(self) -> None:
+        """Connect to the node, which must be running."""
         try:
             with trio.move_on_after(self._timeout):
                 while not self.connected:
                     await self._step()
-                return self
+                return
             raise self._session.timeout_error(self._timeout)
         except BaseException:
             self.close()

@@ -65,6 +65,7 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
         **(_broker_topology(node) if isinstance(node, Broker) else _device_topology(node)),
         "subscriptions": _subscriptions(node),
         "queues": [_queue(node, channel) for channel in node.links.channels()],
+        "congested": node.links.is_congested(),
         "counters": dict(counters),
         "drops": {"events": dict(totals.dropped_events), "datagrams": totals.dropped_datagrams + Counter(dropped)},
     }
