@@ -101,6 +101,8 @@ def test_the_node_needs_only_cbor2_and_trio():
         allowed = sys.stdlib_module_names | {"node", "cbor2"}
         if relative(path).startswith(NODE_IO):
             allowed |= {"trio"}
+        if relative(path) == "node/mqtt/connection.py":
+            allowed |= {"paho"}  # an optional extra
         if relative(path) == "node/auth/signing.py":
             allowed |= {"cryptography"}  # an optional extra
         for line, name in imports(parsed(path)):

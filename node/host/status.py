@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
-from roamcast.node import __version__, wire
+from roamcast.node import __version__, schema
 from roamcast.node.broker import Broker
 from roamcast.node.link.channel import Channel
 from roamcast.node.roaming.device import Device
@@ -56,7 +56,7 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
     counters.update(datagrams_sent=sent, datagrams_received=received, records_lost=records_lost)
     return {
         "version": __version__,
-        "wire_version": wire.VERSION,
+        "wire_version": schema.header().version,
         "node": node.local.node,
         "epoch": node.local.epoch,
         "time": round(now, 3),
