@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, TextIO
 
 from roamcast.cli.console import warn
 from roamcast.cli.errors import UserError
-from roamcast.cli.hosts import NodeArguments, add_node_options, control_of, describe_client_error
+from roamcast.cli.hosts import add_node_options, control_of, describe_client_error
+from roamcast.cli.location import LocationArguments, add_location_options, apply_location
 
 if TYPE_CHECKING:
     from roamcast.node.client import Client
@@ -25,7 +26,8 @@ HELP = "publish events through a node"
 Attributes = dict[str, object]
 
 
-class Arguments(NodeArguments):
+class Arguments(LocationArguments):
+    radius: float | None = None
     synced: bool
     advertise: list[str]
     lines: bool
@@ -56,6 +58,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--retain-key", metavar="KEY", help="like -r, but as the last value of KEY")
     parser.add_argument("--clear", action="store_true", help="delete the retained value that this event would replace")
     parser.add_argument("--lifetime", type=float, metavar="S", help="nodes store the event for at most S seconds")
+    add_location_options(parser, "deliver only to subscribers in this rectangle")
+    parser.add_argument("--radius", type=float, metavar="M", help="deliver only to subscribers within M meters")
     parser.add_argument(
         "--advertise",
         action="append",
@@ -99,6 +103,7 @@ def run(args: Arguments) -> int:
     payload = _read_payload(args)
     try:
         with Client(control_of(args)) as client:
+            apply_location(client, args)
             _advertise(client, args.advertise)
             warned = False
             for attributes in read_events(common, sys.stdin) if args.lines else (common,):
@@ -138,7 +143,16 @@ def _advertise(client: Client, filters: list[str]) -> None:
 def _publish(client: Client, attributes: Attributes, payload: bytes, args: Arguments) -> None:
     before = client.unrecorded
     retain = args.retain if args.retain_key is None else args.retain_key
-    event = client.publish(attributes, payload, args.synced, retain=retain, clear=args.clear, lifetime=args.lifetime)
+    event = client.publish(
+        attributes,
+        payload,
+        args.synced,
+        retain=retain,
+        clear=args.clear,
+        lifetime=args.lifetime,
+        area=args.area,
+        radius=args.radius,
+    )
     recorded = client.unrecorded == before
     print(json.dumps({"event": event, "recorded": recorded}) if args.as_json else event, flush=args.lines)
     if not recorded:

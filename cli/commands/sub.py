@@ -7,6 +7,7 @@ import json
 import math
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -14,7 +15,8 @@ from roamcast.cli import signals
 from roamcast.cli.arguments import integer, number
 from roamcast.cli.console import has_reader, info, warn, write_bytes
 from roamcast.cli.errors import FAILED, UserError
-from roamcast.cli.hosts import NodeArguments, add_node_options, control_of, describe_client_error, run_has_ended
+from roamcast.cli.hosts import add_node_options, control_of, describe_client_error, run_has_ended
+from roamcast.cli.location import LocationArguments, add_location_options, apply_location
 
 if TYPE_CHECKING:
     from roamcast.node.client import Client, Received
@@ -23,7 +25,7 @@ POLL_INTERVAL = 0.5  # s
 HELP = "print matching events, received through a node"
 
 
-class Arguments(NodeArguments):
+class Arguments(LocationArguments):
     filters: list[str]
     count: int | None
     seconds: float | None
@@ -47,6 +49,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--no-reconnect", dest="reconnect", action="store_false", help="exit if the node goes away, instead of waiting"
     )
+    add_location_options(parser, "receive only events that are published in this rectangle")
     parser.epilog = (
         "Exit codes: 0 ended by Ctrl-C, by -C, or by -W after an event if there is no -C; 1 ended by -W "
         "before that; 2 the node cannot be reached or refuses a filter, or the run has ended. Each line is a "
@@ -75,8 +78,9 @@ def run(args: Arguments) -> int:
 
     try:
         with Client(control_of(args), on_lost=report_loss, reconnect=args.reconnect) as client:
+            apply_location(client, args)
             for text in args.filters:
-                normalized = client.subscribe(text)
+                normalized = client.subscribe(text, args.area)
                 print(f"subscribed: {normalized}", file=sys.stderr, flush=True)
                 if reason := why_unsatisfiable(parse(text)):
                     warn(f"no event can ever match {normalized}: {reason}")
@@ -86,7 +90,7 @@ def run(args: Arguments) -> int:
                 if event is None or time.monotonic() > deadline:
                     expired = True
                     if event is not None:
-                        unread = _pluralize_events(1 + _count_unread(client, args.filters))
+                        unread = _pluralize_events(1 + _count_unread(client, args.filters, args.area))
                         warn(f"{unread} not printed: still waiting when -W expired; read faster, or wait longer")
                     return 0 if received and args.count is None else FAILED
                 received += 1
@@ -120,11 +124,11 @@ def _receive(client: Client, deadline: float, args: Arguments) -> Received | Non
             return event
 
 
-def _count_unread(client: Client, filters: list[str]) -> int:
+def _count_unread(client: Client, filters: list[str], area: Sequence[float] | None) -> int:
     """End the subscriptions, and count the events that wait or were dropped behind them. Raises ClientError."""
     before = client.lost
     for text in filters:
-        client.unsubscribe(text)  # the reply follows all events that are queued for this client
+        client.unsubscribe(text, area)  # the reply follows all events that are queued for this client
     return sum(1 for _ in iter(lambda: client.receive(0.0), None)) + client.lost - before
 
 
@@ -143,6 +147,7 @@ def _format_event(event: Received) -> str:
             "published": event.published,
             "recovered": event.recovered,
             **({"retain": event.retain, "clear": event.clear} if event.retain else {}),
+            **{name: value for name in ("position", "area", "radius") if (value := getattr(event, name))},
             **encode_attributes({"payload": payload} if payload else {}),
         },
         ensure_ascii=False,

@@ -34,9 +34,7 @@ def check_tables(workload: Workload) -> None:
     for k, table in enumerate(workload.subscribe):
         for key, text in _filters(table):
             try:
-                subscription = parse(text)
-                if table.area is not None:
-                    restrict(subscription, table.area)
+                restrict(parse(text), table.area)
             except FilterError as error:
                 problems.append(f"workload.subscribe[{k}].{key}: {error}")
     events = [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
@@ -57,13 +57,13 @@ class AsyncClient(BaseClient):
         self._interrupt_polling()
         self._transport.close()
 
-    async def subscribe(self, filter: str) -> str:
+    async def subscribe(self, filter: str, area: Sequence[float] | None = None) -> str:
         """Receive events that match `filter`. Return its normal form."""
-        return str((await self._request({"do": "subscribe", "filter": filter}))["filter"])
+        return str((await self._request({"do": "subscribe", "filter": filter, "area": area}))["filter"])
 
-    async def unsubscribe(self, filter: str) -> bool:
+    async def unsubscribe(self, filter: str, area: Sequence[float] | None = None) -> bool:
         """Stop receiving events for `filter`. Return False if this client had not subscribed to it."""
-        return bool((await self._request({"do": "unsubscribe", "filter": filter}))["held"])
+        return bool((await self._request({"do": "unsubscribe", "filter": filter, "area": area}))["held"])
 
     async def advertise(self, filter: str) -> bool:
         """Announce the events that this client publishes. Return whether the node routes by advertisements."""
@@ -86,10 +86,18 @@ class AsyncClient(BaseClient):
         retain: bool | str = False,
         clear: bool = False,
         lifetime: float | None = None,
+        area: Sequence[float] | None = None,
+        radius: float | None = None,
     ) -> str:
         """Publish an event and return its id."""
-        request = publication(attributes, payload, synced=synced, retain=retain, clear=clear, lifetime=lifetime)
+        request = publication(
+            attributes, payload, synced=synced, retain=retain, clear=clear, lifetime=lifetime, area=area, radius=radius
+        )
         return str((await self._request(request))["event"])
+
+    async def set_position(self, x: float, y: float) -> None:
+        """Tell the node where it is (m). The position holds for all its clients, until the next one is given."""
+        await self._request({"do": "position", "x": x, "y": y})
 
     async def status(self) -> dict[str, Any]:
         """Return the node's neighbors, place in the tree, subscriptions, queues and drops."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import select
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
@@ -51,18 +51,20 @@ class Client(BaseClient):
         """Disconnect, which ends the client's subscriptions and advertisements."""
         self._transport.close()
 
-    def subscribe(self, filter: str) -> str:
+    def subscribe(self, filter: str, area: Sequence[float] | None = None) -> str:
         """Receive events that match `filter`, each once even if several filters match. Returns its normal form.
+
+        With `area`, (x_min, y_min, x_max, y_max) in m, only events that are published in that rectangle arrive.
 
         When this returns, the subscription applies to events published at this node. It spreads through the tree hop by
         hop, a few milliseconds each over a good radio; events published elsewhere before it gets there do not arrive.
         No node knows when a subscription has reached all others; `settle` waits for the first hop.
         """
-        return str(self._request({"do": "subscribe", "filter": filter})["filter"])
+        return str(self._request({"do": "subscribe", "filter": filter, "area": area})["filter"])
 
-    def unsubscribe(self, filter: str) -> bool:
+    def unsubscribe(self, filter: str, area: Sequence[float] | None = None) -> bool:
         """Stop receiving events for `filter`. Returns False if this client had not subscribed to it."""
-        return bool(self._request({"do": "unsubscribe", "filter": filter})["held"])
+        return bool(self._request({"do": "unsubscribe", "filter": filter, "area": area})["held"])
 
     def advertise(self, filter: str) -> bool:
         """Announce that this client publishes events that match `filter`; from now on, an event that matches none of
@@ -96,10 +98,15 @@ class Client(BaseClient):
         retain: bool | str = False,
         clear: bool = False,
         lifetime: float | None = None,
+        area: Sequence[float] | None = None,
+        radius: float | None = None,
     ) -> str:
         """Publish an event through the node; returns its id.
 
         Attributes are JSON values, which may be nested, or bytes. The payload holds up to 262,144 bytes.
+
+        With `area`, (x_min, y_min, x_max, y_max) in m, only subscribers in that rectangle get the event. With `radius`
+        (m), only those within that distance of this node do.
 
         With `retain`, later subscribers also get the event, until another one with the same key replaces it. Give the
         key, or True for the attribute `topic`, or else this node's id with `kind`. `clear` deletes the retained value
@@ -112,8 +119,14 @@ class Client(BaseClient):
 
         Afterwards, `congested` tells whether events are piling up at the node. If so, publish more slowly.
         """
-        request = publication(attributes, payload, synced=synced, retain=retain, clear=clear, lifetime=lifetime)
+        request = publication(
+            attributes, payload, synced=synced, retain=retain, clear=clear, lifetime=lifetime, area=area, radius=radius
+        )
         return str(self._request(request)["event"])
+
+    def set_position(self, x: float, y: float) -> None:
+        """Tell the node where it is (m). The position holds for all its clients, until the next one is given."""
+        self._request({"do": "position", "x": x, "y": y})
 
     def status(self) -> dict[str, Any]:
         """Return the node's neighbors, place in the tree, subscriptions, queues and drops.

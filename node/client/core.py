@@ -34,6 +34,9 @@ class Received(NamedTuple):
     recovered: bool = False  # late and possibly out of order, from backfill, recovery or a handoff
     retain: str | None = None  # the key of a retained event
     clear: bool = False  # the event deletes the retained value
+    position: tuple[float, float] | None = None  # m: where the event was published, if its node knew
+    area: tuple[float, float, float, float] | None = None  # m: the rectangle to which the event was published
+    radius: float | None = None  # m: its reach around `position`
 
 
 def as_payload(value: object) -> bytes:
@@ -227,6 +230,8 @@ class Session:
             self._state[operation, reply["filter"]] = request.fields
         elif operation in ("unsubscribe", "unadvertise"):
             self._state.pop((operation.removeprefix("un"), reply["filter"]), None)
+        elif operation == "position":
+            self._state[operation, ""] = request.fields
         elif operation == "publish":
             self.unrecorded += not reply.get("recorded", True)
             self.congested = reply.get("congested", False)
@@ -238,7 +243,8 @@ class Session:
         attributes, payload = line["attributes"], control_protocol.decode_bytes("payload", line["payload"])
         with contextlib.suppress(control_protocol.ProtocolError):  # a nested object that only resembles bytes
             attributes = control_protocol.decode_attributes(attributes)
-        flags = {name: line[name] for name in ("recovered", "retain", "clear") if name in line}
+        flags = {name: line[name] for name in ("recovered", "retain", "clear", "radius") if name in line}
+        flags |= {name: tuple(line[name]) for name in ("position", "area") if name in line}
         self._event_bytes += len(payload)
         self._events.append(Received(line["event"], attributes, payload, line["hops"], line["published"], **flags))
 

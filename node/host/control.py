@@ -35,6 +35,8 @@ from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES, CONTROL_CONNECTIONS
 from roamcast.node.host.status import Totals, node_status
 from roamcast.node.local_clients import ClientError
+from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
+from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
 from roamcast.node.schema.config import FLOODING_STRATEGIES
@@ -257,14 +259,19 @@ class _Connection:
             return {"held": self._broker.unadvertise(self._name, request["filter"])}
         if operation == "settle":
             return {}
+        if operation == "position":
+            self._broker.set_position(Position(*parse_point([request["x"], request["y"]])))
+            return {}
         if operation == "status":
             return self._control.status()
         return self._publish(request)
 
     def _publish(self, request: dict[str, Any]) -> dict[str, Any]:
         attributes = flatten(control_protocol.decode_attributes(request["attributes"]))
+        attributes |= destination_attributes(request.get("area"), request.get("radius"))
         payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
-        _refuse_oversized(self._broker.config, self._broker.local, attributes, payload)
+        stamped = dict(self._broker.clients.locator.stamp(attributes))
+        _refuse_oversized(self._broker.config, self._broker.local, stamped, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
         options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
@@ -307,15 +314,17 @@ class _Connection:
         if self._closing:
             return False
         options = options_of(event)
+        attributes, location = split_location(event.attributes)
         raw = encode(
             {
                 "event": str(id_of(event)),
-                "attributes": control_protocol.encode_attributes(unflatten(event.attributes)),
+                "attributes": control_protocol.encode_attributes(unflatten(attributes)),
                 "payload": control_protocol.encode_bytes(event.payload),
                 "hops": event.hop_count,
                 "published": event.published,
                 "recovered": recovered,
                 **({"retain": options.key, "clear": options.clear} if options.key else {}),
+                **location,
             }
         )
         if self._queued_bytes + len(raw) > min(max(MAX_QUEUED_BYTES, MIN_QUEUED_EVENTS * len(raw)), HARD_QUEUE_BYTES):
@@ -381,7 +390,11 @@ def _parse_request(raw: bytes) -> dict[str, Any]:
     """Decode a request and parse its filter. Raises BadLine and FilterError."""
     request = control_protocol.decode(raw)
     control_protocol.check_request(request)
-    return request | {"filter": parse(request["filter"])} if "filter" in request else request
+    return (
+        request | {"filter": restrict(parse(request["filter"]), request.get("area"))}
+        if "filter" in request
+        else request
+    )
 
 
 def _abridged(error: str) -> str:

@@ -46,8 +46,8 @@ def decode(raw: bytes) -> dict[str, Any]:
 
 # The keys of each request besides "do", as (type, required).
 _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
-    "subscribe": {"filter": (str, True)},
-    "unsubscribe": {"filter": (str, True)},
+    "subscribe": {"filter": (str, True), "area": (object, False)},
+    "unsubscribe": {"filter": (str, True), "area": (object, False)},
     "publish": {
         "attributes": (dict, True),
         "payload": (str, False),
@@ -55,17 +55,20 @@ _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
         "retain": (object, False),
         "clear": (bool, False),
         "lifetime": (float, False),
+        "area": (object, False),
+        "radius": (object, False),
     },
     "settle": {"within": (float, True)},
     "advertise": {"filter": (str, True)},
     "unadvertise": {"filter": (str, True)},
     "status": {},
+    "position": {"x": (float, True), "y": (float, True)},
 }
 _TYPE_NAMES = {
     str: "a text",
     dict: "an object of names and values",
     bool: "true or false",
-    float: "a number of seconds",
+    float: "a number",
 }
 
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
-from roamcast.node.filters import Constraint, Filter, FilterError, Value
+from roamcast.node.filters import Attributes, Constraint, Filter, FilterError, Value
 from roamcast.node.location.geometry import EVERYWHERE, Area, Circle, Point, Rectangle, coordinates
 
 X, Y, AREA, RADIUS = RESERVED = "@x", "@y", "@area", "@radius"
@@ -70,8 +71,24 @@ def destination_of(attributes: Mapping[str, object]) -> Area | None:
     return None
 
 
+def split_location(attributes: Attributes) -> tuple[Attributes, dict[str, Any]]:
+    """Return an event's ordinary attributes, and those of `position`, `area` and `radius` that the event has."""
+    location: dict[str, Any] = {}
+    if (origin := origin_of(attributes)) is not None:
+        location["position"] = origin
+    if isinstance(destination := destination_of(attributes), Circle):
+        location["radius"] = destination.radius
+    elif destination is not None:
+        location["area"] = tuple(destination)
+    if location:
+        attributes = {name: value for name, value in attributes.items() if name not in RESERVED}
+    return attributes, location
+
+
 def restrict(subscription: Filter, area: object) -> Filter:
-    """Return a filter for the matching events that are published in `area`. Raises FilterError."""
+    """Return a filter for the matching events that are published in `area`, if given. Raises FilterError."""
+    if area is None:
+        return subscription
     bounds = zip((X, Y, X, Y), (">=", ">=", "<=", "<="), parse_area(area), strict=True)
     return Filter([*subscription, *(Constraint(name, op, [value]) for name, op, value in bounds)])
 

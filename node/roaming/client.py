@@ -19,7 +19,7 @@ import os
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import asdict
 from functools import partial
@@ -34,7 +34,7 @@ from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.client.blocking import POLL_INTERVAL
 from roamcast.node.client.core import MAX_QUEUED_EVENTS, ClientError, Received, as_payload, report_denied
 from roamcast.node.config import NodeConfig
-from roamcast.node.filters import FilterError
+from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import DaemonError, keyfile
 from roamcast.node.host import roster as rosters
@@ -45,6 +45,8 @@ from roamcast.node.host.logs import FieldRecordLog
 from roamcast.node.host.settings import MEGABYTE, Settings, path_error, value_error
 from roamcast.node.host.udp import UdpTransport
 from roamcast.node.local_clients import ClientError as RequestError
+from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
+from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.schema import config_warnings
 from roamcast.node.schema.plugins import PluginError
@@ -137,16 +139,16 @@ class RoamingClient:
         self._started.wait()
         self._raise_if_failed()
 
-    def subscribe(self, filter: str) -> str:
+    def subscribe(self, filter: str, area: Sequence[float] | None = None) -> str:
         """Receive each event that matches `filter` once. Returns the filter's normal form.
 
         Events arrive after the subscription has reached their publishers. It goes to the broker when the device is
         attached, and spreads from there hop by hop.
         """
-        return str(self._call(lambda: self._device.subscribe(CLIENT_NAME, filter)))
+        return str(self._call(lambda: self._device.subscribe(CLIENT_NAME, restrict(parse(filter), area))))
 
-    def unsubscribe(self, filter: str) -> None:
-        self._call(lambda: self._device.unsubscribe(CLIENT_NAME, filter))
+    def unsubscribe(self, filter: str, area: Sequence[float] | None = None) -> None:
+        self._call(lambda: self._device.unsubscribe(CLIENT_NAME, restrict(parse(filter), area)))
 
     def publish(
         self,
@@ -156,18 +158,23 @@ class RoamingClient:
         retain: bool | str = False,
         clear: bool = False,
         lifetime: float | None = None,
+        area: Sequence[float] | None = None,
+        radius: float | None = None,
     ) -> str:
         """Publish an event and return its id. The event is buffered until a broker serves this device."""
         payload = as_payload(payload)
 
         def publish_and_flush() -> str:
-            name = self._device.publish(
-                CLIENT_NAME, flatten(attributes), payload, EventOptions(lifetime, retain, clear)
-            )
+            addressed = flatten(attributes) | destination_attributes(area, radius)
+            name = self._device.publish(CLIENT_NAME, addressed, payload, EventOptions(lifetime, retain, clear))
             self._env.records.flush()
             return str(name)
 
         return self._call(publish_and_flush)
+
+    def set_position(self, x: float, y: float) -> None:
+        """Tell the device where it is (m). Areas then work as with `Client`."""
+        self._call(lambda: self._device.set_position(Position(*parse_point([x, y]))))
 
     def receive(self, timeout: float | None = None) -> Received | None:
         """Return the next event, or None if none arrives within `timeout` seconds (default: wait forever)."""
@@ -270,10 +277,13 @@ class RoamingClient:
         env.records.close()
 
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
-        content = unflatten(event.attributes), event.payload, event.hop_count, event.published
+        attributes, location = split_location(event.attributes)
+        content = unflatten(attributes), event.payload, event.hop_count, event.published
         options = options_of(event)
         try:
-            self._events.put_nowait(Received(str(id_of(event)), *content, recovered, options.key, options.clear))
+            self._events.put_nowait(
+                Received(str(id_of(event)), *content, recovered, options.key, options.clear, **location)
+            )
         except queue.Full:
             self.lost += 1
             return False

@@ -20,6 +20,7 @@ from roamcast.node import capacity
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host import control
 from tests.node.support.field_hosts import PATIENCE, environment, own_port, serves, until
+from tests.support.command import here, start
 
 
 class Node:
@@ -534,3 +535,31 @@ def test_a_node_without_a_disk_setting_deletes_data_beyond_the_default_budget(no
     node.start("--journal", str(tmp_path / "1.journal"))
     node.ready()
     assert not old.exists() and node.end() == 0
+
+
+@pytest.mark.extended
+def test_programs_set_the_position_and_use_areas(node, tmp_path):
+    def pub(*options):
+        return here("pub", "--control", node.socket, *options, cwd=tmp_path)
+
+    node.start()
+    node.ready()
+    assert "no position yet" in pub("--radius", "5", "n:=0").stderr
+    inverted = pub("--area", "9,0,1,5", "n:=0")
+    assert inverted.returncode == 2 and "--area: found 9,0,1,5, which is inverted" in inverted.stderr
+    options = "--control", node.socket, "--area", "-10,-10,0,0", "-C", "1", "-W", "60"
+    with Client(node.socket) as client, start("sub", *options, "*", cwd=tmp_path) as sub:
+        assert sub.stderr.readline().startswith("subscribed")
+        with pytest.raises(ClientError, match="inverted"):
+            client.subscribe("*", area=(9, 0, 1, 5))
+        client.subscribe("*", area=(0, 0, 10, 10))
+        client.publish({"n": 1})  # from nowhere
+        client.set_position(5, 5)
+        client.publish({"n": 2}, area=(6, 6, 9, 9))
+        client.publish({"n": 3}, area=(4, 4, 9, 9))
+        assert pub("--position", "-5,-5", "--radius", "20", "n:=4").returncode == 0
+        assert client.unsubscribe("*", area=(0, 0, 10, 10))
+        [event] = iter(lambda: client.receive(0), None)
+        assert (event.attributes, event.position, event.area) == ({"n": 3}, (5, 5), (4, 4, 9, 9))
+        line = json.loads(sub.stdout.readline())
+        assert (line["attributes"], line["position"], line["radius"]) == ({"n": 4}, [-5, -5], 20)
