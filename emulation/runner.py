@@ -36,8 +36,6 @@ from roamcast.topologies.schema.radio import LINK_EXISTS
 from roamcast.topologies.schema.worlds import TOPOLOGY
 from roamcast.util.stages import stage
 
-LOG = "publications.csv"  # in a run directory: the log that is replayed
-
 
 def check(scenario: Scenario) -> None:
     """Run the validation that needs the node package. Raises WorkloadError, or PluginError for a bad plug-in."""
@@ -72,9 +70,10 @@ def run(
     run = world.prepare(scenario, movement, progress, notify)
     path = out or rundir.default_path(scenario.run.name, scenario.run.seed)
     trace = MOVEMENTS if movement.links is None else CONTACTS
+    log = "publications.jsonl" if str(scenario.workload.log).endswith(".jsonl") else "publications.csv"
     directory = RunDirectory(
         path,
-        scenario.to_toml(trace, LOG, FOOTPRINTS, TOPOLOGY),
+        scenario.to_toml(trace, log, FOOTPRINTS, TOPOLOGY),
         world=scenario.run.world,
         now=run.now,
         warnings=[asdict(warning) for warning in warnings(scenario)],
@@ -87,7 +86,7 @@ def run(
         _archive_plugins(scenario, directory)
         _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
-            directory.copy(Path(scenario.workload.log), LOG)
+            directory.copy(Path(scenario.workload.log), log)
         if scenario.obstacles is not None:
             directory.copy(Path(scenario.obstacles.file), FOOTPRINTS)
         if scenario.topology is not None:

@@ -31,6 +31,8 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     """Complete `tables` in place. Return the problems that the schema cannot see, and the names of their tables."""
     run = _table(tables, "run")
     run.setdefault("name", one_line(path.stem)[:64] or "scenario")
+    if run.get("world") == "field" and "mobility" in tables:  # a collected walk, which is replayed
+        run["world"] = "sim"
     duration: Any = run.get("duration")
     warm_up, deadline = run.get("warm_up", 0.0), run.get("deadline", 10.0)
     if "window" not in run:

@@ -7,6 +7,8 @@
 An empty cell is a missing attribute. A column's type (number, boolean or text) is inferred from its cells, or declared
 as `NAME:number`, `NAME:truth` or `NAME:text`. An undeclared column that mixes numbers and text is refused, because a
 numeric filter never matches text.
+
+A file named *.jsonl has a JSON object per line instead, with the keys of `_JsonRow`. `roamcast collect` writes these.
 """
 
 from __future__ import annotations
@@ -19,9 +21,13 @@ from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
+from pydantic import Field, ValidationError
+
 from roamcast.node.schema.strict_parsing import loses_precision
 from roamcast.topologies.errors import show
 from roamcast.topologies.hosts import HostError, Naming
+from roamcast.topologies.schema.base import NotNegative, Section
+from roamcast.topologies.schema.workload import MAX_PAYLOAD
 
 MAX_BYTES = 256 << 20
 MAX_ROWS = 2_000_000
@@ -45,6 +51,14 @@ class Publication(NamedTuple):
     time: float
     host: int
     event: Attributes
+    payload: int = 0  # bytes
+
+
+class _JsonRow(Section):
+    time: NotNegative
+    host: str | int
+    event: dict[str, bool | int | float | str]
+    payload: int = Field(0, ge=0, le=MAX_PAYLOAD)
 
 
 def read(path: Path, naming: Naming) -> Sequence[Publication]:
@@ -69,7 +83,30 @@ def read(path: Path, naming: Naming) -> Sequence[Publication]:
 def _read(
     path: Path, names: tuple[str, ...] | None, count: int, numbers: str | None, stamp: object
 ) -> Sequence[Publication]:
-    naming = Naming(names, count, numbers)
+    parse = _read_json_lines if path.suffix == ".jsonl" else _read_csv
+    return tuple(sorted(parse(path, Naming(names, count, numbers)), key=lambda row: row.time))
+
+
+def _read_json_lines(path: Path, naming: Naming) -> list[Publication]:
+    try:
+        lines = path.read_bytes().splitlines()
+    except OSError as error:
+        raise LogError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give another file") from None
+    return [_parse_json_row(number, line, naming) for number, line in enumerate(lines, 1) if line.strip()]
+
+
+def _parse_json_row(line: int, text: bytes, naming: Naming) -> Publication:
+    try:
+        row = _JsonRow.model_validate_json(text)
+    except ValidationError as error:
+        first = error.errors()[0]
+        problem = ": ".join([*map(str, first["loc"][:2]), first["msg"]])
+        example = '{"time": 12.5, "host": 0, "event": {"kind": "temp"}, "payload": 100}'
+        raise LogError(f"an error in line {line} ({problem})", f"expected a line such as {example}") from None
+    return Publication(**dict(row) | {"host": _parse_host(line, str(row.host), naming)})
+
+
+def _read_csv(path: Path, naming: Naming) -> list[Publication]:
     try:
         with path.open(encoding="utf-8-sig", newline="") as file:
             rows = csv.reader(file, strict=True)
@@ -92,8 +129,7 @@ def _read(
     types = [
         kind or _infer_type(name, [(line, row[k]) for line, row in table]) for k, (name, kind) in enumerate(columns)
     ]
-    publications = _parse_rows([name for name, _ in columns], types, table, naming)
-    return tuple(sorted(publications, key=lambda row: row.time))
+    return _parse_rows([name for name, _ in columns], types, table, naming)
 
 
 def _parse_rows(

@@ -1,7 +1,7 @@
 """The values of the outcomes' column `reason`, with their descriptions. loss_causes.py assigns them."""
 
 REASONS = {
-    "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
+    "partitioned": "out of range: no path over space and time led from publisher to subscriber before the deadline",
     "apart": "no radio path that the protocol can use connected the two at publication; delivery needed a host "
     "carrying the event, or a one-way link",
     "link_broke": "the tree looked intact, but a link on the route broke before or while the event crossed it",

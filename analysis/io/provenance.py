@@ -31,9 +31,11 @@ def provenance(run: Run) -> dict[str, Any]:
         keys[plugin["key"]] = plugin["name"]
         keys |= {f"mobility.parameters.{name}": value for name, value in plugin.get("parameters", {}).items()}
         keys[f"sha256.{plugin['name']}"] = plugin.get("code", plugin["sha256"])[:DIGEST_LENGTH]
-    files = {"publications": "publications.csv", "obstacles": FOOTPRINTS, "script": TOPOLOGY}
+    log = run.scenario.get("workload", {}).get("log", "publications.csv")
+    files = {"publications": log, "obstacles": FOOTPRINTS, "script": TOPOLOGY}
     if "trace" in run.scenario.get("mobility", {}) and not moves_by_seed(run):
-        files |= {"movement": MOVEMENTS, "contacts": CONTACTS}
+        # A walk's positions only draw its map.
+        files |= {"contacts": CONTACTS} if run.world == "field" else {"movement": MOVEMENTS, "contacts": CONTACTS}
     for key, name in files.items():
         with suppress(OSError, EOFError), (run.path / name).open("rb") as file:
             content: Any = gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file

@@ -68,7 +68,7 @@ class Run:
     @property
     def contacts_only(self) -> bool:
         """Whether hosts followed a contact trace, which has no positions."""
-        return bool(self._setting("mobility", "format") == "contacts")
+        return self.world != "field" and self._setting("mobility", "format") == "contacts"
 
     def per_host(self, key: str) -> dict[int, Any]:
         """Return the value of `key` for each host that has one in its group or, with precedence, in [hosts.N]."""
@@ -101,6 +101,11 @@ class Run:
     def radio_known(self) -> bool:
         """Whether the world recorded which radio links existed."""
         return self.has_world_records and self.links_unknown is None
+
+    @property
+    def links_observed(self) -> bool:
+        """Whether the radio links are contacts that real nodes observed, instead of a world's ground truth."""
+        return self.radio_known and self.world == "field"
 
     @property
     def links_unknown(self) -> str | None:
@@ -255,7 +260,10 @@ def _with_record_files(run: Run) -> Run:
     recorded = {int(match[1]) for name in names if (match := _RECORD_FILE.fullmatch(name))}
     hosts = run.hosts
     if run.world == "field":  # testers choose their ids freely
-        hosts = {host: str(host) for host in sorted(recorded.union(run.manifest.get("nodes", ())))}
+        given = run.manifest.get("names", {})
+        hosts = {
+            host: given.get(str(host), str(host)) for host in sorted(recorded.union(run.manifest.get("nodes", ())))
+        }
     logs = [folder / f"{host}.jsonl" for host in hosts if host in recorded]
     has_world = world.is_file()
     return replace(

@@ -81,7 +81,7 @@ def truncated_incarnations(run: Run, records: RecordSummary) -> pd.DataFrame:
                     rows.append((node, epoch, last, math.nan))
                 continue
             next_line, next_time, _, restarts = following
-            if restarts and tables["host_up"].empty:
+            if restarts and (run.world == "field" or tables["host_up"].empty):
                 last = max(last for line, last in segments[node] if start_line <= line < next_line)
                 rows.append((node, epoch, min(last, next_time), next_time))
     return pd.DataFrame(rows, columns=list(_TRUNCATED)).astype(_TRUNCATED)

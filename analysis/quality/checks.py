@@ -41,7 +41,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *_check_versions(result),
         *_check_counts(
             _count(result, "expected"),
-            _count(result, "impossible") if run.radio_known else 0,
+            _count(result, "impossible") if run.radio_known and not run.links_observed else 0,
             result.totals["published_twice"],
         ),
         *_check_deliveries(result),

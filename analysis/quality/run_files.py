@@ -30,6 +30,9 @@ def check_files(run: Run) -> list[Diagnostic]:
 
 def check_fidelity(fidelity: Mapping[str, Any]) -> Iterator[Diagnostic]:
     """Yield the notes in a manifest's table `fidelity`. In virtual time, the first one only describes the clock."""
+    if desk := fidelity.get("desk"):
+        skew = f"{desk['skew_ms']:,.1f} ± {desk['uncertainty_ms']:.1f} ms (limit: {desk['limit_ms']:g} ms)"
+        yield Diagnostic("clock-accuracy", "", f"in this desk replay, the nodes kept in step to {skew}")
     for index, note in enumerate(fidelity.get("notes", [])):
         describes_clock = index == 0 and fidelity.get("virtual_time")
         yield Diagnostic("clock-accuracy" if describes_clock else "recording-problem", "", note)
@@ -78,7 +81,10 @@ def _check_presence(run: Run) -> Iterator[Diagnostic]:
 
 
 def _check_radio_links(run: Run) -> Iterator[Diagnostic]:
-    if run.world == "field":
+    if run.links_observed:
+        message = "the bound of a field run comes from the contacts that its nodes observed, to about a beacon interval"
+        yield Diagnostic("observed-bound", "", message)
+    elif run.world == "field":
         yield Diagnostic("no-bound", "", "a field run: radio links were not recorded, so there is no physical bound")
     elif run.links_unknown:
         message = f"the radio links of this network are unknown, so there is no physical bound: {run.links_unknown}"

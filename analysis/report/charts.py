@@ -78,18 +78,18 @@ def axis_limit(values: np.ndarray) -> float | None:
     return max(1.25 * typical, typical + 1.2) if values.max() > 2.5 * typical else None
 
 
-def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, float], has_bound: bool) -> Chart:
-    """Draw the delivery ratio and the bound by time of publication, in bins of `width` seconds."""
-    counts = bins.set_index("bin")[["expected", "delivered", *(["reachable"] if has_bound else [])]].astype(int)
+def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, float], bound_name: str) -> Chart:
+    """Draw the delivery ratio and the bound, if it has a name, by time of publication, in bins of `width` seconds."""
+    counts = bins.set_index("bin")[["expected", "delivered", *(["reachable"] if bound_name else [])]].astype(int)
     with _axes("published at (s)") as axes:
-        if has_bound:
+        if bound_name:
             bound = _steps(counts["reachable"] / counts["expected"], width)
-            axes.plot(*bound, color=BOUND, label="physical bound", linewidth=1.4)
+            axes.plot(*bound, color=BOUND, label=bound_name, linewidth=1.4)
         _plot_shares(axes, *_steps(counts["delivered"] / counts["expected"], width), MAIN, "delivered in time")
         axes.set_xlim(window)
         _legend(axes)
         data = counts.reset_index(names="published_from_s")
-        return _export(axes, "Delivery ratio and physical bound by time of publication", data)
+        return _export(axes, f"Delivery ratio and {bound_name or 'bound'} by time of publication", data)
 
 
 def latency(percentiles: np.ndarray) -> Chart:

@@ -14,7 +14,7 @@ import pandas as pd
 
 from roamcast.analysis.io import means
 from roamcast.analysis.metrics.registry import FORMS
-from roamcast.analysis.report.text import notes_cell
+from roamcast.analysis.report.text import OBSERVED_BOUND, has_observed_bound, notes_cell
 from roamcast.analysis.stats.compare import CONSTANT, DIFFERS, EQUAL, NOISE, UNCLEAR, Comparison, MetricDifference
 from roamcast.analysis.stats.confidence import CONFIDENCE, Estimate
 from roamcast.analysis.stats.groups import format_value
@@ -164,10 +164,11 @@ def _cells(row: MetricDifference, comparison: Comparison) -> list[str]:
             f"{number(side.mean)}{spread}{unit}{'' if is_paired else coverage(side.runs, total)}" if side.runs else "-"
         )
 
+    observed = any(has_observed_bound(side.runs[0].diagnostics) for side in (comparison.left, comparison.right))
     interval = f" [{number(change.low)}, {number(change.high)}]" if change.high > change.low else ""
     return [
         row.metric.section,
-        row.metric.label,
+        OBSERVED_BOUND if row.metric.key == "bound" and observed else row.metric.label,
         *map(mean, (row.left, row.right), sizes),
         f"{'+' if change.mean > 0 else ''}{number(change.mean)}{interval}",
         "" if math.isnan(row.p_holm) else "<0.001" if row.p_holm < 0.001 else f"{row.p_holm:.3f}",

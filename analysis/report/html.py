@@ -18,7 +18,7 @@ from roamcast.analysis.report import charts, run_details
 from roamcast.analysis.report.channel import channel_series
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
-from roamcast.analysis.report.text import Summary
+from roamcast.analysis.report.text import OBSERVED_BOUND, Summary
 from roamcast.node.schema import record_values
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict
     """Return the charts for which the run has data, by their name in the template."""
     run, breakdown, drawn = result.run, result.breakdown, {}
     if len(breakdown.bins):
-        drawn["delivery"] = charts.delivery_over_time(breakdown.bins, breakdown.bin_width, run.window, run.radio_known)
+        drawn["delivery"] = charts.delivery_over_time(breakdown.bins, breakdown.bin_width, run.window, _bound_name(run))
     latencies = breakdown.classes.loc[breakdown.classes["class"] == "counted", "percentiles"].dropna()
     if len(latencies):
         drawn["latency"] = charts.latency(np.asarray(latencies.iloc[0], dtype=float))
@@ -111,6 +111,10 @@ def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict
         durations = outages["seconds"].to_numpy(float)
         drawn["outages"] = charts.outages(durations, survival(durations, (outages["outcome"] == "joined").to_numpy()))
     return drawn
+
+
+def _bound_name(run: Run) -> str:
+    return OBSERVED_BOUND if run.links_observed else "physical bound" if run.radio_known else ""
 
 
 def _outcome(run: Run) -> dict[str, str]:

@@ -45,8 +45,8 @@ class Playback(NamedTuple):
 def playback_data(result: RunResult) -> Playback:
     """Return everything that the page's scripts need to play a run."""
     run = result.run
-    trajectories, no_map = _read_trajectories(run)
-    box = _bounding_box(run, trajectories)
+    trajectories, no_map = read_trajectories(run)
+    box = bounding_box(run, trajectories)
     traces, notes = trace_events(result)
     backdrop, backdrop_notes = ({}, []) if no_map else background(run, box)
 
@@ -58,6 +58,9 @@ def playback_data(result: RunResult) -> Playback:
         scales = [TIME_SCALE if column in ("up", "down") else 1 for column in columns]
         return _round((rows.sort_values("up", kind="stable")[columns].to_numpy(float) * scales).ravel())
 
+    if run.world == "field" and not no_map:
+        unplaced = [name for host, name in run.hosts.items() if not _appears(trajectories[host])]
+        notes += [f"hosts without positions are not on the map: {', '.join(unplaced)}"] if unplaced else []
     curves = [name for name, known in (("fragments", not run.treeless), ("partitions", run.radio_known)) if known]
     host_count = max(len(trajectories), 1 + max(run.hosts, default=-1))
     data = {
@@ -80,10 +83,16 @@ def playback_data(result: RunResult) -> Playback:
         "areas": _subscribed_areas(result),
         "shape": {name: result.shape[name].astype(int).tolist() for name in curves},
         "shapeLimit": axis_limit(result.shape[curves].max(axis=1).to_numpy(float)) if curves else None,
-        "range": None if mininet_script(run) or run.per_host("range") else run.scenario.get("radio", {}).get("range"),
+        "range": radio_range(run),
         "treeless": run.treeless,
     }
     return Playback(data | backdrop | traces, notes + backdrop_notes, no_map)
+
+
+def radio_range(run: Run) -> float | None:
+    """Return the range (m) of all hosts, or None if it is unknown or differs between them."""
+    is_uniform = not (run.world == "field" or mininet_script(run) or run.per_host("range"))
+    return run.scenario.get("radio", {}).get("range") if is_uniform else None
 
 
 def background(run: Run, box: list[int]) -> tuple[dict[str, Any], list[str]]:
@@ -107,7 +116,7 @@ def background(run: Run, box: list[int]) -> tuple[dict[str, Any], list[str]]:
     return data, notes
 
 
-def _read_trajectories(run: Run) -> tuple[Sequence[mobility.Trajectory], str]:
+def read_trajectories(run: Run) -> tuple[Sequence[mobility.Trajectory], str]:
     """Return a trajectory per host, or none and the reason."""
     if run.contacts_only:
         return [], "Hosts followed a contact trace, which has no positions, so there is no map."
@@ -124,10 +133,11 @@ def _read_trajectories(run: Run) -> tuple[Sequence[mobility.Trajectory], str]:
     return trajectories, ""
 
 
-def _bounding_box(run: Run, trajectories: Sequence[mobility.Trajectory]) -> list[int]:
+def bounding_box(run: Run, trajectories: Sequence[mobility.Trajectory]) -> list[int]:
+    """Return the left, bottom, right and top edge of the area in which the hosts move."""
     points = [np.array([(0, 0), run.area])] if run.area else []
     if not run.area or run.placed_hosts:  # fixed hosts and groups may be outside the area
-        points += [path.points[:, :2] for path in trajectories]
+        points += [path.points[:, :2] for path in trajectories if _appears(path)]
     stacked = np.concatenate(points) if points else np.zeros((1, 2))
     low = stacked.min(axis=0)
     return _round(np.concatenate([low, np.maximum(stacked.max(axis=0), low + 1)]) * LENGTH_SCALE)
@@ -141,6 +151,10 @@ def _subscribed_areas(result: RunResult) -> list[tuple[Area, int, int, int]]:
     periods = build_intervals(result.ingest.tables, result.run.ended).registered
     rows = iter_rows(periods[periods["hash"].isin(areas)].head(MAX_INTERVALS), "hash", "node", "up", "down")
     return [(areas[hash_], host, round(up * TIME_SCALE), round(down * TIME_SCALE)) for hash_, host, up, down in rows]
+
+
+def _appears(path: mobility.Trajectory) -> bool:
+    return bool((path.presence[:, 1] > 0).any())
 
 
 def _leader_changes(states: pd.DataFrame) -> pd.DataFrame:

@@ -19,6 +19,8 @@ MAX_VALUE_LENGTH = 200  # characters
 
 def headline(run: Run) -> str:
     """Return the hosts, world, seed, mobility and radio on one line."""
+    if run.links_observed:
+        return " · ".join([*run_labels(run), "radio links as the nodes observed them"])
     return " · ".join(filter(None, [*run_labels(run), _describe_mobility(run), _describe_radio(run)]))
 
 
@@ -44,6 +46,8 @@ def provenance(run: Run) -> dict[str, str]:
         "started": manifest.get("started"),
         "stopped": manifest.get("stopped"),
     }
+    if run.links_observed:
+        rows["movement"] = f"observed contacts; saved as {CONTACTS}"
     for name in ("machine", "packages"):
         rows[name] = ", ".join(f"{key} {value}" for key, value in (manifest.get(name) or {}).items())
     return {name: value for name, value in rows.items() if value}

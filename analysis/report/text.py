@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.metrics.registry import BUILTIN_METRICS, FORMS, METRICS, Metric
@@ -30,6 +31,7 @@ CHURN_HEADLINE = HEADLINE - {"delivered", "latency_p95", "bytes_per_delivery"} |
     "link_churn",
 }
 MAX_LOSS_ROWS = 3
+OBSERVED_BOUND = "observed bound"
 Row = tuple[str, str, str, str]  # section, label, value, explanation
 
 
@@ -115,6 +117,8 @@ class Summary(Mapping[str, float]):
 
     def _row(self, metric: Metric) -> Row:
         value = self.estimate(metric.key)
+        if metric.key == "bound" and has_observed_bound(self.diagnostics):
+            metric = replace(metric, label=OBSERVED_BOUND, description="from the contacts that the nodes observed")
         return metric.section, metric.label, format_estimate(value, metric.form), self._explanation(metric, value)
 
     def _explanation(self, metric: Metric, value: Estimate) -> str:
@@ -160,6 +164,11 @@ class Summary(Mapping[str, float]):
         return "\n".join(map(one_line, lines))  # names and notes come from files
 
 
+def has_observed_bound(diagnostics: Sequence[Diagnostic]) -> bool:
+    """Return whether the bound of a run with these diagnostics comes from observed contacts."""
+    return any(item.code == "observed-bound" for item in diagnostics)
+
+
 def run_title(run: Run) -> str:
     """Return one line that identifies a run and its measurement settings."""
     return (
@@ -176,6 +185,8 @@ def run_labels(run: Run) -> list[str]:
 
 def world_label(run: Run) -> str:
     """Return the run's world and its kind of time, such as "in real time (netns)"."""
+    if (run.manifest.get("fidelity") or {}).get("desk"):
+        return "on real nodes (desk replay)"
     time = "virtual" if (run.manifest.get("fidelity") or {}).get("virtual_time") else "real"
     return {"sim": "simulated (sim)", "field": "in the field"}.get(run.world, f"in {time} time ({run.world})")
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import argparse
 from dataclasses import replace
+from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.console import hint
+from roamcast.cli.errors import INVALID, UserError
 
 if TYPE_CHECKING:
     from roamcast.emulation.field.collect import CollectResult
@@ -21,6 +23,9 @@ class Arguments(argparse.Namespace):
     out: Path
     config: Path | None
     walk: int | None
+    scenario: Path | None
+    gpx: list[Path]
+    start: float | None
     quiet: bool
     verbose: bool
 
@@ -46,11 +51,42 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="walk to use if the records hold several; walks are numbered by start time and listed at the end "
         "(default: the walk with the most nodes, or the longest of those)",
     )
+    parser.add_argument(
+        "--scenario",
+        type=Path,
+        metavar="FILE",
+        help="scenario that the nodes ran, for its warm-up, grace and deadline, and the map of a desk replay",
+    )
+    parser.add_argument(
+        "--gpx",
+        type=Path,
+        nargs="+",
+        action="extend",
+        default=[],
+        metavar="PATH",
+        help="GPX tracks for the map, or folders of them; each name ends in its node's id, as in 3.gpx or roam-3.gpx",
+    )
+    parser.add_argument(
+        "--start",
+        type=unix_time,
+        metavar="TIME",
+        help="true time at which the first node started, such as 2026-05-01T10:00:00Z, if the nodes' clocks were "
+        "wrong; local time without a zone",
+    )
     add_verbosity(parser)
+    parser.epilog = "exit codes: 0 done; 2 the records or tracks cannot be used; 3 a desk replay is not valid"
+
+
+def unix_time(text: str) -> float:
+    """Parse the value of --start."""
+    try:
+        return datetime.fromisoformat(text).timestamp()
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"found {text!r}; give a time such as 2026-05-01T10:00:00Z") from None
 
 
 def run(args: Arguments) -> int:
-    from roamcast.cli.errors import UserError
+    from roamcast.cli import scenarios
     from roamcast.emulation.field.collect import CollectError, collect
     from roamcast.emulation.records import DiskFull
     from roamcast.emulation.rundir import RunDirError
@@ -62,7 +98,8 @@ def run(args: Arguments) -> int:
         config = None if file is None else file.config
         if file is not None and "keys" in file.keys:  # the report must say that the nodes had a group key
             config = replace(file.config, secret=PLACEHOLDER)
-        result = collect(args.source, args.out, config, args.walk)
+        scenario = None if args.scenario is None else scenarios.load(args.scenario)
+        result = collect(args.source, args.out, config, args.walk, scenario=scenario, tracks=args.gpx, start=args.start)
     except (CollectError, RunDirError, SettingsError) as error:
         raise UserError(str(error)) from None
     except DiskFull as error:
@@ -71,11 +108,13 @@ def run(args: Arguments) -> int:
         raise UserError(
             f"{error.filename or args.out}: {error.strerror}; copy the records again, and retry with another --out"
         ) from None
-    _print_summary(result)
-    return 0
+    print_summary(result)
+    hint(f"roamcast analyse {result.path}")
+    return INVALID if result.invalid_because else 0
 
 
-def _print_summary(result: CollectResult) -> None:
+def print_summary(result: CollectResult) -> None:
+    """Print the nodes and clocks of a collected run, and its warnings."""
     print(
         f"{result.path}: {len(result.nodes)} node{'' if len(result.nodes) == 1 else 's'} "
         f"({', '.join(map(str, result.nodes))}), {result.duration:.1f} s; {result.period}"
@@ -84,7 +123,14 @@ def _print_summary(result: CollectResult) -> None:
         print(f"  node {node}, epoch {epoch}: its clock {_METHODS[clock.method].format(error=1000 * clock.error)}")
     for warning in [*result.early_ends, *result.notes]:
         print(f"  {warning}")
-    hint(f"roamcast analyse {result.path}")
+    if result.located:
+        print(f"  on the map: {', '.join(map(str, result.located))}")
+    if desk := result.desk_run:
+        print(f"  desk replay: the nodes kept in step to {1000 * desk.skew:,.1f} ± {1000 * desk.uncertainty:.1f} ms")
+    elif result.replayable:
+        print(f"  to replay it in the simulator: roamcast run {result.path / 'scenario.toml'}")
+    for reason in result.invalid_because:
+        print(f"  NOT VALID: {reason}")
 
 
 _METHODS = {

@@ -36,6 +36,7 @@ class Arguments(argparse.Namespace):
     keys: Path | None
     signing_key: Path | None
     roster: Path | None
+    schedule: Path | None
     disk: int | None
     state: Path | None
     began: float | None
@@ -104,6 +105,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--origin", type=numbers, metavar="LAT,LON", help="the point x = y = 0, needed for areas with --gpsd"
     )
+    parser.add_argument(
+        "--schedule",
+        type=Path,
+        metavar="FILE",
+        help="desk replay: hear only the nodes that this contact schedule allows",
+    )
     parser.add_argument("--unit", action="store_true", help="print a systemd unit for this --config and start nothing")
 
 
@@ -148,6 +155,7 @@ def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
             "keys",
             "signing_key",
             "roster",
+            "schedule",
             "disk",
             "state",
             "began",

@@ -1,40 +1,44 @@
 """Merge the logs of field nodes into a run directory of the world `field`.
 
 The clocks of all incarnations are aligned, and every time is rewritten as seconds since the first node started.
-Radio links are not recorded in the field, so the run has no world.jsonl and no physical delivery bound.
+The contacts that the nodes observed stand in for a world's radio links, and the run's scenario.toml replays them.
 """
 
 from __future__ import annotations
 
 import json
 import math
+import re
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 import tomli_w
 
-from roamcast.emulation.field import lint, logs
+from roamcast import mobility
+from roamcast.emulation.field import contacts, desk, lint, logs, positions, replay
 from roamcast.emulation.field.clocks import alignment
 from roamcast.emulation.field.clocks.alignment import Clock, Observations
 from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.emulation.field.clocks.suspend import MIN_JUMP, Jump, Suspensions
 from roamcast.emulation.field.event_ids import ForgeryFilter, has_publication_time
-from roamcast.emulation.field.logs import NodeLog, Record
+from roamcast.emulation.field.history import History
+from roamcast.emulation.field.logs import MAX_NODE_ID, NodeLog, Record
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
+from roamcast.mobility.io.trace import MOVEMENTS
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.logs import rotated_files
 from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS
 from roamcast.node.schema.secret import PLACEHOLDER
 from roamcast.node.types import NodeId
-from roamcast.topologies.schema.run import Run
+from roamcast.topologies import Scenario, ScenarioError
+from roamcast.topologies.keys import Tables
+from roamcast.topologies.schema.run import NAME, Run
 from roamcast.util.stages import stage
 
-MAX_NODE_ID = 9_999  # the analysis has tables that grow with the highest id
-DEADLINE, GRACE = (float(Run.model_fields[key].default) for key in ("deadline", "grace"))  # s
 _HINT = "give files that roamcast node --records wrote"
 
 
@@ -55,16 +59,43 @@ class CollectResult:
     skipped_lines: int
     notes: list[str]  # also in the manifest
     early_ends: list[str]  # not in the manifest, because the analysis finds them itself
+    located: list[NodeId]  # the nodes on the map
+    replayable: bool  # whether its scenario.toml runs in the simulator
+    desk_run: desk.DeskRun | None
+
+    @property
+    def invalid_because(self) -> list[str]:
+        """The reasons why a desk replay is invalid. Empty for a valid one, and for a walk."""
+        return self.desk_run.invalid_because if self.desk_run else []
 
 
 def collect(
-    sources: Sequence[Path], out: Path, config: NodeConfig | None = None, walk: int | None = None
+    sources: Sequence[Path],
+    out: Path,
+    config: NodeConfig | None = None,
+    walk: int | None = None,
+    *,
+    scenario: Scenario | None = None,
+    names: Mapping[NodeId, str] = {},
+    tracks: Sequence[Path] = (),
+    start: float | None = None,
+    notes: Sequence[str] = (),
 ) -> CollectResult:
     """Create the run directory `out` from log files or folders of them.
 
-    `config` holds the nodes' settings, if known. `walk` selects one of several walks, counted from 1; the default is
-    the walk with the most nodes. Raises CollectError, RunDirError, DiskFull or OSError, and then leaves no directory.
+    Raises CollectError, RunDirError, DiskFull or OSError, and then leaves no directory.
+
+    Args:
+        config: The nodes' settings; by default those of `scenario`.
+        walk: Selects one of several walks, counted from 1; by default the one with the most nodes.
+        scenario: Gives the measurement settings of [run], and the movement of a desk replay.
+        names: The names of the nodes; by default their ids.
+        tracks: GPX files, or folders of them, each named after its node.
+        start: The true Unix time of the first node's start; by default that of GPS fixes or the wall clocks.
+        notes: Further warnings for the manifest.
     """
+    if config is None and scenario is not None:
+        config = NodeConfig(**scenario.node.model_dump())
     settings = config or NodeConfig()
     settings = replace(
         settings, secret=PLACEHOLDER if settings.secret or settings.signatures or settings.encryption else ""
@@ -72,6 +103,67 @@ def collect(
     with stage("scan the records"):
         node_logs = _scan(sources)
         timing = _Timing(node_logs)
+    aligned, clocks, desk_run = _align(sources, node_logs, timing, walk)
+    excluded = aligned.excluded
+    ends = {name: clock.run_time(timing.observations[name].last) for name, clock in clocks.items()}
+    duration = desk_run.duration if desk_run else round(max(ends.values()), 6)
+    nodes = sorted({node for node, _ in clocks})
+    run = _run_table(out.name, duration, scenario, is_desk=desk_run is not None)
+    notes = [
+        *notes,
+        *lint.check_selection(aligned, excluded),
+        *lint.check_peers(node_logs, {name: timing.peers[name] for name in clocks}),
+        *lint.check_clocks(aligned, timing.suspensions),
+        *lint.check_logs(node_logs, clocks, timing.suspensions),
+        *lint.check_folders(sources, node_logs),
+        *lint.check_settings(node_logs, clocks, settings if config else None),
+        *lint.check_duration(duration, run["warm_up"], run["deadline"]),
+    ]
+    tables = {"run": run, "hosts": {"count": len(nodes)}, "node": asdict(settings)}
+    directory = RunDirectory(out, tomli_w.dumps(tables), world="field", now=lambda: duration)
+    try:
+        with stage("write the records in the run's time"):
+            histories = _write_logs(
+                out, [log for log in node_logs if log.node in nodes], timing, clocks, desk_run, notes
+            )
+        observed = contacts.observe(histories, settings, duration)
+        names = _host_names([*nodes, *(observed.unrecorded if observed else ())], names)
+        replayable = observed is not None and _write_replay(out, tables, histories, observed, names, notes)
+        start = start or positions.gps_start(histories) or _wall_clock_start(timing, clocks)
+        if desk_run:
+            located = _desk_positions(desk_run, scenario)
+            directory.manifest["fidelity"] = desk_run.fidelity()
+        else:
+            located = positions.locate(histories, positions.read_tracks(tracks, names, start, duration))
+        _write_movement(directory, located, max(names) + 1, duration)
+        directory.manifest |= _clock_manifest(start, clocks)
+        left_out = [{"node": node, "epoch": epoch, "why": reason} for (node, epoch), reason in excluded.items()]
+        directory.finish(COMPLETE, duration, nodes=nodes, names=names, left_out=left_out, notes=notes)
+    except BaseException as error:  # a partial directory would pass for a run
+        directory.discard()
+        if isinstance(error, mobility.TraceError):
+            raise CollectError(str(error)) from None
+        raise
+    return CollectResult(
+        path=out,
+        nodes=nodes,
+        duration=duration,
+        period=lint.format_period(aligned.walks[aligned.walk - 1]._replace(start=start, seconds=duration)),
+        clocks=clocks,
+        excluded=excluded,
+        skipped_lines=sum(bool(reason) for log in node_logs for reason in log.skipped.values()),
+        notes=notes,
+        early_ends=list(lint.check_ends(node_logs, ends, settings)),
+        located=sorted(located.paths),
+        replayable=replayable,
+        desk_run=desk_run,
+    )
+
+
+def _align(
+    sources: Sequence[Path], node_logs: Sequence[NodeLog], timing: _Timing, walk: int | None
+) -> tuple[alignment.Alignment, dict[IncarnationId, Clock], desk.DeskRun | None]:
+    """Return the selected walk, the clocks that give its run time, and the desk replay if the walk was one."""
     excluded = {name: reason for log in node_logs for name, reason in log.excluded.items()}
     if not timing.observations:
         reason = next(iter(excluded.values()), "no node_started record")
@@ -79,47 +171,14 @@ def collect(
     try:
         with stage("align the clocks"):
             aligned = alignment.align(timing.observations, walk)
+        clocks = timing.suspensions.widen_errors(aligned.clocks)
+        desk_run = desk.evaluate(timing.schedules, clocks, timing.observations)
     except alignment.NoSuchWalk as error:
         raise CollectError(f"--walk {walk}: no such walk; choose from {lint.format_walks(error.walks)}") from None
-    excluded = dict(sorted((aligned.excluded | excluded).items()))
-    clocks = timing.suspensions.widen_errors(aligned.clocks)
-    ends = {name: clock.run_time(timing.observations[name].last) for name, clock in clocks.items()}
-    duration = round(max(ends.values()), 6)
-    nodes = sorted({node for node, _ in clocks})
-    notes = [
-        *lint.check_selection(aligned, excluded),
-        *lint.check_peers(node_logs, {name: timing.peers[name] for name in clocks}),
-        *lint.check_clocks(aligned, timing.suspensions),
-        *lint.check_logs(node_logs, clocks, timing.suspensions),
-        *lint.check_folders(sources, node_logs),
-        *lint.check_settings(node_logs, clocks, settings if config else None),
-    ]
-    if duration <= DEADLINE:
-        notes.append(
-            f"no event counts: the records cover {duration:.1f} s and the deadline is {DEADLINE:g} s; record for longer"
-        )
-
-    directory = RunDirectory(
-        out, _scenario_toml(out.name, len(nodes), duration, settings), world="field", now=lambda: duration
-    )
-    try:
-        forgeries = ForgeryFilter({event: t for event, (name, t) in timing.published.items() if name in clocks})
-        with stage("write the records in the run's time"):
-            for log in node_logs:
-                if log.node in nodes:
-                    records = ((name, record) for name, record in log.records(keep_starts=True) if name in clocks)
-                    _write_records(out / "nodes" / f"{log.node}.jsonl", forgeries.apply(records), timing, clocks)
-        notes += forgeries.notes()
-        directory.manifest |= _clock_manifest(timing, clocks)
-        left_out = [{"node": node, "epoch": epoch, "why": reason} for (node, epoch), reason in excluded.items()]
-        directory.finish(COMPLETE, duration, nodes=nodes, left_out=left_out, notes=notes)
-    except BaseException:  # a partial directory would pass for a run
-        directory.discard()
-        raise
-    period = lint.format_period(aligned.walks[aligned.walk - 1])
-    skipped = sum(bool(reason) for log in node_logs for reason in log.skipped.values())
-    early_ends = list(lint.check_ends(node_logs, ends, settings))
-    return CollectResult(out, nodes, duration, period, clocks, excluded, skipped, notes, early_ends)
+    except desk.DeskError as error:
+        raise CollectError(f"{lint.abbreviate(sources)}: {error}") from None
+    aligned = aligned._replace(excluded=dict(sorted((aligned.excluded | excluded).items())))
+    return aligned, desk_run.clocks if desk_run else clocks, desk_run
 
 
 def _scan(sources: Sequence[Path]) -> list[NodeLog]:
@@ -166,6 +225,7 @@ class _Timing:
         self.observations: dict[IncarnationId, Observations] = defaultdict(Observations)
         self.published: dict[str, tuple[IncarnationId, float]] = {}  # event -> publisher, local time
         self.peers: dict[IncarnationId, set[lint.Peer]] = defaultdict(set)
+        self.schedules: dict[IncarnationId, Record] = {}  # of a desk replay
         self._deliveries: list[tuple[IncarnationId, str, float, float]] = []
         self._jumps: dict[IncarnationId, list[Jump]] = {}
         for log in node_logs:
@@ -203,17 +263,47 @@ class _Timing:
                 self.peers[name].add((record["device"], None))
             case "moved_in" | "let_in" | "moved_out":
                 self.peers[name].add((record["broker"], None))
+            case "schedule_loaded":
+                self.schedules[name] = record
             case "published":
                 self.published[record["event"]] = name, t
             case "delivered":
                 self._deliveries.append((name, record["event"], record["published"], t))
 
 
-def _write_records(
-    path: Path, records: Iterable[tuple[IncarnationId, Record]], timing: _Timing, clocks: dict[IncarnationId, Clock]
-) -> None:
-    """Write a node's records with local times converted to run time."""
-    file = AppendOnlyFile(path)
+def _write_logs(
+    out: Path,
+    node_logs: Sequence[NodeLog],
+    timing: _Timing,
+    clocks: dict[IncarnationId, Clock],
+    desk_run: desk.DeskRun | None,
+    notes: list[str],
+) -> list[History]:
+    """Write the nodes' records in run time, and return the history of each incarnation. Appends to `notes`."""
+    forgeries = ForgeryFilter({event: t for event, (name, t) in timing.published.items() if name in clocks})
+    histories: dict[IncarnationId, History] = {}
+    for log in node_logs:
+        file = AppendOnlyFile(out / "nodes" / f"{log.node}.jsonl")
+        selected = ((name, record) for name, record in log.records(keep_starts=True) if name in clocks)
+        records = _in_run_time(forgeries.apply(selected), timing, clocks)
+        for name, record in desk_run.trim(records) if desk_run else records:
+            if name not in histories:
+                histories[name] = History(log.node, record["t"], record["t"])
+            histories[name].add(record)
+            file.write(_line(record))
+        file.flush()
+    notes += forgeries.notes()
+    return list(histories.values())
+
+
+def _line(record: Record) -> str:
+    return json.dumps(record, separators=(",", ":"), ensure_ascii=False) + "\n"
+
+
+def _in_run_time(
+    records: Iterable[tuple[IncarnationId, Record]], timing: _Timing, clocks: dict[IncarnationId, Clock]
+) -> Iterator[tuple[IncarnationId, Record]]:
+    """Convert the local times in a node's records to run time."""
     for name, record in records:
         observed = timing.observations[name]
         local = min(max(timing.suspensions.time(name, record["t"]), observed.first), observed.last)
@@ -226,29 +316,76 @@ def _write_records(
                 record["published"] = max(round(clocks[publisher].run_time(local), 6), 0.0)
                 if record["kind"] == "delivered" and event in timing.published:
                     record["t"] = max(record["t"], record["published"])  # clock error must not make latency negative
-        file.write(json.dumps(record, separators=(",", ":"), ensure_ascii=False) + "\n")
-    file.flush()
+        yield name, record
 
 
-def _scenario_toml(name: str, hosts: int, duration: float, config: NodeConfig) -> str:
+def _run_table(name: str, duration: float, scenario: Scenario | None, is_desk: bool) -> Tables:
+    """Return [run]. Only a desk replay shares the scenario's time, and so its window."""
     run = {
-        "name": name,
-        "world": "field",
-        "seed": 0,
-        "duration": duration,
-        "warm_up": 0.0,
-        "deadline": DEADLINE,
-        "grace": GRACE,
-        "window": [0.0, max(duration - DEADLINE, 0.0)],
+        key: getattr(scenario.run, key) if scenario else Run.model_fields[key].default
+        for key in ("seed", "warm_up", "deadline", "grace")
     }
-    return tomli_w.dumps({"run": run, "hosts": {"count": hosts}, "node": asdict(config)})
+    window = scenario.run.window if scenario and is_desk else (run["warm_up"], math.inf)
+    run["window"] = [min(t, max(duration - run["deadline"], 0.0)) for t in window]
+    return {"name": name[:64], "world": "field", "duration": duration, **run}
 
 
-def _clock_manifest(timing: _Timing, clocks: dict[IncarnationId, Clock]) -> dict[str, object]:
-    """Return the manifest's entries for the start time and the clocks' error bounds."""
+def _host_names(nodes: Iterable[NodeId], given: Mapping[NodeId, str]) -> dict[NodeId, str]:
+    """Return the given names if a scenario accepts them, and otherwise the ids."""
+    names = {node: given.get(node, str(node)) for node in sorted(nodes)}
+    valid = {name for name in names.values() if re.match(NAME, name)}
+    return names if len(valid) == len(names) else {node: str(node) for node in names}
+
+
+def _write_replay(
+    out: Path,
+    tables: Tables,
+    histories: Sequence[History],
+    observed: contacts.Contacts,
+    names: Mapping[NodeId, str],
+    notes: list[str],
+) -> bool:
+    """Write the observed links and the scenario that replays them. Return whether it can run. Appends to `notes`."""
+    (out / "world.jsonl").write_text("".join(map(_line, observed.world_records())))
+    first, last = tables["run"]["window"]
+    if first == last:  # the walk was too short, which has a note already
+        return False
+    try:
+        scenario = replay.write_inputs(out, tables, histories, observed, names)
+    except ScenarioError as error:
+        notes.append(f"this walk cannot be replayed in the simulator: {str(error).splitlines()[0]}")
+        return False
+    (out / "scenario.toml").write_text(tomli_w.dumps(scenario), encoding="utf-8")
+    return True
+
+
+def _desk_positions(desk_run: desk.DeskRun, scenario: Scenario | None) -> positions.Positions:
+    """Return the paths that the nodes played, if their scenario is given and has positions."""
+    if scenario is None or (movement := scenario.movement()).links is not None:
+        return positions.Positions({}, None)
+    if (host := max(desk_run.hosts.values())) >= len(movement):
+        raise CollectError(f"a node played host {host}, which the scenario lacks; give the scenario of this run")
+    paths = {node: movement.trajectories[host] for node, host in desk_run.hosts.items()}
+    flat = {node: replace(path, points=path.points[:, :2]) for node, path in paths.items()}
+    return positions.Positions(flat, movement.origin)
+
+
+def _write_movement(directory: RunDirectory, located: positions.Positions, hosts: int, duration: float) -> None:
+    if located.paths:
+        mobility.write(located.movement(hosts, duration), directory.path / MOVEMENTS)
+    if located.origin is not None:
+        directory.manifest["origin"] = located.origin._asdict()
+
+
+def _wall_clock_start(timing: _Timing, clocks: dict[IncarnationId, Clock]) -> float | None:
+    """Return the Unix time of run time 0 according to the nodes' wall clocks."""
     synchronized = [name for name, clock in clocks.items() if clock.method != alignment.WALL]
     # The latest wall clock wins: a device without a real-time clock lags by the time that it was off.
-    start = max(alignment.wall_origins(synchronized, timing.observations, clocks), default=None)
+    return max(alignment.wall_origins(synchronized, timing.observations, clocks), default=None)
+
+
+def _clock_manifest(start: float | None, clocks: dict[IncarnationId, Clock]) -> dict[str, object]:
+    """Return the manifest's entries for the start time and the clocks' error bounds."""
     entries = []
     for (node, epoch), clock in sorted(clocks.items()):
         error = round(clock.error, 6) if math.isfinite(clock.error) else None

@@ -127,6 +127,13 @@ def check_settings(logs: Sequence[NodeLog], clocks: Clocks, config: NodeConfig |
         yield "the nodes' settings were not given, so the analysis assumes the defaults; pass --config node.toml"
 
 
+def check_duration(duration: float, warm_up: float, deadline: float) -> Iterator[str]:
+    """Report a walk that is too short for any event to be measured. Times are in s."""
+    if duration <= warm_up + deadline:
+        limit = f"the deadline is {deadline:g} s" + (f" after a warm-up of {warm_up:g} s" if warm_up else "")
+        yield f"no event counts: the records cover {duration:.1f} s and {limit}; record for longer"
+
+
 def format_walks(walks: Sequence[Walk]) -> str:
     """List walks with their numbers, periods and nodes."""
     return abbreviate(

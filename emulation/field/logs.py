@@ -37,6 +37,7 @@ from roamcast.node.schema.record_values import (
 from roamcast.node.schema.strict_parsing import unique_keys
 from roamcast.node.types import NodeId
 
+MAX_NODE_ID = 9_999  # the analysis has tables that grow with the highest id
 MAX_LINE_BYTES = 1 << 20
 MAX_GAP = 3600.0  # s between records; a running node records its clock every minute
 EDGE_RECORDS = 10  # fewer records than this beyond such a gap have wrong times

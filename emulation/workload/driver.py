@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.workload import advertisements, schedule
-from roamcast.emulation.workload.plan import Event, generate, kind_names, table_events
+from roamcast.emulation.workload.plan import Event, generate, kind_names, logged_event, table_events
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
 from roamcast.node.filters import Filter, parse
@@ -102,9 +102,7 @@ class Driver:
                     events = table_events(publish, index, host, rank, len(members), seed, end)
                     self._add_source(host, events, publish.at, partial(advertisements.for_table, publish.event))
         for host, rows in _group_by_host(log, driven).items():
-            self._add_source(
-                host, (Event(row.time, row.event, b"") for row in rows), 0.0, partial(advertisements.for_log, rows)
-            )
+            self._add_source(host, map(logged_event, rows), 0.0, partial(advertisements.for_log, rows))
 
     def started(self, host: int, broker: Any) -> None:
         """Attach the client to a broker that has just started, and renew subscriptions and advertisements."""

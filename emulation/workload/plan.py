@@ -15,6 +15,7 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.workload import sampling, schedule
 from roamcast.node.location.attributes import destination_attributes
 from roamcast.topologies import Scenario
+from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.distributions import Scalar
 from roamcast.topologies.schema.workload import Publish, Workload
 
@@ -83,6 +84,11 @@ def table_events(
     )
 
 
+def logged_event(row: Publication) -> Event:
+    """Return the event of a row in workload.log."""
+    return Event(row.time, row.event, bytes(row.payload))
+
+
 def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:
     """Yield (scenario key of the source, publisher, event) for a run without downtime, grouped by source and host."""
     workload, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
@@ -98,7 +104,7 @@ def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:
                     yield f"workload.publish[{index}]", host, event
     for row in scenario.logged_publications():
         if row.time < end:
-            yield "workload.log", row.host, Event(row.time, row.event, b"")
+            yield "workload.log", row.host, logged_event(row)
 
 
 def describe(scenario: Scenario) -> str:

@@ -15,6 +15,7 @@ import trio
 from roamcast.node import plugins
 from roamcast.node.broker import Broker
 from roamcast.node.host import keyfile, print_status, roster
+from roamcast.node.host.contacts import ContactRecorder
 from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
@@ -25,7 +26,7 @@ from roamcast.node.host.journal import JournaledBroker
 from roamcast.node.host.logs import FieldRecordLog, JournalFile
 from roamcast.node.host.routed import RoutedTransport
 from roamcast.node.host.settings import MEGABYTE, Settings
-from roamcast.node.host.udp import UdpTransport
+from roamcast.node.host.udp import Receiver, UdpTransport
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.schema.config import shared_settings
@@ -63,7 +64,15 @@ async def _main(settings: Settings) -> None:
             tasks.append(partial(_follow_position, settings, env, broker))
         if settings.key_file or settings.roster:
             tasks.append(partial(_reload_keys, settings, env, broker))
-        await serve(env, broker, control, *tasks, started=partial(_announce, settings, env))
+        receiver: Receiver = broker
+        if settings.records is not None and (settings.config.flood_beacons or settings.keyed):
+            receiver = ContactRecorder(receiver, env, settings.config)
+        if settings.schedule is not None:
+            from roamcast.node.host.schedule import ScheduleFilter
+
+            receiver = schedule = ScheduleFilter(receiver, env, settings.schedule)
+            tasks.append(schedule.wait_for_schedule)
+        await serve(env, broker, control, *tasks, started=partial(_announce, settings, env), receiver=receiver)
 
 
 def open_transport(settings: Settings) -> UdpTransport | GatewayTransport:
@@ -136,14 +145,18 @@ async def serve(
     control: ControlServer | None,
     *tasks: Callable[[], Awaitable[None]],
     started: Callable[[], object] = lambda: None,
+    receiver: Receiver | None = None,
 ) -> None:
-    """Run the broker and `tasks` until SIGTERM or SIGINT. Calls `started` once the signal handlers are set."""
+    """Run the broker and `tasks` until SIGTERM or SIGINT. Calls `started` once the signal handlers are set.
+
+    `receiver` takes the datagrams in front of the broker.
+    """
     env.tick()
     broker.start()
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(env.run_timers)
-            nursery.start_soon(env.receive_datagrams, broker)
+            nursery.start_soon(env.receive_datagrams, receiver or broker)
             nursery.start_soon(env.commit_records)
             async with trio.open_nursery() as programs:
                 for program in (*tasks, *([control.serve] if control is not None else [])):

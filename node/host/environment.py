@@ -12,15 +12,13 @@ from typing import Any
 
 import trio
 
-from roamcast.node.broker import Broker
 from roamcast.node.host import print_status
 from roamcast.node.host.gateway import GatewayTransport
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.status import Totals
-from roamcast.node.host.udp import UdpTransport
+from roamcast.node.host.udp import Receiver, UdpTransport
 from roamcast.node.link.endpoint import COUNTER_LIMIT
-from roamcast.node.roaming.device import Device
 from roamcast.node.routing.flooding import TOO_LARGE
 from roamcast.node.types import Epoch
 from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket
@@ -185,7 +183,7 @@ class HostEnvironment:
             heapq.heapify(self._heap)
         return timer
 
-    async def receive_datagrams(self, broker: Broker | Device) -> None:
+    async def receive_datagrams(self, broker: Receiver) -> None:
         """Pass received datagrams to the broker or device, until cancelled."""
         while True:
             await self.transport.wait()

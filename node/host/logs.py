@@ -38,6 +38,8 @@ STATE_RECORDS = {
     "advertised": ("client", "hash"),
     "link_gained": ("link",),
     "neighbor_up": ("neighbor",),
+    "contact_up": ("other",),
+    "schedule_loaded": (),
     "tree_state": (),
     "interface": (),
     "clock": (),
@@ -49,6 +51,7 @@ STATE_ENDINGS = {
     "unadvertised": "advertised",
     "link_lost": "link_gained",
     "neighbor_down": "neighbor_up",
+    "contact_down": "contact_up",
 }
 
 

@@ -30,7 +30,7 @@ DEFAULT_DISK = 1000  # MB; fits beside Raspberry Pi OS on an 8 GB card
 DISK_RANGE = (1, 10**7)  # MB
 FAMILIES = ("ipv4", "ipv6")
 OUTPUT_PATHS = ("control", "records", "journal", "state")
-PATHS = (*OUTPUT_PATHS, "keys", "signing_key", "roster")
+PATHS = (*OUTPUT_PATHS, "keys", "signing_key", "roster", "schedule")
 TEXTS = ("interface", "address", "family", "broadcast", "gpsd", *PATHS)
 PAIRS = {"position": "x and y in meters", "origin": "latitude and longitude in degrees"}
 TOP_LEVEL_KEYS: dict[str, type] = {"id": int, "port": int, "disk": int, **dict.fromkeys(TEXTS, str)}
@@ -61,6 +61,7 @@ class Settings:
     disk: int = DEFAULT_DISK  # MB for records and journal together
     began: float | None = None  # unix time at which the run began; default: now
     config: NodeConfig = field(default_factory=NodeConfig)
+    schedule: Path | None = None  # the contact schedule of a desk replay
     key_file: Path | None = None  # where `keys` are from, to read them again
     keys: Keyring | None = None  # default: the key of the configuration's secret, if it has one
     signing_key: Path | None = None  # with `roster`: where `signing` is from, to read it again

@@ -93,6 +93,7 @@ INFO_CODES: dict[str, str] = {
     "excluded-pairs": "Subscriptions that ended before the deadline would change the delivery ratio.",
     "healing": "A corruption healed within its bound.",
     "hosts-without-node": "Hosts that run no node are left out of the bound and of the tree's metrics.",
+    "observed-bound": "The bound comes from the contacts that real nodes observed, which may miss brief links.",
     "no-bound": "This world does not record radio links, so there is no physical bound.",
     "node-version": "The field nodes ran another version than `roamcast collect`.",
     "not-measured": "`run --measure` skips a check that the full analysis makes.",

@@ -181,4 +181,4 @@ def assert_analysed(run: Path) -> None:
     assert numbers["expected"] == 0 or numbers["ratio"] > 0.9  # 8 s are less than the deadline's 10
     assert summary.correct and numbers["deliveries"] > 100
     assert (run / "report.html").is_file()
-    assert any("field" in note and "no physical bound" in note for note in summary.notes)
+    assert any("field" in note and "contacts that its nodes observed" in note for note in summary.notes)

@@ -179,7 +179,7 @@ class Workload(Section):
         None, description="give the nodes their positions; by default only if the workload has an area or a radius"
     )
     log: str | None = Field(
-        None, min_length=1, description="a log of publications to replay, CSV, relative to the scenario's file"
+        None, min_length=1, description="a log of publications to replay, CSV or .jsonl, relative to the scenario"
     )
     roam: Annotated[tuple[Host, ...], AsTuple] = Field(
         (), description="roaming clients without a broker, by id or name"

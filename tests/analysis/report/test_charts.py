@@ -28,7 +28,7 @@ def test_hops_have_integer_ticks(counts):
 
 def test_lines_cover_only_bins_with_events(return_axes):
     lines = [
-        *charts.delivery_over_time(BINS, 5.0, (0.0, 210.0), True).lines,
+        *charts.delivery_over_time(BINS, 5.0, (0.0, 210.0), "physical bound").lines,
         *charts.delivery_of_runs({"": {"seed 1": BINS}}, 5.0).lines,
     ]
     points = [line.get_xydata().T for line in lines]

@@ -1,0 +1,136 @@
+"""Desk replay: real nodes, all in range of each other, follow a scenario's movement (docs/how-to/desk-replay.md).
+
+`schedules` computes whom each node may hear. Afterwards, `evaluate` measures how well the nodes kept in step.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from statistics import median
+from typing import NamedTuple
+
+import numpy as np
+
+from roamcast.emulation.field.clocks.alignment import Clock, Clocks, Network
+from roamcast.emulation.field.clocks.bounds import IncarnationId
+from roamcast.emulation.field.lint import format_nodes
+from roamcast.emulation.field.logs import Record
+from roamcast.emulation.radio.neighborhood import Neighborhood
+from roamcast.emulation.radio.propagation import UnitDisk
+from roamcast.emulation.scheduler import Clock as VirtualClock
+from roamcast.node.host.schedule import ContactSchedule
+from roamcast.node.types import NodeId
+from roamcast.topologies import Scenario
+from roamcast.topologies.schema.faults import LinkFault
+from roamcast.topologies.schema.radio import UnitDiskRadio
+
+MAX_SKEW = 0.1  # s between any two nodes of a valid run
+SKEW_SAMPLES = 100  # instants at which the nodes are compared, because their clocks drift
+
+
+class DeskError(Exception):
+    """Real nodes cannot follow the scenario. The message names the key and ends with a hint."""
+
+
+def schedules(scenario: Scenario, nodes: Sequence[NodeId]) -> dict[NodeId, ContactSchedule]:
+    """Return each node's schedule, in which `nodes[k]` plays the scenario's host k. Raises DeskError."""
+    for problem in _unsupported(scenario, len(nodes)):
+        raise DeskError(problem)
+    radio, duration, clock = scenario.radio, scenario.run.duration, VirtualClock()
+    assert isinstance(radio, UnitDiskRadio)
+    result = {
+        node: ContactSchedule(host, duration, {other: [] for other in nodes if other != node})
+        for host, node in enumerate(nodes)
+    }
+
+    def record(kind: str, **link: int) -> None:
+        result[nodes[link["to"]]].changes[nodes[link["from"]]].append(round(clock.now(), 6))
+
+    reach = UnitDisk([scenario.radio_overrides.get(host, radio.range) for host in range(len(nodes))])
+    losses = {(link.from_, link.to): link.loss for link in radio.links}
+    links = Neighborhood(clock, scenario.movement(), reach, lambda a, b: losses.get((a, b), 0.0), record, duration)
+    for fault in scenario.faults:
+        if isinstance(fault, LinkFault):
+            clock.call_at(fault.at, partial(getattr(links, fault.action), *fault.link))
+    clock.run(duration)
+    return result
+
+
+def _unsupported(scenario: Scenario, devices: int) -> Iterator[str]:
+    radio, hosts = scenario.radio, len(scenario.names)
+    in_range = "but in a desk replay a host is either in range or not"
+    if hosts != devices:
+        yield f"hosts: found {hosts} hosts for {devices} devices; a desk replay needs one device per host"
+    if not isinstance(radio, UnitDiskRadio):
+        yield f'radio.model: found "{radio.model}", {in_range}; use "unit_disk"'
+    if radio.loss or any(0 < link.loss < 1 for link in radio.links):
+        yield f"radio.{'loss' if radio.loss else 'links'}: found lossy links, {in_range}; leave the loss out"
+    if not all(isinstance(fault, LinkFault) for fault in scenario.all_faults()):
+        yield f"{'churn' if scenario.churn else 'faults'}: a desk replay only cuts links; leave out faults of hosts"
+    if scenario.downtime():
+        yield 'mobility.trace: found absent hosts, but a desk replay stops no node; use absent = "stay", gaps = "line"'
+
+
+class DeskRun(NamedTuple):
+    """A collected desk replay. Its run time is the scenario's time."""
+
+    clocks: dict[IncarnationId, Clock]  # of the incarnations that ran during the scenario
+    duration: float  # s
+    hosts: dict[NodeId, int]  # the scenario's host that each node played
+    skew: float  # s: the largest difference between two nodes' positions in the schedule
+    uncertainty: float  # s, of the skew
+    invalid_because: list[str]
+
+    def fidelity(self) -> dict[str, object]:
+        """Return the manifest's table `fidelity`."""
+        times = {"skew_ms": self.skew, "uncertainty_ms": self.uncertainty, "limit_ms": MAX_SKEW}
+        desk = {name: round(1000 * seconds, 1) for name, seconds in times.items()}
+        return {"desk": desk, "valid": not self.invalid_because, "invalid_because": self.invalid_because}
+
+    def trim(self, records: Iterable[tuple[IncarnationId, Record]]) -> Iterator[tuple[IncarnationId, Record]]:
+        """Drop the traffic before the scenario's start, and stop every node at its end."""
+        stopped = set()
+        for name, record in records:
+            if name in stopped or record["t"] <= 0 and record["kind"] == "traffic":
+                continue
+            if record["t"] > self.duration:
+                stopped.add(name)
+                record = {"t": self.duration, "node": name[0], "kind": "node_stopped", "epoch": name[1]}
+            yield name, record
+
+
+def evaluate(loaded: Mapping[IncarnationId, Record], clocks: Clocks, network: Network) -> DeskRun | None:
+    """Return the desk replay, given the `schedule_loaded` records and the aligned clocks, or None for a real walk."""
+    loaded = {name: record for name, record in loaded.items() if name in clocks}
+    if not loaded:
+        return None
+    zero = median(clocks[name].run_time(record["start"]) for name, record in loaded.items())
+    shifted = {name: clock._replace(offsets=tuple(o - zero for o in clock.offsets)) for name, clock in clocks.items()}
+    spans = {name: (c.run_time(network[name].first), c.run_time(network[name].last)) for name, c in shifted.items()}
+    duration = min(max(record["duration"] for record in loaded.values()), max(end for _, end in spans.values()))
+    running = {name: shifted[name] for name, (first, last) in spans.items() if first < duration and last > 0}
+    loaded = {name: record for name, record in loaded.items() if name in running}
+    if not loaded:
+        raise DeskError("the nodes did not run during their contact schedule; check its start, and run them again")
+
+    aligned = [name for name in loaded if math.isfinite(clocks[name].error)]
+    times = np.linspace(0.0, duration, SKEW_SAMPLES)
+    lags = {name: np.array([running[name].run_time(loaded[name]["start"] + t) - t for t in times]) for name in aligned}
+    skew, behind, ahead = max(
+        ((float((lags[a] - lags[b]).max()), a[0], b[0]) for a in lags for b in lags), default=(0, 0, 0)
+    )
+    uncertainty = sum(sorted(clocks[name].error for name in aligned)[-2:])
+    problems = []
+    if skew + uncertainty > MAX_SKEW:
+        problems.append(
+            f"node {behind} followed the trace {1000 * skew:,.0f} ± {1000 * uncertainty:,.0f} ms behind node {ahead}, "
+            f"and the limit is {1000 * MAX_SKEW:.0f} ms"
+        )
+    if unaligned := {node for node, _ in loaded.keys() - aligned}:
+        problems.append(f"too few datagrams of {format_nodes(unaligned)} were heard to measure the skew")
+    if unfiltered := {node for node, _ in running.keys() - loaded.keys()}:
+        problems.append(f"{format_nodes(unfiltered)} ran without a contact schedule")
+    hosts = {node: record["scenario_host"] for (node, _), record in loaded.items()}
+    return DeskRun(running, round(duration, 6), hosts, skew, uncertainty, problems)

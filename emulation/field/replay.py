@@ -1,0 +1,92 @@
+"""Writes a walk as a scenario for the simulator: its contacts, outages, subscriptions and publications.
+
+The simulator numbers its hosts from 0. They keep the order of the nodes' ids, which decides leader elections.
+"""
+
+from __future__ import annotations
+
+import copy
+import json
+import tomllib
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from roamcast import mobility
+from roamcast.emulation.field.contacts import Contacts
+from roamcast.emulation.field.history import History, by_node, union
+from roamcast.emulation.field.logs import Record
+from roamcast.mobility.contacts import CONTACT
+from roamcast.mobility.io.trace import CONTACTS
+from roamcast.node.types import NodeId
+from roamcast.topologies import loader
+from roamcast.topologies.keys import Tables
+
+PUBLICATIONS = "publications.jsonl"
+MIN_DOWNTIME = 1e-3  # s; clock errors can make two incarnations of a node overlap
+
+
+def write_inputs(
+    folder: Path, settings: Tables, histories: Sequence[History], contacts: Contacts, names: Mapping[NodeId, str]
+) -> Tables:
+    """Write the contact trace and the publications, and return the scenario that replays them, with all defaults.
+
+    `settings` has the tables [run] and [node]. Raises ScenarioError if the walk cannot be simulated, or TraceError.
+    """
+    tables, duration = copy.deepcopy(settings), settings["run"]["duration"]
+    hosts = {node: host for host, node in enumerate(sorted(names))}
+    rows = [(hosts[a], hosts[b], *span) for (a, b), spans in contacts.two_way.items() for span in spans]
+    trace = mobility.Movement.of_contacts(list(map(str, hosts.values())), np.array(rows, dtype=CONTACT), duration)
+    mobility.write(trace, folder / CONTACTS)
+
+    incarnations = {hosts[node]: own for node, own in by_node(histories).items()}
+    tables["hosts"] = {"names": [names[node] for node in hosts], "numbers": "ids"}
+    tables["mobility"] = {"trace": CONTACTS, "format": "contacts", "time_zero": "file"}
+    tables["radio"] = {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}
+    tables["node"]["root"] = hosts.get(tables["node"]["root"], 0)
+    tables["faults"] = [fault for host, own in incarnations.items() for fault in _outages(host, own, duration)]
+    subscriptions = [table for host, own in incarnations.items() for table in _subscriptions(host, own)]
+    tables["workload"] = {"kinds": 0, "subscribe": subscriptions}
+    published = [record for history in histories for record in history.records("published")]
+    if published:
+        with (folder / PUBLICATIONS).open("w", encoding="utf-8") as file:
+            for record in sorted(published, key=lambda record: record["t"]):
+                print(json.dumps(_publication(record, names[record["node"]])), file=file)
+        tables["workload"]["log"] = PUBLICATIONS
+
+    resolved = tomllib.loads(loader.build(tables, folder / "scenario.toml").to_toml(CONTACTS, PUBLICATIONS))
+    resolved["run"]["world"] = settings["run"]["world"]
+    return resolved
+
+
+def _outages(host: int, incarnations: Sequence[History], duration: float) -> Iterator[Tables]:
+    """Yield the [[faults]] that start and stop a host."""
+    earliest = 0.0
+    for history in incarnations:
+        ending = "stop" if history.records("node_stopped") else "crash"
+        for action, t in (("start", history.start), (ending, history.end)):
+            if 0 < (at := max(t, earliest)) < duration:
+                yield {"at": at, "host": host, "action": action}
+            earliest = round(at + MIN_DOWNTIME, 6)
+
+
+def _subscriptions(host: int, incarnations: Sequence[History]) -> Iterator[Tables]:
+    """Yield a host's [[workload.subscribe]]. A simulated host has one client, which takes the filters of all."""
+    periods = defaultdict(list)
+    for history in incarnations:
+        for begin, end in history.pairs("subscribed", "unsubscribed", "client", "hash"):
+            periods[begin["filter"]].append((begin["t"], history.end if end is None else end["t"]))
+    for text, spans in periods.items():
+        yield from ({"hosts": [host], "filter": text, "at": at, "until": until} for at, until in union(spans))
+
+
+def _publication(record: Record, host: str) -> dict[str, Any]:
+    """Return a line of workload.log. A scenario has no binary attributes, so those become hexadecimal text."""
+    event = {
+        attribute["name"]: next((value for value in attribute["value"].values() if value is not None), "")
+        for attribute in record["attributes"]
+    }
+    return {"time": record["t"], "host": host, "event": event, "payload": record["bytes"]}

@@ -1,0 +1,49 @@
+"""Observed contacts, from the node's recorder to the links of a walk."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast import topologies
+from roamcast.emulation.field.collect import collect
+from roamcast.emulation.field.contacts import observe
+from roamcast.emulation.field.history import History
+from roamcast.node.config import NodeConfig
+from tests.support import walks
+from tests.support.field_logs import record
+
+
+def history(node: int, *records: tuple[float, str, dict]) -> History:
+    result = History(node, 0.0, 100.0)
+    for t, kind, fields in records:
+        result.add(record(t, node, kind, **fields))
+    return result
+
+
+def heard(node: int, other: int, first: float, last: float) -> History:
+    down = {"other": other, "seconds": 2.25}
+    return history(node, (first, "contact_up", {"other": other}), (last + 2.25, "contact_down", down))
+
+
+def test_contacts_are_found_to_a_beacon_interval_even_if_too_brief_for_the_neighbor_table(tmp_path):
+    spans = [(2.0, 8.0), (14.0, 14.7), (20.0, 25.0)]
+    (tmp_path / "a.contacts").write_text("".join(f"0 1 {up} {down}\n" for up, down in spans))
+    scenario = walks.scenario(tmp_path, text='[run]\nduration = 25\n[mobility]\ntrace = "a.contacts"')
+    path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk").path
+    links = topologies.load(path / "scenario.toml").movement().links
+    assert list(zip(links.up, links.down)) == [pytest.approx(span, abs=0.5) for span in spans]
+
+
+def test_a_one_way_period_counts_for_the_bound_but_not_for_the_replay():
+    contacts = observe([heard(0, 1, 10, 60), heard(1, 0, 11, 30)], NodeConfig(), 100.0)
+    assert contacts.links[1, 0] == [pytest.approx((10, 60), abs=0.2)]
+    assert contacts.links[0, 1] == contacts.two_way[0, 1] == [pytest.approx((10, 30), abs=0.2)]
+
+
+def test_older_logs_give_contacts_from_their_neighbor_tables():
+    older = history(0, (11, "neighbor_up", {"neighbor": 1}), (31.5, "neighbor_down", {"neighbor": 1}))
+    assert observe([older], NodeConfig(), 100.0).two_way == {(0, 1): [pytest.approx((10, 30), abs=0.2)]}
+
+
+def test_the_links_of_roaming_clients_are_unknown():
+    assert observe([heard(0, 1, 10, 60), history(2, (5, "moved_in", {}))], NodeConfig(), 100.0) is None

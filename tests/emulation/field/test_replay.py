@@ -1,0 +1,73 @@
+"""A collected walk in the analysis and back in the simulator."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis import analyse
+from roamcast.analysis.driver import analyse_run
+from roamcast.emulation import runner
+from roamcast.emulation.field.collect import collect
+from roamcast.node.config import NodeConfig
+from tests.support import walks
+from tests.support.field_logs import HASH, WANTED, node_records, record, with_records, write
+
+POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
+
+
+def simulate(scenario, out):
+    return analyse_run(runner.run(scenario, out)).numbers
+
+
+def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_ids(tmp_path):
+    other = {"client": "b", "hash": HASH}
+    first = with_records(
+        node_records(3, 17),
+        record(1, 3, "contact_up", other=17),
+        record(5, 3, "subscribed", filter='kind = "walk"', constraints=WANTED, **other),
+        record(9, 3, "unsubscribed", **other),
+    )
+    second = with_records(node_records(17, 3, until=40)[:-1], record(1, 17, "contact_up", other=3))
+    logs = write(tmp_path / "logs", n3=first, n17=second)
+    assert collect([logs], tmp_path / "walk", NodeConfig(root=17), names={3: "ann"}).replayable
+
+    scenario = topologies.load(tmp_path / "walk" / "scenario.toml")
+    assert (scenario.run.world, scenario.names, scenario.node.root) == ("sim", ["ann", "17"], 1)
+    assert scenario.movement().links.tolist() == [pytest.approx((0, 1, 1, 40), abs=0.2)]
+    assert [(fault.host, fault.action, round(fault.at)) for fault in scenario.faults] == [(1, "crash", 40)]
+    assert [(table.hosts, round(table.until)) for table in scenario.workload.subscribe] == [((0,), 75), ((1,), 40)]
+    assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
+
+
+@pytest.mark.extended
+def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
+    settings = {"faults": POWER_CUT, "node.secret": "emulated"}
+    scenario = walks.scenario(tmp_path, settings)
+    path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk", scenario=scenario).path
+    truth, walk = simulate(scenario, tmp_path / "truth"), analyse_run(path, report=True).numbers
+    assert truth["bound"] < 0.9 and walk["bound"] == pytest.approx(truth["bound"], abs=0.02)
+    assert walk["lost_partitioned"] == pytest.approx(truth["lost_partitioned"], rel=0.1)
+    assert "bound from observed contacts" in (path / "report.html").read_text()
+
+    replay = topologies.load(path / "scenario.toml")
+    assert {row.payload for row in replay.logged_publications()} == {40}
+    replayed = simulate(replay, tmp_path / "replay")
+    assert replayed["expected"] == walk["expected"] and replayed["ratio"] == pytest.approx(walk["ratio"], abs=0.03)
+    comparison = analyse([path, tmp_path / "replay"]).compare()
+    assert list(comparison.comparisons[0].settings) == ["run.world"] and "observed bound" in str(comparison)
+
+    flood = {"node.strategy": "flood", "node.tree": "none"}
+    predicted = simulate(topologies.load(path / "scenario.toml", flood), tmp_path / "predicted")
+    actual = simulate(walks.scenario(tmp_path, settings | flood), tmp_path / "actual")
+    assert predicted["ratio"] == pytest.approx(actual["ratio"], abs=0.03)
+
+
+@pytest.mark.extended
+def test_a_relay_whose_log_is_missing_stays_in_the_bound_and_the_replay(tmp_path):
+    text = "[run]\nduration = 30\n[mobility]\npositions = [[0, 0], [200, 0], [100, 0]]\n[workload]\nkinds = 2"
+    logs = walks.write_logs(walks.scenario(tmp_path, text=text), tmp_path / "logs")
+    (logs / "2.jsonl").unlink()
+    path = collect([logs], tmp_path / "walk", NodeConfig()).path
+    assert analyse_run(path, report=True).numbers["bound"] == 1
+    assert simulate(topologies.load(path / "scenario.toml"), tmp_path / "replay")["ratio"] == 1
