@@ -35,6 +35,7 @@ from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
@@ -131,7 +132,9 @@ class Broker:
         router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         advertiser = self.tree_routing if config.advertisements == "on" else None
         self.clients = LocalClients(endpoint, router, advertiser, self.signatures)
-        self.sessions = Sessions(endpoint, self.neighbors, self.links, router, self.tree, self.signatures)
+        self.sessions = Sessions(
+            endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.signatures
+        )
         self.overhearing = self._create_overhearing(seen)
 
         self._injector: Injector | None = None
@@ -149,7 +152,10 @@ class Broker:
         # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
         may_wait = config.strategy == "subscription" and config.reconcile != "path" and interceptor is None
         return Context(self.endpoint, interceptor or self.links, self.tree, self, table, seen, self.recovery)._replace(
-            neighbors=self.neighbors, has_room=self.links.accepts_control, announcements_may_wait=may_wait
+            neighbors=self.neighbors,
+            has_room=self.links.accepts_control,
+            announcements_may_wait=may_wait,
+            transport=OneHopTransport(self.endpoint, self.neighbors, self.source_router),
         )
 
     def _create_routing(self, ctx: Context) -> Strategy:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from importlib import import_module
 from typing import Any
 
@@ -15,6 +15,18 @@ from roamcast.node.schema.config_types import Keys
 @dataclass(frozen=True, slots=True)
 class NodeConfig(Keys):
     """The `[node]` table of a scenario or node file."""
+
+    tree: str = ""  # empty: the strategy's default
+    parameters: dict[str, Any] = field(default_factory=dict, hash=False)  # of plugins
+
+    def __post_init__(self) -> None:
+        if self.tree == "":
+            object.__setattr__(self, "tree", config.suitable_trees(self.strategy)[0])
+
+    def settings(self) -> dict[str, Any]:
+        """Return all keys, and the parameters of the selected plugins. A parameter hides a key of the same name."""
+        values = asdict(self)
+        return values | config.parameter_values(values)
 
     def errors(self) -> Iterator[Finding]:
         """Yield (key, found, expected) for each invalid value."""
@@ -36,7 +48,7 @@ class NodeConfig(Keys):
         """
         given = () if config.includes_defaults(given) else given
         values, defaults = asdict(self), config.defaults()
-        chosen = {key for key in values if key in given or values[key] != defaults[key]}
+        chosen = {key for key in defaults if key in given or values[key] != defaults[key]}
         for names, without in config.unused_keys(values):
             yield from ((key, f"has no effect without {without}") for key in names if key in chosen)
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them

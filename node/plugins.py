@@ -19,9 +19,12 @@ from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema import encryption
 from roamcast.node.schema.config import keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError
+from roamcast.node.strategy import MeshStrategy, SubscriptionStrategy
 from roamcast.node.types import Address, NodeId
 
 _INTERFACES: dict[str, type] = {"strategy": Strategy, "reconcile": Reconciler}
+_RESERVED = "table", "links", "_seen", "_local", "_delivery", "_env"  # names that a strategy might reuse by accident
+_ABSTRACT = Strategy.publish, TreeStrategy.next_hops, MeshStrategy.on_event
 
 
 def check(config: NodeConfig) -> None:
@@ -37,7 +40,11 @@ def check(config: NodeConfig) -> None:
         if problem := next(_interface_errors(key, plugin), None):
             raise PluginError(f"{plugin.source}: {plugin.name}: {problem}")
     try:
-        Broker(0, 1, replace(config, signatures=False, encryption=False), _NullEnvironment()).start()
+        broker = Broker(0, 1, replace(config, signatures=False, encryption=False), _NullEnvironment())
+        before = {name: getattr(broker.routing, name, None) for name in _RESERVED}
+        broker.start()
+        for name in (name for name in _RESERVED if getattr(broker.routing, name, None) is not before[name]):
+            raise AttributeError(f"self.{name} belongs to the base class, so choose another name")
     except Exception as error:  # a plug-in may raise anything
         names = ", ".join(f"{plugin.source}: {plugin.name}" for plugin in plugins.values())
         raise PluginError(
@@ -47,8 +54,9 @@ def check(config: NodeConfig) -> None:
 
 def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
     cls, interface = plugin.value, _INTERFACES[key]
-    if issubclass(cls, TreeStrategy):
-        interface = TreeStrategy
+    interface = next(
+        (base for base in (MeshStrategy, SubscriptionStrategy, TreeStrategy) if issubclass(cls, base)), interface
+    )
     needs_base = {"tables", "exchangeable"}.intersection(keys()[key].choices[plugin.name].supplies)
     if needs_base and not issubclass(cls, SubscriptionForwarding):
         yield f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionForwarding'
@@ -57,7 +65,7 @@ def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
             continue
         method = getattr(cls, name, None)
         expected = f"expected {name}({_parameters(required)}), as in {interface.__module__}.{interface.__name__}"
-        if not callable(method) or method is TreeStrategy.next_hops:  # abstract
+        if not callable(method) or method in _ABSTRACT:
             yield f"{cls.__name__} does not define {name}; {expected}"
             continue
         try:

@@ -24,7 +24,13 @@ _COMMON_KEYS = ("strategy", "forwarding", "advertisements")
 # These apply only to subscription forwarding. SETTINGS omits trailing defaults.
 _PROTOCOL_KEYS = ("recovery", "reconcile", "optimize", "make_before_break", "location_tables")
 # Hop messages that reveal the sender's tree protocol.
-_TREE_BY_MESSAGE = {wire.Join: "maodv", wire.Rreq: "maodv", wire.AskPlace: "colored", wire.Flood: "none"}
+_TREE_BY_MESSAGE = {
+    wire.Join: "maodv",
+    wire.Rreq: "maodv",
+    wire.AskPlace: "colored",
+    wire.Flood: "none",
+    wire.StrategyEvent: "none",
+}
 
 
 def _shared_settings(config: NodeConfig) -> dict[str, str]:

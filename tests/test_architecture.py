@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from roamcast.node.routing.strategy import Strategy
 from roamcast.node.schema import generate
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
 
@@ -198,6 +199,19 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
                 if item.attr in inside and "reconciler" in ast.unparse(item.value)
             ]
     assert not wrong
+
+
+def test_mesh_strategies_and_the_example_use_only_the_public_interface():
+    bases = [
+        found for path in [*modules("node/strategy"), ROOT / "node/routing/strategy.py"] for found in classes(path)
+    ]
+    internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
+        *map(private_names, bases)
+    )
+    for path in [*modules("node/mesh"), *modules("docs/examples")]:
+        used = {name for _, name in imports(parsed(path)) if name.partition(".")[0] not in sys.stdlib_module_names}
+        assert used <= {"node.strategy"}, path
+        assert not internal & {item.attr for item in ast.walk(parsed(path)) if isinstance(item, ast.Attribute)}, path
 
 
 def test_subcommands_import_libraries_lazily():

@@ -48,7 +48,11 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     workload = _table(tables, "workload")
     strategy = config.keys()["strategy"].choices.get(str(node.get("strategy")))
     if strategy and "flood_beacons" in strategy.keys:
-        node.setdefault("flood_beacons", False)  # the world records the radio links
+        node.setdefault("flood_beacons", bool(workload.get("roam")))  # the world records the radio links
+    if strategy:
+        node.setdefault("tree", config.suitable_trees(strategy.name)[0])
+    for name, parameter in config.declared_parameters(node).items():
+        _table(node, "parameters").setdefault(name, parameter.default)
     workload.setdefault("kinds", 0 if _is_explicit(workload) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
     for table, key in ((workload, "log"), (radio.get("obstacles"), "file"), (tables.get("mininet"), "topology")):

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.mobility.models import MODELS
+from roamcast.node.schema import config
 from roamcast.topologies.errors import ScenarioError
 from roamcast.topologies.keys import (
     Tables,
@@ -41,13 +42,17 @@ def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tabl
     """Return a deep copy of `base`, updated from `overlay`. Tables are merged and lists are replaced.
 
     At the top level, unless `inner` is set, a [mobility] or [radio] with another model inherits only the keys that both
-    models have, and hosts.names and hosts.count replace each other.
+    models have, and hosts.names and hosts.count replace each other. A new node.strategy inherits node.tree
+    only if the two work together.
     """
     merged = copy.deepcopy(base)
     for key, value in overlay.items():
         if isinstance(value, Mapping) and isinstance(merged.get(key), dict):
             if not inner and _changes_model(key, merged[key], value):
                 merged[key] = {name: merged[key][name] for name in _shared_keys(key, value) if name in merged[key]}
+            if not inner and key == "node" and "strategy" in value:
+                if merged[key].get("tree") not in config.suitable_trees(value["strategy"]):
+                    merged[key].pop("tree", None)
             exclusive = () if inner else EXCLUSIVE_KEYS.get(key, ())
             for name in exclusive if any(name in value for name in exclusive) else ():
                 merged[key].pop(name, None)

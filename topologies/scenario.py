@@ -188,6 +188,8 @@ class Scenario(Section):
             tables["mobility"]["parameters"] = self.mobility.parameters
         tables["node"]["secret"] = secret.redacted(self.node.secret)
         tables["parts"] = {part.name: part.sha256 for part in config.selected_plugins(tables["node"]).values()}
+        if not self.node.parameters:
+            del tables["node"]["parameters"]
         for optional in ("parts", "groups"):
             if not tables[optional]:
                 del tables[optional]

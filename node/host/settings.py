@@ -37,7 +37,14 @@ TOP_LEVEL_KEYS: dict[str, type] = {"id": int, "port": int, "disk": int, **dict.f
 TOP_LEVEL_KEYS |= dict.fromkeys(PAIRS, list)
 RADIO_KEYS = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
 RATES = ("base_rate", "data_rate")  # of a scenario's [radio]
-_TYPE_NAMES = {str: "a text", bool: "true or false", int: "a whole number", float: "a number", list: "a list of texts"}
+_TYPE_NAMES = {
+    str: "a text",
+    bool: "true or false",
+    int: "a whole number",
+    float: "a number",
+    list: "a list of texts",
+    dict: "a table",
+}
 
 
 class SettingsError(Exception):
@@ -239,7 +246,7 @@ def _network(path: Path, table: Mapping[str, Any]) -> wifi_setup.Network:
 
 def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> NodeConfig:
     """Build a NodeConfig from a [node] table. Omitted keys keep their defaults."""
-    types = {name: key.python for name, key in known_keys().items()}
+    types = {name: key.python for name, key in known_keys().items()} | {"parameters": dict}
     values = dict(table)
     if isinstance(values.get("seeds"), list):
         values["seeds"] = seeds.join(values["seeds"])

@@ -35,23 +35,34 @@ class SourceRouter:
 
     def send(self, route: Route, message: wire.Message) -> None:
         """Send a message along `route`, which starts with this node. The message may be lost."""
-        try:
-            fragments = [wire.Routed(route, fragment) for fragment in self._fragmenter.split(message)]
-        except wire.TooLong:
-            self._endpoint.dropped("oversize")
-            return
+        fragments = self._split(route, message)
         if len(fragments) == 1:
             self._forward(1, fragments[0])
-        elif (
-            len(fragments) + sum(len(remaining) for queue in self._waiting.values() for remaining in queue)
-            > MAX_QUEUED_FRAGMENTS
-        ):
+        elif fragments:
+            self._enqueue(fragments)
+
+    def send_paced(self, route: Route, message: wire.Message) -> bool:
+        """Like `send`, but a short message also waits for its turn. Return whether the message was queued."""
+        fragments = self._split(route, message)
+        return bool(fragments) and self._enqueue(fragments)
+
+    def _split(self, route: Route, message: wire.Message) -> list[wire.Routed]:
+        try:
+            return [wire.Routed(route, fragment) for fragment in self._fragmenter.split(message)]
+        except wire.TooLong:
+            self._endpoint.dropped("oversize")
+            return []
+
+    def _enqueue(self, fragments: list[wire.Routed]) -> bool:
+        queued = sum(len(remaining) for queue in self._waiting.values() for remaining in queue)
+        if len(fragments) + queued > MAX_QUEUED_FRAGMENTS:
             self._endpoint.limiter.limit_reached("source_route_queue", MAX_QUEUED_FRAGMENTS)
             self._endpoint.dropped("not_relayed")
-        else:
-            if not self._waiting:
-                self._endpoint.env.call_later(0.0, self._send_fragments)
-            self._waiting.setdefault(route[1], deque()).append(deque(fragments))
+            return False
+        if not self._waiting:
+            self._endpoint.env.call_later(0.0, self._send_fragments)
+        self._waiting.setdefault(fragments[0].route[1], deque()).append(deque(fragments))
+        return True
 
     def _send_fragments(self) -> None:
         for neighbor, queue in list(self._waiting.items()):

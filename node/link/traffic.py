@@ -13,7 +13,17 @@ from roamcast.node.util.timers import DriftFreeSchedule
 
 Counters = dict[type[wire.Message], list[int]]  # type -> [messages, bytes], and filters for those of _FILTERS
 
-_ENVELOPES = (wire.Data, wire.Once, wire.Relay, wire.Routed, wire.Owned, wire.ForTable, wire.Gray, wire.InColor)
+_ENVELOPES = (
+    wire.Data,
+    wire.Once,
+    wire.Relay,
+    wire.Routed,
+    wire.Owned,
+    wire.ForTable,
+    wire.Gray,
+    wire.InColor,
+    wire.StopFlood,
+)
 # The fields that hold filters or their hashes. The papers weigh a message by its number of filters.
 _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
     **dict.fromkeys((wire.Sub, wire.Unsub, wire.SubFlush, wire.Snapshot, wire.InformedActivate), ("filters",)),

@@ -23,7 +23,7 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.interfaces import LinkHandlers, Radio, SessionRouter
+from roamcast.node.interfaces import HopHandlers, LinkHandlers, Radio, RoutedHandlers, SessionRouter
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.overlay import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
@@ -123,10 +123,12 @@ class Handoffs:
         self._seen_stops: SeenSet[wire.Stop] = SeenSet(MAX_SEEN_STOPS)
         # Drawn on first use, so that a network without devices consumes no random numbers here.
         self._request_id: int | None = None
+        self.hop_handlers: HopHandlers = {}
+        self.routed_handlers: RoutedHandlers = {}
         self.link_handlers: LinkHandlers = {
-            wire.Stop: self._on_stop,
-            wire.Handed: self._on_handed,
-            wire.Fetch: self._on_fetch,
+            wire.Stop: lambda link, message: self._on_stop(link.other_end(self._local), message),
+            wire.Handed: lambda link, message: self._on_handed(link.other_end(self._local), message),
+            wire.Fetch: lambda link, message: self._on_fetch(link.other_end(self._local), message),
         }
 
     # ---- the new broker
@@ -167,7 +169,7 @@ class Handoffs:
         message = handoff.stop._replace(request=self._request_id, route=(self._local,))
         if not paths:
             handoff.flooded = True
-            self._routing.after_announcements(lambda: self._channels.send(self._routing.synchronized_links(), message))
+            self._flood(message, None)
         for path in paths:
             self._forward_stop(message._replace(tree_path=path), 0)
 
@@ -206,11 +208,11 @@ class Handoffs:
     def _is_waiting(self, handoff: Handoff) -> bool:
         return self._active.get(handoff.session.device) is handoff and not handoff.session.is_served
 
-    def _on_handed(self, link: LinkId, message: wire.Handed) -> None:
+    def _on_handed(self, previous_hop: NodeId, message: wire.Handed) -> None:
         if any(unwrap_event(event, 0.0) is None for event in message.events):  # may be nested too deeply to relay
             self._endpoint.dropped("misplaced")
             return
-        if not self._route(link, message):
+        if not self._route(previous_hop, message):
             return
         handoff = self._active.get(message.device)
         if handoff is None or message.request not in handoff.requests:
@@ -303,10 +305,10 @@ class Handoffs:
         )
 
     # ---- relaying STOP
-    def _on_stop(self, link: LinkId, message: wire.Stop) -> None:
+    def _on_stop(self, previous_hop: NodeId, message: wire.Stop) -> None:
         route, path = message.route, message.tree_path
         traveled = (*route, self._local)
-        valid = is_valid_route_record(route, self._local, link.other_end(self._local)) and len(traveled) <= MAX_ROUTE
+        valid = is_valid_route_record(route, self._local, previous_hop) and len(traveled) <= MAX_ROUTE
         if not valid or path and path[: len(traveled)] != traveled:
             self._endpoint.dropped("bad_route")
             return
@@ -324,9 +326,16 @@ class Handoffs:
                 self._send_status(message, "astray")
             return
         if len(traveled) < MAX_ROUTE:
-            onward = [other for other in self._routing.synchronized_links() if other != link]
-            self._relay(onward, message._replace(route=traveled))
+            self._flood(message._replace(route=traveled), previous_hop)
         self._apply_stop(message)
+
+    def _flood(self, message: wire.Stop, previous_hop: NodeId | None) -> None:
+        """Pass STOP to all other neighbors. `previous_hop` is None at the new broker."""
+        links = self._routing.synchronized_links
+        if previous_hop is None:
+            self._routing.after_announcements(lambda: self._channels.send(links(), message))
+        else:
+            self._relay([link for link in links() if link.other_end(self._local) != previous_hop], message)
 
     # ---- the previous broker
     def _apply_stop(self, message: wire.Stop) -> None:
@@ -397,8 +406,8 @@ class Handoffs:
         route = self._local, *reversed(message.route)
         self._forward(wire.Handed(message.device, message.request, status, 0, True, (), route), 0)
 
-    def _on_fetch(self, link: LinkId, message: wire.Fetch) -> None:
-        if not self._route(link, message):
+    def _on_fetch(self, previous_hop: NodeId, message: wire.Fetch) -> None:
+        if not self._route(previous_hop, message):
             return
         stopped, new = self._stopped.get(message.device), message.route[0]
         if stopped is None or stopped.attach_sequence != message.attach_sequence:
@@ -433,10 +442,10 @@ class Handoffs:
         record_dropped(self._env, device, stopped.events, reason)
 
     # ---- source routing over tree links
-    def _route(self, link: LinkId, message: wire.Handed | wire.Fetch) -> bool:
+    def _route(self, previous_hop: NodeId, message: wire.Handed | wire.Fetch) -> bool:
         """Return True if this broker is the destination. Otherwise forward or drop the message."""
         route = message.route
-        index = route_index(route, self._local, link.other_end(self._local))
+        index = route_index(route, self._local, previous_hop)
         if not index:
             self._endpoint.dropped("bad_route")
             return False

@@ -8,13 +8,22 @@ from __future__ import annotations
 from roamcast.node import capacity, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import FilterObserver, HopHandlers, LinkHandlers, Neighborhood, Radio, SessionRouter
+from roamcast.node.interfaces import (
+    FilterObserver,
+    HopHandlers,
+    LinkHandlers,
+    Neighborhood,
+    Radio,
+    SessionRouter,
+    SourceRouting,
+)
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.neighbor import MAX_KEEPALIVE_INTERVALS
 from roamcast.node.overlay import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.handoff import Handoffs, last_serial
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS, DigestCheck, state_digest
+from roamcast.node.roaming.mesh_handoff import MeshHandoffs
 from roamcast.node.roaming.session import Phase, Session
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 
@@ -32,6 +41,7 @@ class Sessions:
         channels: ChannelManager,
         routing: SessionRouter,
         tree: Tree,
+        router: SourceRouting,
         verifier: Signatures | None = None,
     ) -> None:
         self._endpoint = endpoint
@@ -48,8 +58,10 @@ class Sessions:
         self.hops: dict[str, Session] = {}
         self._sweep_scheduled = False
         self._watcher: FilterObserver = lambda *_: None
-        self.handoffs = Handoffs(endpoint, channels, routing, tree, self, verifier)
+        args = endpoint, channels, routing, tree, self, verifier
+        self.handoffs = MeshHandoffs(neighbors, router, *args) if self._config.tree == "none" else Handoffs(*args)
         self.hop_handlers: HopHandlers = {
+            **self.handoffs.hop_handlers,
             wire.Attach: self._on_attach,
             wire.Alive: self._on_alive,
             wire.MoveOut: self._on_move_out,
@@ -61,6 +73,7 @@ class Sessions:
             wire.Publish: self._on_publish,
         }
         self.link_handlers = self.handoffs.link_handlers
+        self.routed_handlers = self.handoffs.routed_handlers
 
     def stop(self) -> None:
         """Reset the attached devices, and record their buffered events as dropped."""

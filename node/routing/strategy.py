@@ -21,6 +21,7 @@ from roamcast.node.interfaces import (
     Recovery,
     TreeView,
 )
+from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
@@ -46,6 +47,7 @@ class Context(NamedTuple):
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
     # triggers the wildcard at once.
     announcements_may_wait: bool = False
+    transport: OneHopTransport | None = None  # in a world with a radio
 
 
 class Strategy:

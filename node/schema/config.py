@@ -27,6 +27,7 @@ class Choice(NamedTuple):
     excludes: tuple[str, ...] = ()
     keys: tuple[str, ...] = ()
     plugin: Plugin | None = None  # its value is the class
+    parameters: Mapping[str, Key] = {}  # a plugin's own keys, in the table `parameters`
 
 
 class Key(NamedTuple):
@@ -52,6 +53,7 @@ class Key(NamedTuple):
 
 
 _PYTHON_TYPES: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": str, "choice": str}
+_TYPE_NAMES = {"int": "a whole number", "float": "a number", "bool": "true or false", "text": "a text"}
 _LISTS = ("supplies", "needs", "excludes", "keys")  # fields of a choice
 PLUGIN_KEYS = ("strategy", "reconcile")  # keys to which plugins can add choices
 FLOODING_STRATEGIES = ("flood", "counter_flood", "probabilistic_flood", "mpr_flood")
@@ -110,10 +112,76 @@ def _plugin_choice(plugin: Plugin, where: str, name: object, table: object) -> C
             advice = "see docs/reference/node-settings.md" if field == "keys" else f"known are {', '.join(known)}"
             raise PluginError(f"{where} {field}: found {unknown[0]!r}, which is unknown; {advice}")
     try:
-        choice = _choice(where, name, {key: value for key, value in table.items() if key != "part"})
+        choice = _choice(where, name, {key: value for key, value in table.items() if key not in ("part", "parameters")})
+        parameters = _parameters(f"{where} parameters", table.get("parameters", {}))
     except SchemaError as error:
         raise PluginError(f"{error}; docs/how-to/plugins.md has an example") from None
-    return choice._replace(plugin=plugin._replace(name=name, value=cls))
+    if hasattr(cls, "uses_tree") and {"links", "colors"}.isdisjoint(choice.needs + choice.excludes):
+        if cls.uses_tree:
+            choice = choice._replace(needs=(*choice.needs, "links"))
+        else:
+            choice = choice._replace(excludes=(*choice.excludes, "links"))
+    return choice._replace(plugin=plugin._replace(name=name, value=cls), parameters=parameters)
+
+
+def _parameters(where: str, tables: object) -> dict[str, Key]:
+    """Parse the declarations of a plugin's parameters. Raises SchemaError."""
+    if not isinstance(tables, dict) or not all(isinstance(table, dict) for table in tables.values()):
+        raise SchemaError(f'{where}: found {repr(tables)[:64]}; give {{NAME: {{"default": VALUE, ...}}}}')
+    found = {}
+    for name, table in tables.items():
+        check_keys(f"{where}.{name}", table, required="default", optional="doc unit range choices")
+        default, bounds = table["default"], table.get("range")
+        kind = next((kind for kind, python in _PYTHON_TYPES.items() if type(default) is python), None)
+        if kind is None:
+            raise SchemaError(f"{where}.{name} default: found {default!r}; give a number, a text, True or False")
+        is_pair = isinstance(bounds, list | tuple) and len(bounds) == 2
+        if bounds is not None and not (is_pair and {type(item) for item in (default, *bounds)} <= {int, float}):
+            raise SchemaError(f"{where}.{name} range: found {bounds!r}; give [minimum, maximum], only for a number")
+        choices = {choice: Choice(choice, "") for choice in table.get("choices", ())}
+        found[name] = Key(f"parameters.{name}", kind, default, table.get("doc", ""), range=bounds, choices=choices)
+        for _, value, expected in _check_value(found[name], default):
+            raise SchemaError(f"{where}.{name} default: found {value}; give {expected}")
+    return found
+
+
+def declared_parameters(values: Mapping[str, Any]) -> dict[str, Key]:
+    """Return the parameters of the plugins that a [node] table selects. The table may be incomplete or invalid."""
+    chosen = (keys()[name].choices.get(str(values.get(name))) for name in PLUGIN_KEYS)
+    return {name: key for choice in chosen if choice for name, key in choice.parameters.items()}
+
+
+def parameter_values(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the values of the selected plugins' parameters, with their defaults."""
+    given = values.get("parameters", {})
+    return {name: given.get(name, key.default) for name, key in declared_parameters(values).items()}
+
+
+def _parameter_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
+    """Accept the parameters of unselected plugins too, so that a study can compare strategies on one base."""
+    choices = (choice for name in PLUGIN_KEYS for choice in keys()[name].choices.values())
+    known = {name: key for choice in choices for name, key in choice.parameters.items()} | declared_parameters(values)
+    for name, value in values.get("parameters", {}).items():
+        if (key := known.get(name)) is None:
+            other = f"node.{name}, without parameters" if name in keys() else _or(known) if known else None
+            yield f"parameters.{name}", "an unknown parameter", other or f"one of {PLUGIN_HINT}"
+        elif type(value) is not key.python and (type(value), key.python) != (int, float):
+            yield key.name, _shown(value), _TYPE_NAMES[key.kind]
+        else:
+            yield from _check_value(key, value)
+
+
+def suitable_trees(strategy: object) -> list[str]:
+    """Return the choices of `tree` that work with a strategy, its default first. An unknown strategy suits all."""
+    trees, choice = keys()["tree"].choices, keys()["strategy"].choices.get(str(strategy))
+    if choice is None:
+        return list(trees)
+
+    def suits(tree: Choice) -> bool:
+        chosen = {"tree": tree, "strategy": choice}
+        return not any(owner in chosen for name in chosen for _, owner in _unmet(name, chosen[name], chosen))
+
+    return [name for name, tree in trees.items() if suits(tree)] or list(trees)
 
 
 def selected_plugins(values: Mapping[str, Any]) -> dict[str, Plugin]:
@@ -190,6 +258,7 @@ def value_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
         seeds.parse(values["seeds"], default_port=0)
     except ValueError as error:
         yield "seeds", str(error), seeds.EXPECTED
+    yield from _parameter_errors(values)
     if values["advertisements"] == "on" and values["replay_window"] < MIN_BACKFILL:
         found = f'{values["replay_window"]:g} with node.advertisements = "on"'
         yield "replay_window", found, f"at least {MIN_BACKFILL:g}, because a new publisher's first events need backfill"

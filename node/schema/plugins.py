@@ -11,6 +11,7 @@ import hashlib
 import importlib.util
 import os
 import site
+import sys
 import sysconfig
 from collections.abc import Iterator
 from functools import cache, lru_cache
@@ -103,6 +104,7 @@ def _load_file(file: Path, variable: str, attribute: str) -> Plugin:
     if spec is None or spec.loader is None:
         raise PluginError(f"{variable}: {file}: not a Python file; give one whose name ends in .py")
     module: ModuleType = importlib.util.module_from_spec(spec)
+    sys.modules[spec.name] = module  # dataclasses and type hints look their module up
     try:
         spec.loader.exec_module(module)
     except Exception as error:

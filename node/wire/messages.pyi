@@ -79,6 +79,8 @@ __all__ = [
     "Broken",
     "PathRefused",
     "Addressed",
+    "StrategyControl",
+    "StrategyEvent",
     "Flood",
     "TaggedEvent",
     "PushGossip",
@@ -106,6 +108,7 @@ __all__ = [
     "HandOut",
     "Publish",
     "Stop",
+    "StopFlood",
     "Handed",
     "Fetch",
     "CostBroadcast",
@@ -678,6 +681,21 @@ class _Addressed(NamedTuple):
 class Addressed(_Addressed, Message):
     """Ends a datagram that is sent both as a unicast and as a broadcast, which reaches further. Other nodes ignore its messages."""
 
+class _StrategyControl(NamedTuple):
+    kind: str  # the name of the message's class
+    data: bytes  # its fields, as a CBOR array
+
+class StrategyControl(_StrategyControl, Message):
+    """A message that a strategy defines for itself, in structure-less and semi-probabilistic routing and in plug-ins."""
+
+class _StrategyEvent(NamedTuple):
+    header: bytes  # the strategy's own fields, as a CBOR array; empty if it has none
+    age: int  # ms: approximate time since publication
+    event: Message  # EVENT
+
+class StrategyEvent(_StrategyEvent, Message):
+    """An event that such a strategy passes to one or all radio neighbors."""
+
 class _Flood(NamedTuple):
     event: Message  # EVENT
 
@@ -881,6 +899,12 @@ class _Stop(NamedTuple):
 
 class Stop(_Stop, Message):
     """A device has moved in. Follows the device's subscriptions along the tree to a previous broker, or through the whole tree. Previous brokers drop the device's subscriptions and hand over its events."""
+
+class _StopFlood(NamedTuple):
+    message: Message  # STOP
+
+class StopFlood(_StopFlood, Message):
+    """A STOP that every broker rebroadcasts once, in a network without a tree."""
 
 class _Handed(NamedTuple):
     device: NodeId  # the device

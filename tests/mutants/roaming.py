@@ -43,7 +43,7 @@ MUTANTS = listed(
             ("STOP has no backoff", "min(2 * handoff.retry_delay, MAX_RETRY_DELAY)", "handoff.retry_delay"),
             ("a handoff has no timeout", "self._finish(handoff, bool(handoff.pending))", "pass"),
             ("a returning device loses its buffer", "return stopped.events\n", "return []\n"),
-            ("STOP returns to its sender", " if other != link]", "]"),
+            ("STOP returns to its sender", " if link.other_end(self._local) != previous_hop]", "]"),
             ("STOP has no rate limit", 'self._endpoint.limiter.allow("handoff_requests", route[-1])', "True"),
             ("STOP is always flooded", "[] if handoff.requests else self._tree_paths(session)", "[]"),
             ("a repeated STOP is not flooded", "[] if handoff.requests else ", ""),

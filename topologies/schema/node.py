@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
     class Node(Section, Keys):
         """The table [node]."""
+
+        parameters: dict[str, Any]
 else:
     Node = create_model(
         "Node",
@@ -34,4 +36,5 @@ else:
         __module__=__name__,
         __doc__="The table [node].",
         **{key.name: _field(key) for key in config.keys().values()},
+        parameters=(dict[str, Any], Field({}, description="the parameters that plug-ins declare")),
     )

@@ -66,7 +66,11 @@ def floods(node: Mapping[str, Any]) -> bool:
 def corruptible_state(node: Mapping[str, Any]) -> list[str]:
     """Return the kinds of state that brokers have with a complete node configuration."""
     timed = node["strategy"] in ("leased", "wrapped", "colored")
-    return ["clients", *(() if floods(node) else ("tables", "messages")), *(("flags", "clocks") if timed else ())]
+    return [
+        "clients",
+        *(() if floods(node) or node["tree"] == "none" else ("tables", "messages")),
+        *(("flags", "clocks") if timed else ()),
+    ]
 
 
 def why_unmeasurable(node: Mapping[str, Any]) -> str | None:

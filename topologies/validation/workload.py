@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from roamcast.node.schema.config import keys
 from roamcast.topologies import publications
 from roamcast.topologies.errors import Finding
 from roamcast.topologies.scenario import Scenario
@@ -95,15 +96,16 @@ def _check_roaming(scenario: Scenario) -> Iterator[Finding]:
     if roam and scenario.node.advertisements == "on":
         found = 'hosts that roam with node.advertisements = "on"'
         yield "workload.roam", found, 'use node.advertisements = "off", because a handoff does not carry advertisements'
-    if roam and scenario.node.tree == "none":
-        yield (
-            "workload.roam",
-            'hosts that roam with node.tree = "none"',
-            'use node.tree = "maodv", because a handoff goes through the tree',
-        )
     if roam and scenario.node.tree == "fixed":
         found = 'hosts that roam with node.tree = "fixed"'
         yield "workload.roam", found, 'use node.tree = "maodv", because devices find brokers by their broadcasts'
+    if (
+        roam
+        and not scenario.node.flood_beacons
+        and "flood_beacons" in keys()["strategy"].choices[scenario.node.strategy].keys
+    ):
+        found = "hosts that roam with node.flood_beacons = false"
+        yield "workload.roam", found, "set it to true, because clients find their brokers by beacons"
     if roam and scenario.node.tree == "colored":
         found = 'hosts that roam with node.tree = "colored"'
         yield "workload.roam", found, 'use node.tree = "maodv", because a handoff needs one tree, not three'

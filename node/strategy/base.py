@@ -1,0 +1,156 @@
+"""The services that every plug-in strategy has: parameters, timers, random numbers, neighbors and messages."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from random import Random
+from types import SimpleNamespace
+from typing import Any, ClassVar
+
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.interfaces import RoutedHandlers
+from roamcast.node.routing.strategy import Context, Strategy
+from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.strategy import codec
+from roamcast.node.types import NodeId, Peer
+from roamcast.node.util.timers import PeriodicTimer
+
+MAX_NAME_BYTES = 32  # as in schema/messages.toml
+
+
+class BaseStrategy(Strategy):
+    """The common base of `MeshStrategy` and `SubscriptionStrategy`.
+
+    The node calls the `on_` methods, one at a time. They do nothing by default, and must not block.
+
+    Attributes:
+        messages: The NamedTuple classes of the strategy's own messages. Set this in the class body.
+        node: This node's id.
+        epoch: A number that changes when this node restarts.
+        parameters: The plug-in's own parameters and the keys of `[node]`, as attributes.
+        random: A `random.Random`, seeded from the run's seed and this node.
+    """
+
+    messages: ClassVar[Sequence[type]] = ()
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        assert ctx.neighbors is not None and ctx.transport is not None, "these strategies need a radio"
+        self.node, self.epoch = ctx.endpoint.local
+        self.parameters = SimpleNamespace(**ctx.endpoint.config.settings())
+        self.random = Random(self._env.random.getrandbits(64))
+        # Mangled names, so that the attributes of plug-ins cannot collide with them.
+        self.__neighbors, self.__transport = ctx.neighbors, ctx.transport
+        for cls in self.messages:
+            codec.check(cls)
+            if len(cls.__name__.encode()) > MAX_NAME_BYTES:
+                raise TypeError(f"the name of the message {cls.__name__} is longer than {MAX_NAME_BYTES} bytes")
+        self.__classes = {cls.__name__: cls for cls in self.messages}
+        self.routed_handlers: RoutedHandlers = {}
+        self._register_handler(wire.StrategyControl, self.__received)
+
+    # ---- callbacks
+    def on_start(self) -> None:
+        """Called first, and once. Create the strategy's state and timers here."""
+
+    def on_neighbor_up(self, neighbor: int) -> None:
+        """Called when a two-way radio link has come up. The neighbor may notice the link a beacon later."""
+
+    def on_neighbor_down(self, neighbor: int) -> None:
+        """Called when a neighbor has fallen silent, no longer hears this node, or has restarted."""
+
+    def on_beacon(self) -> Iterable[Any]:
+        """Return or yield messages to broadcast with the beacon that is about to be sent, every `hello_interval`."""
+        return ()
+
+    def on_message(self, sender: int, message: Any) -> None:
+        """Called for each received instance of `messages`. The sender is in range, but may not be a neighbor yet."""
+
+    # ---- services
+    def now(self) -> float:
+        """Return this node's time (s). The clocks of different nodes are not synchronized."""
+        return self._env.now()
+
+    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
+        """Run `action` once after `delay` seconds, unless the returned timer's `cancel()` is called first."""
+        return self._env.call_later(max(delay, 0.0), action)
+
+    def call_every(self, period: float, action: Callable[[], None]) -> None:
+        """Run `action` every `period` seconds, starting at a random phase. Raises ValueError unless `period` > 0."""
+        if period <= 0:
+            raise ValueError(f"found a period of {period}, expected a positive one")
+        PeriodicTimer(self._env, period, action).set(self.random.random())
+
+    @property
+    def neighbors(self) -> list[int]:
+        """The ids of the two-way radio neighbors, sorted."""
+        return sorted(self.__neighbors.two_way)
+
+    def last_heard(self, node: int) -> float:
+        """Return when a node was last heard (s), or minus infinity. A node is forgotten after ten silent minutes."""
+        return self.__neighbors.heard_at(node)
+
+    def broadcast(self, message: Any) -> None:
+        """Send a message once to all nodes in range. Raises ValueError if it does not match its declaration."""
+        if envelope := self.__wrap(message):
+            self.__transport.broadcast(envelope)
+
+    def send(self, neighbor: int, message: Any, retransmit: bool = True) -> None:
+        """Send a message to a neighbor. Raises ValueError if it does not match its declaration.
+
+        With `retransmit`, the message waits in a queue and is tried five times or more until it is acknowledged.
+        Otherwise it leaves at once, and only the radio retries it. Either way, it can be lost.
+        """
+        if envelope := self.__wrap(message):
+            self.__transport.unicast(neighbor, envelope, retransmit)
+
+    # ---- the broker's side
+    def start(self) -> None:
+        super().start()
+        self.on_start()
+
+    def neighbor_up(self, peer: Peer) -> None:
+        self.on_neighbor_up(peer.node)
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        self.on_neighbor_down(peer.node)
+
+    def beacon_messages(self) -> tuple[wire.Message, ...]:
+        fitting = []
+        for envelope in filter(None, map(self.__wrap, self.on_beacon() or ())):
+            if wire.fits(envelope):
+                fitting.append(envelope)
+            else:
+                self.__transport.broadcast(envelope)
+        return tuple(fitting)
+
+    def _register_handler(self, kind: type[wire.Message], handler: Callable[[NodeId, Any], None]) -> None:
+        self.hop_handlers[kind] = lambda sender, message: handler(sender.node, message)
+        self.routed_handlers[kind] = lambda route, message: handler(route[-2], message)
+
+    def __wrap(self, message: Any) -> wire.StrategyControl | None:
+        name = type(message).__name__
+        if name not in self.__classes:
+            raise ValueError(f"{name} is not in {type(self).__name__}.messages")
+        try:
+            return wire.StrategyControl(name, codec.encode(message))
+        except wire.TooLong as error:  # not raised, because neighbors can inflate the state that a message reports
+            self._endpoint.limiter.limit_reached("strategy_message_bytes", codec.MAX_BYTES, str(error))
+            return None
+
+    def __received(self, sender: NodeId, envelope: wire.StrategyControl) -> None:
+        if (cls := self.__classes.get(envelope.kind)) is None:
+            self._endpoint.dropped("misplaced")
+        elif (message := codec.decode(cls, envelope.data)) is None:
+            self._endpoint.dropped("field")
+        else:
+            self.on_message(sender, message)
+
+
+class SubscriptionStrategy(BaseStrategy, SubscriptionForwarding):
+    """The default strategy, subscription forwarding over the tree, as a base for variants.
+
+    Override `next_hops(event, in_link)`, which returns the lists of tree links and local clients that get an event.
+    The event has `source`, `attributes`, `payload` and `hop_count`. `link.other_end(self.node)` is a link's neighbor.
+    """

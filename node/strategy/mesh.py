@@ -1,0 +1,133 @@
+"""The base of the strategies that forward events between radio neighbors, without an overlay."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, ClassVar
+
+from roamcast.node import wire
+from roamcast.node.filters import Filter
+from roamcast.node.routing.strategy import MAX_HOPS, Context
+from roamcast.node.strategy import codec
+from roamcast.node.strategy.base import BaseStrategy
+from roamcast.node.strategy.event import Event
+from roamcast.node.strategy.subscribers import WILDCARD, Subscribers
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import SeenSet
+from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, id_of, untagged, version_of
+
+LATE_AFTER = 1.0  # s; an older event goes only to the clients that were subscribed at its publication
+RECENT_EVENTS = 4096  # remembered individually, or forged events could evict each other's windows and circulate
+MAX_SUBSCRIPTION_BYTES = 8192
+
+
+class MeshStrategy(BaseStrategy):
+    """A strategy without a tree, which decides only where events go next.
+
+    The node verifies signatures, detects duplicates and delivers to its clients. So no strategy can deliver an event
+    twice, or to a client that has not subscribed.
+
+    Attributes:
+        header: The NamedTuple class of the data that travels with each event, if any. Set this in the class body.
+        subscribers: A `Subscribers` table, empty until the strategy fills it.
+    """
+
+    header: ClassVar[type | None] = None
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        assert ctx.transport is not None
+        if self.header is not None:
+            codec.check(self.header)
+        self.subscribers = Subscribers(ctx.endpoint.limiter)
+        self.__transport = ctx.transport
+        self.__recent: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
+        self.__change_pending = False
+        self._register_handler(wire.StrategyEvent, self.__received)
+
+    # ---- callbacks
+    def on_event(self, event: Event, sender: int | None, header: Any) -> None:
+        """Called once for each new event. For a local publication, `sender` and `header` are None. Required."""
+        raise NotImplementedError
+
+    def on_duplicate(self, event: Event, sender: int, header: Any) -> None:
+        """Called for each further copy of an event."""
+
+    def on_subscriptions_changed(self) -> None:
+        """Called after local or roaming clients have subscribed or unsubscribed."""
+
+    # ---- services
+    @property
+    def subscriptions(self) -> tuple[Filter, ...]:
+        """The distinct filters of this node's clients. Beyond 8 kB, one filter that matches everything."""
+        if self.table.quota.encoded_bytes > MAX_SUBSCRIPTION_BYTES:
+            self._endpoint.limiter.limit_reached("subscription_bytes", MAX_SUBSCRIPTION_BYTES)
+            return WILDCARD
+        return tuple(self.table.distinct())
+
+    def has_seen(self, event_id: tuple[int, int, int]) -> bool:
+        """Return whether this node has received or published the event."""
+        return self._seen.contains(*event_id)
+
+    def broadcast_event(self, event: Event, header: Any = None) -> None:
+        """Send an event once to all nodes in range. Raises ValueError unless `header` has the declared class."""
+        if (envelope := self.__wrap(event, header)) and self.__transport.broadcast(envelope):
+            self._env.record("event_sent", event=str(event.id), recipient=None)
+
+    def send_event(self, neighbor: int, event: Event, header: Any = None, retransmit: bool = True) -> None:
+        """Send an event to a neighbor, like `send`. Raises ValueError unless `header` has the declared class."""
+        if (envelope := self.__wrap(event, header)) and self.__transport.unicast(neighbor, envelope, retransmit):
+            self._env.record("event_sent", event=str(event.id), recipient=neighbor)
+
+    # ---- the broker's side
+    def publish(self, event: AnyEvent) -> None:
+        if self._accept_publication(event):
+            self._deliver_locally(event)
+            if event.source != self.node:
+                self._env.record("event_received", event=str(id_of(event)), sender=event.source)
+            self.on_event(Event(untagged(event), self.now()), None, None)
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        super().refresh(subscriptions)
+        self.__schedule_change()
+
+    def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
+        super().unsubscribe_all(client, keys)
+        self.__schedule_change()
+
+    def __schedule_change(self) -> None:
+        if not self.__change_pending:
+            self.__change_pending = True
+            self.call_later(0.0, self.__report_change)
+
+    def __report_change(self) -> None:
+        self.__change_pending = False
+        self.on_subscriptions_changed()
+
+    def __wrap(self, event: Event, header: Any) -> wire.StrategyEvent | None:
+        if type(header) is not (self.header or type(None)):
+            raise ValueError(f"found the header {header!r}, but {type(self).__name__}.header is {self.header}")
+        if event.hop_count >= self._hop_limit:
+            self._endpoint.dropped("not_repeated")
+            return None
+        try:
+            data = b"" if header is None else codec.encode(header)
+        except wire.TooLong as error:
+            self._endpoint.limiter.limit_reached("strategy_message_bytes", codec.MAX_BYTES, str(error))
+            return None
+        onward = event.message._replace(hop_count=min(event.hop_count + 1, MAX_HOPS))
+        return wire.StrategyEvent(data, age_of(event.published_at, self.now()), onward)
+
+    def __received(self, sender: NodeId, envelope: wire.StrategyEvent) -> None:
+        message, age = envelope.event, envelope.age / 1000
+        header = None if self.header is None else codec.decode(self.header, envelope.header)
+        if type(message) is not wire.Event or header is None and self.header is not None:
+            self._endpoint.dropped("misplaced")
+            return
+        event = Event(message, self.now() - age)
+        if self.__recent.add_if_new(version_of(message)) and self._seen.add_if_new(*message[:4], event.published_at):
+            self._env.record("event_received", event=str(event.id), sender=sender)
+            self._deliver_locally(message, event.published_at if age > LATE_AFTER else None)
+            self.on_event(event, sender, header)
+        else:
+            self.on_duplicate(event, sender, header)
