@@ -17,6 +17,7 @@ from typing import Any
 from roamcast import mobility
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import corruption, rundir, watchdog, worlds
+from roamcast.emulation.middleware import registry
 from roamcast.emulation.radio.propagation import TRUTH_INTERVAL
 from roamcast.emulation.records import DiskFull, is_disk_full
 from roamcast.emulation.rundir import RunDirectory
@@ -41,6 +42,7 @@ def check(scenario: Scenario) -> None:
     """Run the validation that needs the node package. Raises WorkloadError, or PluginError for a bad plug-in."""
     node_plugins.check(NodeConfig(**scenario.node.model_dump()))
     validation.check(scenario)
+    registry.selected(scenario)
 
 
 def warnings(scenario: Scenario) -> list[Diagnostic]:
@@ -137,6 +139,10 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
         loaded["mobility.name"] = plugins.models()[scenario.mobility.name]
         parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # JSON has no dates
         extra["mobility.name"] = {"parameters": parameters}
+    if system := registry.selected(scenario):
+        directory.manifest["middleware"] = system.manifest_entry()
+        if system.plugin:
+            loaded["middleware.system"] = system.plugin
     for key, plugin in loaded.items():
         if (code := plugins.source_digest(plugin)) != plugin.sha256:
             extra.setdefault(key, {})["code"] = code

@@ -22,6 +22,7 @@ from roamcast.topologies.schema.base import Section
 from roamcast.topologies.schema.churn import Churn
 from roamcast.topologies.schema.faults import AnyFault, Faults, HostFault
 from roamcast.topologies.schema.groups import Group
+from roamcast.topologies.schema.middleware import Middleware
 from roamcast.topologies.schema.mobility import Mobility, PluginModel, Static, Trace, reader_options
 from roamcast.topologies.schema.node import Node
 from roamcast.topologies.schema.obstacles import Obstacles
@@ -43,6 +44,7 @@ class Scenario(Section):
     workload: Workload = Field(description="subscriptions and publications; by default the generator")
     netns: Netns = Field(default_factory=Netns, description="set-up of network namespaces")
     mininet: Mininet | None = Field(None, description="a custom Mininet-WiFi network")
+    middleware: Middleware | None = Field(None, description="another system, such as MQTT, in place of the nodes")
     faults: Faults = Field((), description="scheduled failures of hosts, links and routing state")
     churn: Churn | None = Field(None, description="hosts that go down and return at random")
     parts: dict[str, str] = Field({}, description="SHA-256 of the node's plug-ins by name, recorded by a run")

@@ -89,6 +89,7 @@ class Evidence(NamedTuple):
     log_ends: Mapping[int, float]  # by host that outlived its records; -inf if it has none
     radio_overflows: Mapping[int, list[float]]  # by host: when the world reported a full transmit queue
     congestion: Congestion
+    middleware: str | None  # see Run.middleware
     uses_tables: bool  # whether events follow routing tables, and are not flooded
     rejections: Mapping[tuple[int, int], Rejections]  # by (receiver, sender)
     progress: Mapping[LinkEnd, LinkProgress]  # by incoming link
@@ -114,6 +115,7 @@ def collect_evidence(
         log_ends={} if run.treeless else log_ends,  # without beacons, a host may have nothing to record
         radio_overflows={} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict(),
         congestion=find_congestion(records, uptime.traffic_interval(run)),
+        middleware=run.middleware,
         uses_tables=not floods(run.scenario.get("node", {})),
         rejections={
             hosts: Rejections(frozenset(rows["event"]), sorted(rows["t"]))

@@ -86,7 +86,9 @@ class LossClassifier:
             or self._detached(host)
             or self._disconnected(host, bound, path)
         )
-        if cause is None and self._config.treeless:
+        if cause is None and self._evidence.middleware:
+            cause = "unknown", f"{self._evidence.middleware} does not record the paths of events"
+        elif cause is None and self._config.treeless:
             cause = self._in_flood()
         elif cause is None:
             cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
@@ -102,6 +104,8 @@ class LossClassifier:
             return "partitioned", "no path before the deadline"
         if deliveries := self._event.deliveries.get(client):
             _, _, recovered = deliveries[0]
+            if self._evidence.middleware:
+                return "late", REASONS["late"]
             how = "by a replay, a recovery or a handoff" if recovered else "in its publisher's order"
             return "late", f"delivered after the deadline, {how}"
         if client in self._trace.slow_clients:

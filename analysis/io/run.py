@@ -117,8 +117,15 @@ class Run:
         return None if links.get("known") else str(links.get("reason"))
 
     @property
+    def middleware(self) -> str | None:
+        """The system that ran in place of Roamcast's nodes, if any."""
+        return str(self._setting("middleware", "system", "")) or None
+
+    @property
     def treeless(self) -> bool:
-        """Whether events are broadcast and no tree is kept."""
+        """Whether the hosts keep no tree."""
+        if self.middleware:
+            return True
         return bool(self._setting("node", "tree") == "none" or self._setting("node", "strategy") == "flood")
 
     @property
@@ -130,7 +137,7 @@ class Run:
     def order(self) -> str | None:
         """The ordering guarantee: "fifo", "causal" or None."""
         order = self._setting("node", "order")
-        return order if order in ("fifo", "causal") else None
+        return order if order in ("fifo", "causal") and not self.middleware else None
 
     @property
     def exchanges(self) -> bool:

@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 def run_metrics(result: RunResult) -> dict[str, float]:
     """Return every metric by key. It is NaN if it is undefined, or if the run has no data for it."""
     groups = (*_delivery(result), *_overhead(result), *_network(result), *_optional(result))
-    return dict.fromkeys(registry.BY_KEY, math.nan) | registry.compute_metrics(*groups)
+    unknown = ("hops_mean", "recovered_in_time") if result.run.middleware else ()
+    metrics = dict.fromkeys(registry.BY_KEY, math.nan) | registry.compute_metrics(*groups)
+    return metrics | dict.fromkeys(unknown, math.nan)
 
 
 def _delivery(result: RunResult) -> Iterator[object]:

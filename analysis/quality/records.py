@@ -85,7 +85,7 @@ def _missing_starts(result: RunResult) -> Iterator[str]:
 
 def _missing_traffic(result: RunResult) -> Iterator[str]:
     run, records = result.run, result.ingest
-    if hosts := records.nodes_without.get("traffic"):
+    if (hosts := records.nodes_without.get("traffic")) and not run.middleware:
         yield (
             f"{len(hosts)} hosts that left records did not report their traffic ({enumerate_briefly(hosts)}), so the "
             "overhead is too low"

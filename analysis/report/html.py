@@ -90,7 +90,7 @@ def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict
     latencies = breakdown.classes.loc[breakdown.classes["class"] == "counted", "percentiles"].dropna()
     if len(latencies):
         drawn["latency"] = charts.latency(np.asarray(latencies.iloc[0], dtype=float))
-    if len(breakdown.hops):
+    if len(breakdown.hops) and not run.middleware:
         drawn["hops"] = charts.hops(breakdown.hops)
     if len(breakdown.reasons):
         drawn["losses"] = charts.losses(breakdown.reasons)

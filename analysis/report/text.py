@@ -93,6 +93,8 @@ class Summary(Mapping[str, float]):
         known = [m for m in METRICS if m.key in self and not math.isnan(self[m.key])]
         has_churn = self.get("host_churn", 0) > 0 or self.get("ratio_all", 1) < self.get("ratio", 0)
         headline = CHURN_HEADLINE if has_churn else HEADLINE
+        if math.isnan(self.get("messages", 0)):  # airtime is the only known cost of another system
+            headline = headline | {"airtime_share"}
         rows = [
             self._row(m)
             for m in known
@@ -180,6 +182,8 @@ def run_title(run: Run) -> str:
 def run_labels(run: Run) -> list[str]:
     """Return the hosts, duration and seed, such as ["30 hosts", "120 s, simulated (sim)", "seed 1"]."""
     hosts = f"{len(run.hosts)} host{'' if len(run.hosts) == 1 else 's'}"
+    if run.middleware:
+        hosts += f" with {run.middleware}"
     return [hosts, f"{round(run.ended, 1):g} s, {world_label(run)}", f"seed {run.seed}"]
 
 

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcast.cli import progress, scenarios, spark_options
 from roamcast.cli.arguments import add_verbosity, integer
+from roamcast.cli.bootstrap import extras
 from roamcast.cli.commands._batch import batch_help, run_batch
 from roamcast.cli.commands.analyse import add_full, print_results, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 
 HELP = "run a scenario, analyse it and print the results"
 MIN_FREE_BYTES = 1 << 26  # for the analysis after a full disk
+ADAPTER_EXTRAS = {"mqtt": "mqtt", "zenoh": "middleware"}
 Manifest = dict[str, Any]
 
 
@@ -191,6 +193,8 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
         keys = ", ".join(dict.fromkeys(line.partition(":")[0] for line in lines))
         lines.append(f"{keys}: read them, and add --allow-commands if you trust them; nothing was started")
         raise UserError("\n".join(f"{args.scenario}: {line}" for line in lines))
+    if scenario.middleware and (extra := ADAPTER_EXTRAS.get(scenario.middleware.system)):
+        extras.require(extra)
     if not is_quiet() and (trace := scenario.trace()) is not None:
         print(f"Trace: {trace.summary()}", file=sys.stderr if args.json else sys.stdout, flush=True)
     for warning in runner.warnings(scenario):

@@ -6,7 +6,7 @@ import os
 import signal
 
 from roamcast.emulation.linux import kernel, link_monitor
-from roamcast.emulation.realtime import live, node, probe
+from roamcast.emulation.realtime import live, middleware, node, probe
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Plan
 
@@ -26,14 +26,19 @@ def make(plan: Plan, host: int, channel: Channel) -> None:
             continue
         prober.close()
         if request["node"]:
-            node.run(plan, host, request["epoch"], None, channel)
+            _run_node(plan, host, request["epoch"], None, channel)
         return
 
 
 def restart(plan: Plan, host: int, namespace: int, epoch: int, began: float, channel: Channel) -> None:
     """Run the node again in the host's existing namespace."""
     kernel.setns(namespace, kernel.CLONE_NEWNET)
-    node.run(plan, host, epoch, began, channel)
+    _run_node(plan, host, epoch, began, channel)
+
+
+def _run_node(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
+    run = node.run if plan.scenario.middleware is None else middleware.run
+    run(plan, host, epoch, began, channel)
 
 
 def execute(plan: Plan, host: int, namespace: int, command: list[str], channel: Channel) -> None:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.emulation.linux import kernel, netlink, port
+from roamcast.emulation.middleware import registry
 from roamcast.emulation.realtime import virtual
 from roamcast.emulation.realtime.capacity import Forecast, forecast
 from roamcast.emulation.realtime.ipc import Channel, release_all_but
@@ -50,7 +51,8 @@ class RealTimeWorld:
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> RealTimeRun:
         expected = forecast(scenario, movement)
-        if virtual.guest() is None:  # in virtual time, the load only decides how long the run takes
+        # In virtual time, the load only decides how long the run takes. That of another system is unknown.
+        if virtual.guest() is None and scenario.middleware is None:
             notify(str(expected))
         if warning := _arp_table_warning(scenario):
             notify(warning)
@@ -77,12 +79,16 @@ def scenario_problems(scenario: Scenario) -> list[str]:
 
 
 def missing_commands(scenario: Scenario, path: str | None = None) -> list[str]:
-    """Return a message for each program of a host command that is not on `path` (default: PATH)."""
+    """Return a message for each program of a host command that is not on `path` (default: PATH).
+
+    The missing programs and libraries of [middleware] come first.
+    """
+    system = registry.selected(scenario)
     first_host: dict[str, int] = {}
     for host in range(len(scenario.names)):
         if command := scenario.hosts.command_of(host):
             first_host.setdefault(command[0], host)
-    return [
+    return (system.missing() if system else []) + [
         f"host {host}'s command {program}: there is no such program; install it, or give its path"
         for program, host in first_host.items()
         if shutil.which(program, path=path) is None

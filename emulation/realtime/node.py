@@ -52,7 +52,7 @@ COUNTER_INTERVAL = 0.5  # s between updates of the shared counters
 CLOCK_TOLERANCE = 0.005  # s; a larger difference means a clock step or preemption between two readings
 
 
-class _UnbufferedRecords(RecordLog):
+class UnbufferedRecords(RecordLog):
     """Each record is in the file when `append` returns."""
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
@@ -84,7 +84,7 @@ async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel
     control = None
     try:
         first = began is None
-        origin = await _await_start(channel) if began is None else began
+        origin = await await_start(channel) if began is None else began
         port = _port(settings, radio, epoch, plan, origin)
         journal = None if settings.journal is None else JournalFile(settings.journal)
         broker = _make_node(plan, settings, port, journal)
@@ -125,7 +125,7 @@ def _make_node(plan: Plan, settings: Settings, port: HostEnvironment, journal: J
     return daemon.make_broker(settings, port, journal)
 
 
-async def _await_start(channel: Channel) -> float:
+async def await_start(channel: Channel) -> float:
     """Report readiness, and return the run's start on the monotonic clock."""
     channel.send({"prepared": True})
     await trio.lowlevel.wait_readable(channel.fileno())
@@ -144,12 +144,12 @@ def _port(settings: Settings, radio: UdpTransport, epoch: int, plan: Plan, began
         port = HostEnvironment(replace(settings, began=wall), radio, epoch)
         error = port.tick() - (time.monotonic() - began)
     port.random = keyed_random.stream(plan.scenario.run.seed, "node", settings.node, epoch)
-    port.records = _UnbufferedRecords(Path("nodes", f"{settings.node}.jsonl"), settings.node)
+    port.records = UnbufferedRecords(Path("nodes", f"{settings.node}.jsonl"), settings.node)
     port.on_timer = lambda seconds: stats.late_at(port.now(), seconds)
     return port
 
 
-class _Counts:
+class SharedCounts:
     """Workload counters in shared memory, accumulated over a host's restarts."""
 
     def __init__(self, stats: ProcessStats) -> None:
@@ -195,7 +195,7 @@ class _Client:
             scenario.run.duration,
             self._running_broker,
             only=[host],
-            counts=_Counts(self._stats),
+            counts=SharedCounts(self._stats),
             log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
             trajectories=plan.movement.trajectories,

@@ -112,6 +112,8 @@ class Host:
         for pid in (self.node, self.stopping, self.group and -self.group):
             if pid is not None:
                 _kill(pid, number)
+        if self.node is not None and number != signal.SIGTERM:  # an adapter stops its own daemons, after its client
+            _kill(-self.node, number)
 
 
 class Hosts:
@@ -264,6 +266,8 @@ class Hosts:
         if os.WIFCONTINUED(status):
             return
         code = os.waitstatus_to_exitcode(status)
+        if pid != host.command:
+            _kill(-pid, signal.SIGKILL)  # an adapter's daemons
         if pid == host.stopping:
             host.stopping = None
             self._notify(host.number, "leave")

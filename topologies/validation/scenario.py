@@ -153,5 +153,6 @@ _CHECKS = (  # each check with the tables that it reads
     (churn.check, {"churn", "faults", "hosts", "run"}),
     (stabilization.check_corruptions, {"faults", "hosts", "node", "workload"}),
     (worlds.check_wmediumd, {"faults", "mininet", "radio", "run"}),
+    (worlds.check_middleware, {"middleware", "faults", "run", "workload"}),
     (worlds.check_mininet_table, {"mininet", "hosts", "netns", "run"}),
 )

@@ -1,4 +1,4 @@
-"""Checks of the settings that the world "mininet" supports."""
+"""Checks of the settings that only some worlds support."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from roamcast.topologies.errors import Finding, show
 from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.faults import LinkFault
+from roamcast.topologies.schema.faults import Corruption, LinkFault
 from roamcast.topologies.schema.worlds import MAX_SCRIPT_BYTES, MAX_STATIONS, REDUCED_RANGE_RATE
 
 
@@ -67,3 +67,16 @@ def check_mininet_table(scenario: Scenario) -> Iterator[Finding]:
     for host, settings in scenario.hosts.each.items():
         if table.script and settings.interface is not None:
             yield f"hosts.{host}.interface", "a real device in your own network", "leave out one of the two"
+
+
+def check_middleware(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse the simulator, and the features that only Roamcast's nodes have, together with [middleware]."""
+    if scenario.middleware is None:
+        return
+    system = show(scenario.middleware.system)
+    if scenario.run.world not in ("netns", "hwsim"):
+        yield "middleware.system", f'{system} in world "{scenario.run.world}"', 'use the world "netns" or "hwsim"'
+    used = {"workload.roam": bool(scenario.workload.roam), "run.journal": scenario.run.journal}
+    used |= {f"faults[{k}]": isinstance(fault, Corruption) for k, fault in enumerate(scenario.faults)}
+    for key in filter(used.get, used):
+        yield key, f"a feature of Roamcast's nodes with middleware.system = {system}", "leave it out"

@@ -193,7 +193,7 @@
     if (!path) {
       line.append(
         data.treeless
-          ? "There is no tree: events are broadcast."
+          ? "This run has no tree."
           : "The tree had no route to the subscriber at publication.",
       );
       return line;

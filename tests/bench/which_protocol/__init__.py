@@ -1,0 +1,1 @@
+"""The measurements and the text of docs/results/which-protocol.md."""

@@ -1,0 +1,151 @@
+"""Renders the comparison as Markdown and figures. Every statement is computed from the samples."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+
+import matplotlib
+import numpy as np
+from matplotlib.figure import Figure
+
+from roamcast.analysis.metrics.registry import BY_KEY, HIGHER
+from roamcast.analysis.report.figures import COLORS, DASHES, MARKERS, STYLE
+from roamcast.analysis.report.text import SAFETY, format_estimate, format_value
+from roamcast.analysis.stats.confidence import Estimate, difference, estimate
+from tests.bench.which_protocol.design import AXES, CONDITIONS, LABELS, METRICS, PROTOCOLS, SCENARIOS, SYSTEMS
+from tests.bench.which_protocol.measure import Sample
+
+FIGURES = "figures/which-protocol"
+MIN_DELIVERY_GAP, MIN_SAVING = 0.005, 0.1  # smaller differences are ties
+Data = Mapping[str, list[Sample]]  # by protocol or system
+
+
+def render(data: Data, folder: Path) -> str:
+    """Return the measured part of the page, and draw its figures below `folder`."""
+    stamps: dict[str, list[str]] = {}
+    for part, samples in data.items():
+        for stamp in dict.fromkeys(sample.stamp for sample in samples):
+            stamps.setdefault(stamp.rstrip(".\n"), []).append(LABELS[part])
+    blocks = [f"{stamp} ({', '.join(parts)})." for stamp, parts in stamps.items()]
+    if missing := [LABELS[part] for part, samples in data.items() if not samples]:
+        blocks.append(f"**Not measured yet:** {', '.join(missing)}.")
+    protocols, systems = ({part: data[part] for part in parts if data[part]} for parts in (PROTOCOLS, SYSTEMS))
+
+    if "roamcast" in systems or "tree" in protocols:
+        blocks += [
+            "## Where we lose",
+            f"A cell names each alternative whose mean is better than ours, by {100 * MIN_DELIVERY_GAP:g} points of "
+            f"delivery or by {100 * MIN_SAVING:g} % otherwise. It is **bold** if the 95 % interval of the paired "
+            "difference excludes zero, without correction for the many comparisons. † marks one that delivers less, "
+            "which also lowers latency and airtime.",
+        ]
+    if "roamcast" in systems:
+        blocks += _losses(systems, "roamcast", SCENARIOS, "Against MQTT and Zenoh, Roamcast")
+    if "tree" in protocols:
+        blocks += _losses(protocols, "tree", CONDITIONS, "Against our other protocols, the default tree")
+    for axis in AXES if protocols else ():
+        points = {value: axis.condition(value) for value in axis.points}
+        figure = _figure(protocols, points, axis.unit, folder, axis.title.lower(), lines=True)
+        blocks += [f"## {axis.title}", figure, _results(protocols, points, axis.unit)]
+    if systems:
+        points = {scenario: scenario for scenario in SCENARIOS}
+        figure = _figure(systems, points, "scenario", folder, "system", lines=False)
+        blocks += ["## Beside MQTT and Zenoh", figure, _results(systems, points, "scenario")]
+    return "\n\n".join([*blocks, "## Validity", *_validity(data)]) + "\n"
+
+
+def _by_seed(samples: list[Sample], condition: str, metric: str) -> dict[int, float]:
+    valid = (sample for sample in samples if sample.condition == condition and not sample.invalid)
+    return {sample.seed: sample.numbers[metric] for sample in valid if not math.isnan(sample.numbers[metric])}
+
+
+def _estimate(samples: list[Sample], condition: str, metric: str) -> Estimate:
+    return estimate(_by_seed(samples, condition, metric).values())
+
+
+def _table(heading: list[str], rows: Iterable[list[str]]) -> str:
+    return "\n".join(f"| {' | '.join(row)} |" for row in [heading, ["---"] * len(heading), *rows])
+
+
+def _results(data: Data, points: Mapping[str, str], unit: str) -> str:
+    rows = []
+    for value, condition in points.items():
+        bound = _estimate(next(iter(data.values())), condition, "bound").mean
+        title = f"**{value}** (bound {format_value(bound, 'share')})"
+        for part, samples in data.items():
+            cells = [format_estimate(_estimate(samples, condition, key), BY_KEY[key].form) for key in METRICS]
+            rows.append([title, LABELS[part], *cells, str(_estimate(samples, condition, "ratio").runs)])
+            title = ""
+    return _table([unit, "", *METRICS.values(), "seeds"], rows)
+
+
+def winners(data: Data, ours: str, condition: str, metric: str) -> Iterator[str]:
+    """Yield a description of each part that beats `ours` on their common seeds."""
+
+    def compare(samples: list[Sample], key: str):
+        return difference(_by_seed(data[ours], condition, key), _by_seed(samples, condition, key), paired=True)
+
+    own = _estimate(data[ours], condition, metric).mean
+    for part, samples in data.items():
+        gap = compare(samples, metric)
+        if gap.mean >= MIN_DELIVERY_GAP if BY_KEY[metric].better == HIGHER else -gap.mean > MIN_SAVING * own:
+            text = f"{LABELS[part]} {format_value(_estimate(samples, condition, metric).mean, BY_KEY[metric].form)}"
+            dagger = " †" if compare(samples, "ratio").mean <= -MIN_DELIVERY_GAP else ""
+            yield (f"**{text}**" if gap.low * gap.high > 0 else text) + dagger
+
+
+def _losses(data: Data, ours: str, conditions: Iterable[str], subject: str) -> list[str]:
+    def cell(condition: str, metric: str) -> str:
+        own = _estimate(data[ours], condition, metric).mean
+        better = list(winners(data, ours, condition, metric))
+        return "<br>".join([*better, f"*{LABELS[ours]} {format_value(own, BY_KEY[metric].form)}*"]) if better else ""
+
+    rows = [[condition, *(cell(condition, metric) for metric in METRICS)] for condition in conditions]
+    counts = [f"on {name} in {sum(bool(row[k]) for row in rows)}" for k, name in enumerate(METRICS.values(), 1)]
+    summary = f"{subject} loses {', '.join(counts[:-1])} and {counts[-1]} of {len(rows)} conditions."
+    return [summary, _table(["", *METRICS.values()], rows)]
+
+
+def _validity(data: Data) -> Iterator[str]:
+    runs = [(part, sample) for part, samples in data.items() for sample in samples]
+    valid = [sample for _, sample in runs if not sample.invalid]
+    unsafe = sum(any(sample.numbers[key] for key in SAFETY) for sample in valid)
+    yield (
+        f"{len(valid)} of {len(runs)} runs are [valid](../concepts/worlds.md#fidelity), "
+        f"{sum(sample.attempts > 1 for sample in valid)} of them after a repetition. "
+        f"{unsafe or 'None'} violated [safety](../concepts/delivery.md#correctness)."
+    )
+    for part, sample in runs:
+        if sample.invalid:
+            yield f"- Left out: {LABELS[part]}, {sample.condition}, seed {sample.seed}: {sample.invalid}."
+
+
+@matplotlib.rc_context(STYLE | {"svg.fonttype": "none"})
+def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name: str, lines: bool) -> str:
+    """Draw a panel per metric, and return the Markdown for the image."""
+    figure, x = Figure(figsize=(7.5, 2.6), layout="constrained"), np.arange(len(points))
+    for axes, (metric, label) in zip(figure.subplots(1, len(METRICS)), METRICS.items(), strict=True):
+        form = BY_KEY[metric].form
+        factor, symbol = (1000, "ms") if form == "seconds" else (100, "%")
+        all_means = []
+        for k, (part, samples) in enumerate(data.items()):
+            estimates = [_estimate(samples, condition, metric) for condition in points.values()]
+            means, low, high = factor * np.array([(one.mean, *one.interval(form)) for one in estimates]).T
+            style = {"color": COLORS[k], "marker": MARKERS[k], "linestyle": DASHES[k] if lines else "none"}
+            shift = (0.06 if lines else 0.2) * (k - (len(data) - 1) / 2)
+            axes.errorbar(x + shift, means, [means - low, high - means], label=LABELS[part], elinewidth=0.7, **style)
+            all_means += [*means[means > 0]]
+        if metric == "ratio":
+            bound = [factor * _estimate(samples, condition, "bound").mean for condition in points.values()]
+            axes.hlines(bound, x - 0.35, x + 0.35, color="0.65", label="physical bound", zorder=1)
+        elif form == "seconds" and all_means:  # an interval may reach below zero
+            axes.set(yscale="log", ylim=(min(all_means) / 3, max(all_means) * 4))
+        else:
+            axes.set_ylim(bottom=0)
+        axes.set(xticks=x, xticklabels=list(points), xlabel=unit, ylabel=f"{label} ({symbol})")
+    figure.legend(*figure.axes[0].get_legend_handles_labels(), loc="outside upper center", ncols=len(data) + 1)
+    (folder / FIGURES).mkdir(parents=True, exist_ok=True)
+    figure.savefig(folder / FIGURES / f"{name}.svg", metadata={"Date": None})
+    return f"![Delivery, latency and airtime by {name}]({FIGURES}/{name}.svg)"
