@@ -42,6 +42,7 @@ nav:
       - how-to/analysis.md
       - how-to/clusters.md
       - how-to/netns.md
+      - how-to/middleware.md
       - how-to/mininet.md
       - how-to/virtual-time.md
       - how-to/real-radios.md
@@ -64,6 +65,7 @@ nav:
       - concepts/clocks.md
       - security.md
   - Results:
+      - results/which-protocol.md
       - results/index.md
       - results/dynamic-topology.md
       - results/epidemic.md

@@ -15,10 +15,12 @@ from roamcast.analysis.io import schema as columns
 from roamcast.analysis.metrics import registry
 from roamcast.analysis.sql import VIEWS
 from roamcast.cli import arguments, main
+from roamcast.emulation.middleware import mqtt, zenoh
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.schema import config, record_values
 from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
+from roamcast.topologies.schema.middleware import Middleware
 from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
 
 MARKER = re.compile(r"<!-- generated: ([\w-]+) -->")
@@ -43,6 +45,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[[faults]] of a host": faults.HostFault,
     "[[faults]] of a link": faults.LinkFault,
     "[[faults]] that corrupt": faults.Corruption,
+    "[middleware]": Middleware,
     "[netns]": worlds.Netns,
     "[mininet]": worlds.Mininet,
 }
@@ -77,15 +80,19 @@ def _values(field: dict[str, Any]) -> str:
     return f"{_TYPES.get(kind, kind)} {bounds}".strip()
 
 
+def _keys(model: type[BaseModel]) -> str:
+    table, rows = model.model_json_schema(), []
+    for name, field in table["properties"].items():
+        required = name in table.get("required", ()) and "by default" not in field["description"]
+        default = "required" if required else _literal(field.get("default"))
+        rows.append((name, default, _values(field), field["description"]))
+    return _table("Key | Default | Values | Meaning", rows)
+
+
 def _scenario() -> Iterator[str]:
     for title, model in SCENARIO_TABLES.items():
-        table, rows = model.model_json_schema(), []
-        for name, field in table["properties"].items():
-            required = name in table.get("required", ()) and "by default" not in field["description"]
-            default = "required" if required else _literal(field.get("default"))
-            rows.append((name, default, _values(field), field["description"]))
         yield f"## {title}"
-        yield _table("Key | Default | Values | Meaning", rows)
+        yield _keys(model)
 
 
 def _node_keys() -> Iterator[str]:
@@ -165,6 +172,8 @@ def _formats() -> Iterator[str]:
 
 GENERATORS = {
     "scenario": _scenario,
+    "mqtt-settings": lambda: [_keys(mqtt.MqttSettings)],
+    "zenoh-settings": lambda: [_keys(zenoh.ZenohSettings)],
     "node-keys": _node_keys,
     "node-choices": _node_choices,
     "commands": _commands,

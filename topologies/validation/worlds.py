@@ -80,3 +80,5 @@ def check_middleware(scenario: Scenario) -> Iterator[Finding]:
     used |= {f"faults[{k}]": isinstance(fault, Corruption) for k, fault in enumerate(scenario.faults)}
     for key in filter(used.get, used):
         yield key, f"a feature of Roamcast's nodes with middleware.system = {system}", "leave it out"
+    if scenario.workload.uses_areas:
+        yield "workload", f"an area or a radius with middleware.system = {system}", "leave it out"
