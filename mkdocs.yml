@@ -86,6 +86,7 @@ nav:
       - reference/scenario.md
       - reference/node-settings.md
       - reference/node-file.md
+      - reference/fleet-file.md
       - reference/warnings.md
       - reference/filters.md
       - reference/formats/index.md

@@ -37,7 +37,7 @@ GROUPS = {  # the sections of the help
     ),
     "Prepare movement": ("trace",),
     "Inspect and debug": ("replay", "dissect", "frames", "capture", "exec"),
-    "On real hosts": ("key", "node", "radio", "status", "pub", "sub", "mqtt", "collect"),
+    "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt", "collect"),
     "Repeat the papers' evaluation": ("reproduce",),
     "Set up and develop": ("doctor", "guest", "test", "completion"),
 }

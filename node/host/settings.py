@@ -103,6 +103,11 @@ def read(path: Path) -> NodeFile:
         raise SettingsError(f"{path}: {error.strerror}; give the node's configuration file") from None
     except (ValueError, RecursionError) as error:
         raise SettingsError(f"{path}: not a TOML file: {error}") from None
+    return parse(path, document)
+
+
+def parse(path: Path, document: Mapping[str, Any]) -> NodeFile:
+    """Validate the tables of a node.toml or a scenario. Raises SettingsError, which names `path`."""
     config = _config(path, _table(path, document, "node"))
     if isinstance(document.get("run"), dict) or isinstance(document.get("hosts"), dict):
         return _from_scenario(path, document, config)

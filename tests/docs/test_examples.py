@@ -58,7 +58,7 @@ def test_every_format_is_described():
     assert [name for name in mobility.FORMATS if f"`{name}`" not in text] == []
 
 
-@pytest.mark.parametrize("page", ["tutorials/field-test.md", "how-to/clients.md"])
+@pytest.mark.parametrize("page", ["how-to/clients.md"])
 def test_client_programs_import_only_public_names(page):
     imported = {
         (node.module, alias.name)

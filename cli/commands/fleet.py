@@ -1,0 +1,239 @@
+"""`roamcast fleet`: run a scenario on real devices, over SSH."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+import tempfile
+from collections.abc import Mapping
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from roamcast.cli.arguments import add_verbosity
+from roamcast.cli.commands import analyse, collect
+from roamcast.cli.console import hint, info, print_error, warn
+from roamcast.cli.errors import FAILED, INVALID, UserError
+from roamcast.cli.results import analysis_errors
+
+if TYPE_CHECKING:
+    from roamcast.emulation.fleet.config import Device, Fleet
+    from roamcast.emulation.fleet.session import Session
+    from roamcast.emulation.fleet.status import DeviceStatus
+    from roamcast.emulation.fleet.wheelhouse import Platform
+
+HELP = "deploy, start, watch, stop and collect a test on real devices, over SSH"
+VERBS = {
+    "wheels": "download the devices' dependencies, so that deploy needs no internet access",
+    "deploy": "install Roamcast, the keys, the configuration and the services",
+    "start": "start the radios, the nodes and the workload, now and after every reboot",
+    "status": "show each device's neighbors, parent, counters and problems",
+    "stop": "stop the nodes and the workload",
+    "collect": "download a run's records and analyse them; resumes, and deletes nothing on the devices",
+}
+PYTHONS = ("3.11", "3.13")  # of Raspberry Pi OS 12 and 13
+
+
+class Arguments(argparse.Namespace):
+    verb: str
+    fleet: Path
+    arch: str
+    python: list[str] | None
+    json: bool
+    out: Path | None
+    run: str | None
+    walk: int | None
+    gpx: list[Path]
+    no_analysis: bool
+    full: bool
+    quiet: bool
+    verbose: bool
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.epilog = (
+        "exit codes: 0 done; 1 some devices failed, and the others carried on; 2 bad input; "
+        "3 a desk replay is not valid"
+    )
+    subparsers = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
+    verbs = {name: subparsers.add_parser(name, help=text, description=text) for name, text in VERBS.items()}
+    for verb in verbs.values():
+        verb.add_argument("fleet", type=Path, metavar="FLEET.toml", help="the fleet file")
+        add_verbosity(verb)
+    verbs["wheels"].add_argument("--arch", default="aarch64", help="the devices' architecture (default: aarch64)")
+    verbs["wheels"].add_argument(
+        "--python", action="append", metavar="VERSION", help=f"the devices' Python (default: {' and '.join(PYTHONS)})"
+    )
+    verbs["status"].add_argument("--json", action="store_true", help="print one JSON object per device")
+    option = verbs["collect"].add_argument
+    option("--out", type=Path, metavar="DIR", help="run directory to create or update (default: runs/FLEET-RUN)")
+    option("--run", metavar="ID", help="the run to collect, as `fleet start` printed it (default: the latest)")
+    option("--walk", type=int, metavar="NUMBER", help="the part to use, if all devices were off in between")
+    option(
+        "--gpx",
+        type=Path,
+        nargs="+",
+        action="extend",
+        default=[],
+        metavar="PATH",
+        help="GPX tracks for the map, or folders of them; each name ends in its device's id, as in roam-3.gpx",
+    )
+    option("--no-analysis", action="store_true", help="only create the run directory")
+    analyse.add_full(verbs["collect"])
+
+
+def run(args: Arguments) -> int:
+    from roamcast.emulation.fleet import FleetError, config, ssh
+    from roamcast.emulation.fleet.session import Session
+    from roamcast.topologies import ScenarioError
+
+    try:
+        fleet = config.load(args.fleet)
+        with Session(fleet, ssh.prompt_for_password) as session:
+            try:
+                code = _ACTIONS[args.verb](args, session)
+            finally:
+                sys.stdout.flush()
+                failures = [
+                    f"{device}: {session.errors[device]}" for device in fleet.devices if device in session.errors
+                ]
+                for error in fleet.conflicts + failures:
+                    print_error(f"roamcast: {error}")
+    except (FleetError, ScenarioError) as error:
+        raise UserError(str(error)) from None
+    return code or (FAILED if fleet.conflicts or failures else 0)
+
+
+def _wheels(args: Arguments, session: Session) -> None:
+    from roamcast.emulation.fleet.wheelhouse import Platform, wheels
+
+    folder = session.fleet.wheelhouse
+    for python in args.python or PYTHONS:
+        platform = Platform({"arm64": "aarch64", "amd64": "x86_64"}.get(args.arch, args.arch), python)
+        _download_wheels(session.fleet, platform)
+        print(f"{folder / str(platform)}: {len(wheels(folder, platform))} wheels")
+
+
+def _download_wheels(fleet: Fleet, platform: Platform) -> None:
+    from roamcast.cli.bootstrap import SetupError, pip
+    from roamcast.emulation.fleet import FleetError, wheelhouse
+
+    info(f"downloading the wheels for {platform}...")
+    try:
+        with tempfile.TemporaryDirectory() as scratch:
+            command = pip.command(Path(sys.executable), Path(scratch))
+            wheelhouse.download(fleet.wheelhouse, platform, command, pip.environment(command, Path(scratch)))
+    except (SetupError, OSError) as error:
+        raise FleetError(f"cannot download the wheels for {platform}: {error}") from None
+
+
+def _deploy(args: Arguments, session: Session) -> None:
+    from roamcast.emulation.fleet import bundle, operations
+
+    fleet = session.fleet
+    if bundle.prepare_keys(fleet, create=True):
+        print(f"{fleet.keys}: created the group key; keep this file private")
+    info("deploying...")
+    _print_outcomes(outcomes := operations.deploy(session, partial(_download_wheels, fleet)))
+    if outcomes:
+        hint(f"Next: roamcast fleet start {fleet.path}")
+
+
+def _start(args: Arguments, session: Session) -> None:
+    from roamcast.emulation.fleet import bundle, operations
+
+    bundle.prepare_keys(session.fleet, create=False)
+    info("starting...")
+    started = operations.start(session)
+    _print_outcomes(started.outcomes)
+    if started.outcomes:
+        begins, ends = (datetime.fromtimestamp(started.begins + t) for t in (0, session.fleet.scenario.run.duration))
+        print(f"Run {started.run}: the scenario lasts from {begins:%a %X} to {ends:%a %X}")
+    for warning in started.warnings:
+        warn(warning)
+
+
+def _stop(args: Arguments, session: Session) -> None:
+    from roamcast.emulation.fleet import operations
+
+    _print_outcomes(operations.stop(session))
+
+
+def _status(args: Arguments, session: Session) -> None:
+    from roamcast.emulation.fleet import status
+
+    statuses = status.query_all(session)
+    if args.json:
+        for item in statuses:
+            print(json.dumps({"id": item.device.id, **item._asdict(), "device": item.device.host}))
+        return
+    header = "id device state time neighbors parent published delivered position free".split()
+    rows = [header, *([str(_cells(item, session.fleet).get(name, "-")) for name in header] for item in statuses)]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for row in rows:
+        print("  ".join(map(str.ljust, row, widths)).rstrip())
+
+
+def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
+    is_over = (status.time or 0) >= fleet.scenario.run.duration
+    state = "error" if status.error else "stopped" if not status.node else "finished" if is_over else "running"
+    cells: dict[str, object] = {"id": status.device.id, "device": status.device.host, "state": state}
+    if status.free is not None:
+        cells["free"] = f"{status.free / 1e6:,.0f} MB"
+    if node := status.node:
+        cells |= node["counters"] | {
+            "time": f"{status.time or 0:.0f} s",
+            "neighbors": ",".join(str(neighbor["node"]) for neighbor in node["neighbors"]) or "none",
+            "parent": "-" if node["parent"] is None else node["parent"],
+            "position": "yes" if node["position"] else "no",
+        }
+    return cells
+
+
+def _collect(args: Arguments, session: Session) -> int:
+    from roamcast.emulation.field.collect import CollectError
+    from roamcast.emulation.fleet import download
+    from roamcast.emulation.records import DiskFull
+    from roamcast.emulation.rundir import RunDirError
+
+    info("collecting...")
+    if not (runs := download.list_runs(session)):
+        raise UserError(f"{args.fleet}: no reachable device has records; `roamcast fleet start` begins a run")
+    if (chosen := args.run or runs[-1]) not in runs:
+        raise UserError(f"--run {chosen}: no such run; choose from {', '.join(runs)}")
+    others = ", ".join(other for other in runs if other != chosen)
+    print(f"Run {chosen}" + (f" (--run selects another: {others})" if others else ""))
+    out = args.out or Path("runs", f"{args.fleet.stem}-{chosen}")
+    try:
+        _print_outcomes(download.download(session, chosen))
+        result = download.merge(session, chosen, out, args.gpx, args.walk)
+    except (CollectError, RunDirError) as error:
+        raise UserError(str(error)) from None
+    except (DiskFull, OSError) as error:
+        raise UserError(
+            f"cannot store the records on this machine ({error}); fix that, and repeat the command"
+        ) from None
+    collect.print_summary(result)
+    if args.no_analysis:
+        return INVALID if result.invalid_because else 0
+    from roamcast import analysis
+
+    with analysis_errors():
+        return analyse.print_results(analysis.analyse([str(out)], notify=info), args.full)
+
+
+def _print_outcomes(outcomes: Mapping[Device, str]) -> None:
+    for device, outcome in outcomes.items():
+        print(f"{device}: {outcome}")
+
+
+_ACTIONS = {
+    "wheels": _wheels,
+    "deploy": _deploy,
+    "start": _start,
+    "status": _status,
+    "stop": _stop,
+    "collect": _collect,
+}

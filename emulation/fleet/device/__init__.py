@@ -1,0 +1,1 @@
+"""Code that runs on the devices of a fleet, where only the node's dependencies are installed."""

@@ -1,0 +1,338 @@
+"""The device's side of `roamcast fleet`. ssh.py sends this file, and calls its public functions as root.
+
+It runs before anything is installed, so it uses only the standard library, and syntax that an outdated Python accepts.
+Binary data travels as base64.
+"""
+
+from __future__ import annotations
+
+import base64
+import errno
+import hashlib
+import io
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import sysconfig
+import time
+import zlib
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+PREFIX = "roamcast-agent: "  # marks replies among the output of ssh and of login scripts
+RELEASES = Path("/opt/roamcast/releases")
+SOFTWARE = Path("/opt/roamcast/current")  # links to a release
+COMMAND = Path("/usr/local/bin/roamcast")
+CONFIG = Path("/etc/roamcast")
+NODE_FILE, RUN_FILE = CONFIG / "node.toml", CONFIG / "run.json"
+SCENARIO, SCHEDULE = CONFIG / "scenario.toml", CONFIG / "schedule.json"
+RUNS = Path("/var/lib/roamcast/runs")
+CURRENT_RUN = Path("/var/lib/roamcast/current")  # links to a run
+CONTROL = Path("/run/roamcast/control.sock")
+UNITS = Path("/etc/systemd/system")
+RUN_ID, RUN_FILES = re.compile(r"\d{8}-\d{6}"), re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|run\.json")
+USER, GROUP = "roamcast", "netdev"
+MIN_FREE = 20e6  # bytes that a run needs at least
+START_TIMEOUT = 60.0  # s
+CHUNK = 1 << 20  # bytes
+# Proves that the wheels fit, and caches the bytecode, which the services may not write.
+_IMPORTS = (
+    "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, "
+    "roamcast.emulation.fleet.device.player, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
+)
+
+
+class AgentError(Exception):
+    """A request failed. The message gives the reason and the fix."""
+
+
+def clock() -> float:
+    """Return the monotonic clock, in s."""
+    return time.monotonic()
+
+
+def platform() -> list[str]:
+    """Return Python's architecture, which may differ from the kernel's, and its version."""
+    version = ".".join(map(str, sys.version_info[:2]))
+    if sys.hexversion < 0x030B0000:
+        raise AgentError(f"found Python {version}, but 3.11 is needed; use Raspberry Pi OS 12 (Bookworm) or later")
+    if not Path("/run/systemd/system").is_dir():
+        raise AgentError("systemd is not running, and a fleet needs it; start `roamcast node` by hand on this device")
+    machine = (sysconfig.get_config_var("MULTIARCH") or os.uname().machine).partition("-")[0]
+    return [{"arm": "armv7l", "i386": "i686"}.get(machine, machine), version]
+
+
+def state() -> dict[str, Any]:
+    """Return the installed release, the latest run, whether the node is enabled, and the free bytes."""
+    result: dict[str, Any] = {"release": None, "version": None, "run": None, "time": None, "free": _free(RUNS)}
+    for path in SOFTWARE.glob("lib/*/site-packages/roamcast/node/__init__.py"):
+        result.update(release=SOFTWARE.resolve().name, version=re.findall(r'__version__ = "(.*)"', path.read_text())[0])
+    with suppress(FileNotFoundError):
+        result["run"] = json.loads(RUN_FILE.read_text())
+    with suppress(FileNotFoundError, ValueError):
+        result["time"] = json.loads((CURRENT_RUN / "progress.json").read_text())["time"]
+    result["enabled"] = (UNITS / "multi-user.target.wants/roamcast.service").is_symlink()
+    return result
+
+
+def install(release: str, wheels: list[str]) -> None:
+    """Unpack wheels into a new virtual environment, and switch to it once it works. This needs no pip."""
+    import venv
+    import zipfile
+
+    archives = [zipfile.ZipFile(io.BytesIO(base64.b64decode(wheel))) for wheel in wheels]
+    _require_space(RELEASES, 2 * sum(item.file_size for archive in archives for item in archive.infolist()))
+    folder = RELEASES / release
+    try:
+        venv.create(folder, clear=True, symlinks=True)
+        for archive in archives:
+            archive.extractall(next(folder.glob("lib/*/site-packages")))
+        _run(folder / "bin/python", "-I", "-c", _IMPORTS)
+        script = f'#!/bin/sh\nexec {SOFTWARE}/bin/python -P -m roamcast.cli "$@"\n'
+        _write(folder / "bin/roamcast", script.encode(), 0o755)
+        _run("sync", "--file-system", folder)  # testers pull the plug right after a command
+    except BaseException:
+        shutil.rmtree(folder, ignore_errors=True)
+        raise
+    stop()
+    _link(SOFTWARE, folder)
+    _link(COMMAND, SOFTWARE / "bin/roamcast")
+    for old in set(RELEASES.iterdir()) - {folder}:
+        shutil.rmtree(old)
+
+
+def configure(files: dict[str, str]) -> bool:
+    """Write the files that differ, and return whether any did. In that case, the node is stopped first."""
+    _require_space(RUNS, MIN_FREE)
+    contents = {Path(path): base64.b64decode(data) for path, data in files.items()}
+    changed = {path: data for path, data in contents.items() if not path.is_file() or path.read_bytes() != data}
+    if not changed:
+        return False
+    if not _query("getent", "passwd", USER):
+        _run("groupadd", "--system", "--force", GROUP)
+        _run("useradd", "--system", "--no-create-home", "--gid", GROUP, "--shell", "/usr/sbin/nologin", USER)
+    stop()
+    for path, data in changed.items():
+        _write(path, data, 0o600 if path.suffix in (".keys", ".key") else 0o644)
+    _run("systemctl", "daemon-reload")
+    return True
+
+
+def claim_radio(interface: str) -> None:
+    """Take a radio away from NetworkManager and wpa_supplicant, also for later boots, and unblock it."""
+    radios = [path.parent.name for path in Path("/sys/class/net").glob("*/phy80211")]
+    if interface not in radios:
+        raise AgentError(f"{interface} is not a radio (radios: {', '.join(radios) or 'none'}); set `interface`")
+    if not shutil.which("iw"):
+        raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
+    client = sys.argv[1].partition(" ")[0].partition("%")  # of SSH_CONNECTION; a link-local address names its interface
+    if client[2] == interface or not client[2] and f" dev {interface} " in _query("ip", "route", "get", client[0]):
+        raise AgentError(f"ssh runs over {interface}, and setting up that radio would lock you out; connect by cable")
+    if Path("/etc/NetworkManager").is_dir():
+        text = f"[keyfile]\nunmanaged-devices=interface-name:{interface};interface-name:p2p-dev-{interface}\n"
+        _write(Path("/etc/NetworkManager/conf.d/roamcast.conf"), text.encode())
+        _query("systemctl", "reload", "NetworkManager")
+        _query("nmcli", "radio", "wifi", "on")  # or NetworkManager blocks the radio at every boot
+    if radios == [interface]:  # another radio may carry this session
+        _run("systemctl", "mask", "wpa_supplicant.service")
+        _query("systemctl", "stop", "wpa_supplicant.service")
+    _query("rfkill", "unblock", "wifi")
+
+
+def start_node(run: str, units: list[str]) -> float:
+    """Start the services, now and at every boot. Return the monotonic time at which the node started."""
+    stop()
+    RUN_FILE.unlink(missing_ok=True)
+    SCHEDULE.unlink(missing_ok=True)
+    for folder in (RUNS.parent, RUNS, RUNS / run):
+        folder.mkdir(exist_ok=True)
+        shutil.chown(folder, USER, GROUP)
+    _write(RUNS / run / SCENARIO.name, SCENARIO.read_bytes())
+    _link(CURRENT_RUN, RUNS / run)
+    _run("systemctl", "enable", *units)
+    _sync(UNITS / "multi-user.target.wants")
+    _run("systemctl", "start", "--no-block", *units)
+    deadline = time.monotonic() + START_TIMEOUT
+    while (status := node_status()) is None:
+        if time.monotonic() > deadline or _has_failed("roamcast"):
+            reason = _last_message("roamcast")
+            stop()
+            raise AgentError(f"the node did not start: {reason}")
+        time.sleep(0.5)
+    return time.monotonic() - float(status["uptime"])
+
+
+def set_start_time(run: dict[str, Any], schedule: dict[str, Any] | None) -> None:
+    """Tell the services when the scenario begins: at `run["monotonic"]` on this boot's monotonic clock."""
+    run.update(start=run["monotonic"] + time.time() - time.monotonic(), boot=boot_id())
+    if schedule:
+        _write(SCHEDULE, json.dumps({"start": run["start"], **schedule}).encode())
+    for path in (RUN_FILE, CURRENT_RUN / RUN_FILE.name):
+        _write(path, json.dumps(run).encode())
+
+
+def stop() -> bool:
+    """Stop the services, also for later boots. Return whether any was enabled."""
+    if units := _enabled_units():
+        _run("systemctl", "stop", *units)
+        _run("systemctl", "disable", "--no-reload", *units)
+        _sync(UNITS / "multi-user.target.wants")
+    return bool(units)
+
+
+def node_status() -> dict[str, Any] | None:
+    """Return the node's status (docs/reference/control-protocol.md), or None if the node does not answer."""
+    with suppress(OSError, ValueError, KeyError), socket.socket(socket.AF_UNIX) as control:
+        control.settimeout(5)
+        control.connect(str(CONTROL))
+        control.sendall(b'{"do":"status"}\n')
+        with control.makefile("rb") as lines:
+            lines.readline()  # the greeting
+            reply = dict(json.loads(lines.readline()))
+            return reply if reply.pop("ok") else None
+    return None
+
+
+def failed_service() -> str | None:
+    """Return the name and the last message of an enabled service that is down."""
+    return next((f"{unit} is down: {_last_message(unit)}" for unit in _enabled_units() if _has_failed(unit)), None)
+
+
+def doctor() -> list[dict[str, str]]:
+    """Return the checks of `roamcast doctor device`."""
+    return list(json.loads(_query(COMMAND, "doctor", "device", "--json") or "[]"))
+
+
+def cell(interface: str) -> str | None:
+    """Return the BSSID of the ad hoc cell that a radio has joined."""
+    match = re.match(r"Joined IBSS (\S+)", _query("iw", "dev", interface, "link"))
+    return match[1] if match else None
+
+
+def list_runs() -> list[str]:
+    """Return the ids of the runs that have records."""
+    return sorted({path.parent.name for path in RUNS.glob("*/*.jsonl") if path.stat().st_size})
+
+
+def list_files(run: str) -> dict[str, int]:
+    """Return the size of each file that belongs to a run's records."""
+    return {path.name: path.stat().st_size for path in (RUNS / run).glob("*") if RUN_FILES.fullmatch(path.name)}
+
+
+def checksum(path: str, size: int) -> str:
+    """Return the SHA-256 of a file's first `size` bytes."""
+    digest = hashlib.sha256()
+    with open(path, "rb") as file:
+        while data := file.read(min(CHUNK, size - file.tell())):
+            digest.update(data)
+    return digest.hexdigest()
+
+
+def read(path: str, offset: int) -> str:
+    """Return a chunk of a file, compressed."""
+    with open(path, "rb") as file:
+        file.seek(offset)
+        return base64.b64encode(zlib.compress(file.read(CHUNK), 1)).decode()
+
+
+def boot_id() -> str:
+    """Return an id that changes whenever the monotonic clock starts again."""
+    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+
+
+def _enabled_units() -> list[str]:
+    links = UNITS.glob("multi-user.target.wants/roamcast*.service")
+    return sorted((link.name for link in links), key=len)  # the node comes first
+
+
+def _has_failed(unit: str) -> bool:
+    text = _query("systemctl", "show", "--property=SubState,Job", unit)
+    return "auto-restart" in text or bool(re.search("=(failed|dead)", text) and not re.search(r"Job=\d", text))
+
+
+def _last_message(unit: str) -> str:
+    lines = _query("journalctl", "--quiet", "--output=cat", "--lines=1", "--identifier=roamcast", "--unit", unit)
+    return lines.strip().removeprefix("roamcast: ") or f"see `journalctl -u {unit}` on the device"
+
+
+def _free(path: Path) -> int:
+    return shutil.disk_usage(next(folder for folder in (path, *path.parents) if folder.exists())).free
+
+
+def describe_full_card(free: float, needed: float = MIN_FREE) -> str:
+    """Return the error message for a lack of space, given in bytes."""
+    return (
+        f"the card is full ({free / 1e6:.0f} MB free, {needed / 1e6:.0f} MB needed); make room, for example by "
+        f"deleting collected runs in {RUNS}"
+    )
+
+
+def _require_space(path: Path, needed: float) -> None:
+    if _free(path) < needed:
+        raise AgentError(describe_full_card(_free(path), needed))
+
+
+def _write(path: Path, data: bytes, mode: int = 0o644) -> None:
+    """Replace a file atomically and durably. A private file belongs to the node's user."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    temporary = path.with_name(f".{path.name}.part")
+    try:
+        with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, mode), "wb") as file:
+            file.write(data)
+        if mode == 0o600:
+            shutil.chown(temporary, USER)
+        _sync(temporary)
+        temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)
+    _sync(path.parent)
+
+
+def _link(path: Path, target: Path) -> None:
+    path.unlink(missing_ok=True)
+    path.symlink_to(target)
+    _sync(path.parent)
+
+
+def _sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _run(*command: str | Path) -> None:
+    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
+    if result.returncode:
+        reason = result.stderr.strip().rpartition("\n")[2]
+        raise AgentError(f"{Path(command[0]).name} failed: {reason}")
+
+
+def _query(*command: str | Path) -> str:
+    """Return the output of a command that may fail or be missing."""
+    with suppress(FileNotFoundError):
+        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60).stdout
+    return ""
+
+
+def _serve() -> None:
+    os.umask(0o022)
+    os.environ.update(PATH=os.environ["PATH"] + ":/usr/sbin:/sbin", LC_ALL="C.UTF-8")
+    for line in sys.stdin:
+        name, *arguments = json.loads(line)
+        try:
+            reply = {"result": globals()[name](*arguments)}
+        except Exception as error:
+            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
+            reply = {"error": describe_full_card(0) if is_full else str(error)}
+        print(PREFIX + json.dumps(reply), flush=True)
+
+
+if __name__ == "__main__":
+    _serve()

@@ -1,0 +1,105 @@
+"""The service roamcast-workload: makes the calls that fleet/workload.py planned, as a client of the local node."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import chain
+from pathlib import Path
+from typing import Any
+
+import cbor2
+
+from roamcast.emulation.fleet.device import agent
+from roamcast.node.client import Client, ClientError
+from roamcast.node.host import print_status
+
+WORKLOAD = agent.CONFIG / "workload.cbor"
+SAVE_INTERVAL = 2.0  # s
+RETRY_DELAY = 0.2  # s
+Call = tuple[float, str, dict[str, Any]]
+
+
+class ScenarioClock:
+    """The scenario's time in s, which survives a reboot without a real-time clock.
+
+    After a reboot, the wall clock is used if it gives a time between the saved progress and the scenario's end.
+    Otherwise the scenario continues from the saved progress.
+    """
+
+    def __init__(self, run: dict[str, Any], path: Path) -> None:
+        self._path, self._boot, self._saved_at = path, agent.boot_id(), -math.inf
+        saved = {"time": 0.0, "boot": None}
+        with suppress(OSError, ValueError):
+            saved = json.loads(path.read_text())
+        anchors: list[dict[str, Any]] = [anchor for anchor in (run, saved) if anchor["boot"] == self._boot]
+        progress, by_wall = saved["time"] or 0.0, time.time() - run["start"]
+        resumed = by_wall if progress <= by_wall < run["duration"] else progress
+        self._zero: float = anchors[0]["monotonic"] if anchors else time.monotonic() - resumed
+
+    def now(self) -> float:
+        return time.monotonic() - self._zero
+
+    def save(self) -> None:
+        """Store the progress, at most once per SAVE_INTERVAL."""
+        if (now := self.now()) >= self._saved_at + SAVE_INTERVAL:
+            self._saved_at, temporary = now, self._path.with_suffix(".part")
+            with suppress(OSError):  # the workload continues on a full card
+                temporary.write_text(json.dumps({"time": now, "boot": self._boot, "monotonic": self._zero}))
+                temporary.replace(self._path)
+
+
+def read_calls(path: Path) -> Iterator[Call]:
+    """Yield the calls in a workload file, without holding them in memory."""
+    with path.open("rb") as file, suppress(cbor2.CBORDecodeEOF):
+        decoder = cbor2.CBORDecoder(file)
+        while True:
+            yield decoder.decode()
+
+
+def resume(calls: Iterator[Call], now: float) -> Iterable[Call]:
+    """Return the calls that restore the client's state at `now`, followed by the calls from then on."""
+    latest: dict[tuple[str, object], Call] = {}
+    for call in calls:
+        due, method, arguments = call
+        if due >= now:
+            return chain(latest.values(), [call], calls)
+        if method != "publish":
+            key = method.removeprefix("un"), arguments.get("filter")
+            latest.pop(key, None)  # keeps the order, in case two texts mean the same filter
+            latest[key] = call
+    return latest.values()
+
+
+def _play(client: Client, clock: ScenarioClock) -> None:
+    """Make the remaining calls, and stay subscribed. Raises ClientError when the node goes away."""
+    for due, method, arguments in chain(resume(read_calls(WORKLOAD), clock.now()), [(math.inf, "", {})]):
+        while (remaining := due - clock.now()) > 0:
+            clock.save()
+            client.receive(min(remaining, SAVE_INTERVAL))
+        if method == "publish":
+            arguments["payload"] = os.urandom(arguments["payload"])
+        try:
+            getattr(client, method)(**arguments)
+        except ClientError as error:
+            if not client.connected:
+                raise
+            print_status(f"{method} at {due:.1f} s: {error}")
+
+
+def main() -> None:
+    while not agent.RUN_FILE.exists():
+        time.sleep(RETRY_DELAY)
+    clock = ScenarioClock(json.loads(agent.RUN_FILE.read_text()), agent.CURRENT_RUN / "progress.json")
+    while True:
+        with suppress(ClientError), Client(agent.CONTROL, reconnect=False) as client:
+            _play(client, clock)
+        time.sleep(RETRY_DELAY)
+
+
+if __name__ == "__main__":
+    main()

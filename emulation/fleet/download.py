@@ -1,0 +1,102 @@
+"""Copies a run's records from the devices, resuming earlier attempts, and merges them into a run directory.
+
+The copies are kept in FLEET.records/RUN/ID/. Devices are only read.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import shutil
+import tempfile
+import zlib
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from roamcast import topologies
+from roamcast.emulation.field.collect import CollectResult, collect
+from roamcast.emulation.fleet import FleetError
+from roamcast.emulation.fleet.config import Device, Fleet
+from roamcast.emulation.fleet.device import agent
+from roamcast.emulation.fleet.session import Session
+from roamcast.emulation.fleet.ssh import Connection
+
+MARKER = "fleet-run.txt"  # in a run directory: the id of the run that it was collected from
+
+
+def records_folder(fleet: Fleet) -> Path:
+    """Return the folder of the local copies."""
+    return fleet.path.with_suffix(".records")
+
+
+def list_runs(session: Session) -> list[str]:
+    """Return the ids of the runs on the devices and among the local copies, oldest first."""
+    local = {path.parents[1].name for path in records_folder(session.fleet).glob("*/*/*.jsonl")}
+    runs = local.union(*session.each(lambda connection: connection.call(agent.list_runs)).values())
+    return sorted(run for run in runs if agent.RUN_ID.fullmatch(run))
+
+
+def download(session: Session, run: str) -> dict[Device, str]:
+    """Bring the local copies up to date, and return each device's outcome. Raises OSError."""
+    return session.each(partial(_download_device, records_folder(session.fleet) / run))
+
+
+def _download_device(copies: Path, connection: Connection) -> str:
+    run, folder = copies.name, copies / str(connection.device.id)
+    sizes = {name: n for name, n in connection.call(agent.list_files, run).items() if agent.RUN_FILES.fullmatch(name)}
+    if not sizes.get(f"{connection.device.id}.jsonl"):
+        return f"has no records of run {run} under this id"
+    folder.mkdir(parents=True, exist_ok=True)
+    new = sum(_copy(connection, str(agent.RUNS / run / name), folder / name, size) for name, size in sizes.items())
+    state = connection.call(agent.state)
+    is_running = state["enabled"] and state["run"] and state["run"]["id"] == run
+    return f"{sum(sizes.values()) / 1e3:,.0f} kB, of which {new / 1e3:,.0f} kB are new" + (
+        "; still running" if is_running else ""
+    )
+
+
+def _copy(connection: Connection, source: str, target: Path, size: int) -> int:
+    """Fetch the missing end of a file, or all of a rotated or compacted one. Return the number of bytes fetched."""
+    with target.open("ab") as file:
+        kept = file.tell()
+        if kept and connection.call(agent.checksum, source, kept) != agent.checksum(str(target), kept):
+            kept = file.truncate(0)
+        offset = kept
+        while offset < size and (
+            data := zlib.decompress(base64.b64decode(connection.call(agent.read, source, offset)))
+        ):
+            offset += file.write(data)
+    return offset - kept
+
+
+def merge(session: Session, run: str, out: Path, tracks: Sequence[Path], walk: int | None) -> CollectResult:
+    """Create the run directory `out`. An earlier collection of the same run there is moved among the local copies.
+
+    Raises FleetError, and the errors of `collect`.
+    """
+    fleet, copies = session.fleet, records_folder(session.fleet) / run
+    if out.exists() and not ((out / MARKER).is_file() and (out / MARKER).read_text() == run):
+        raise FleetError(f"{out}: exists already, and does not hold run {run}; choose another with --out")
+    logs = sorted(path for path in copies.glob("*/*.jsonl") if path.stem == path.parent.name and path.stat().st_size)
+    if not logs:
+        raise FleetError(f"run {run}: no records could be downloaded; connect the devices, and repeat this command")
+    notes = [f"{device} could not be collected, so its records may be missing" for device in session.errors]
+    try:
+        scenario = topologies.load(logs[0].with_name(agent.SCENARIO.name))  # the user's file may have changed since
+    except topologies.ScenarioError as error:
+        scenario = fleet.scenario
+        notes.append(f"the current scenario is used, because that of the run does not load: {error.problems[0]}")
+    starts = [json.loads(text) for path in copies.glob("*/run.json") if (text := path.read_text())]
+    start = min(entry["node_started"] for entry in starts) if starts and walk in (None, 1) else None
+    out.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix=".", dir=out.parent) as scratch:
+        names = dict(enumerate(scenario.names))
+        new = Path(scratch, out.name)
+        result = collect(logs, new, walk=walk, scenario=scenario, names=names, tracks=tracks, start=start, notes=notes)
+        (new / MARKER).write_text(run)
+        if out.exists():
+            shutil.move(out, tempfile.mkdtemp(prefix="replaced-", dir=copies))
+        new.rename(out)
+    return replace(result, path=out)

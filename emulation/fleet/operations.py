@@ -1,0 +1,131 @@
+"""Deploys, starts and stops a fleet. Repeating an operation changes only the devices that still need it."""
+
+from __future__ import annotations
+
+import base64
+import time
+from collections.abc import Callable, Mapping
+from datetime import datetime
+from typing import Any, NamedTuple
+
+from roamcast.emulation.fleet import FleetError, bundle, status, wheelhouse
+from roamcast.emulation.fleet.config import Device, Fleet
+from roamcast.emulation.fleet.device import agent
+from roamcast.emulation.fleet.session import Session
+from roamcast.emulation.fleet.ssh import Connection
+from roamcast.emulation.fleet.wheelhouse import Platform
+
+LEAD, DESK_LEAD = 2.0, 8.0  # s until the scenario begins; on a desk, the tree must first adapt to the trace
+
+
+class Started(NamedTuple):
+    """The result of `start`."""
+
+    run: str
+    begins: float  # Unix time of the scenario's time 0
+    outcomes: dict[Device, str]
+    warnings: list[str]
+
+
+def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Device, str]:
+    """Install software and configuration, and return each device's outcome. `download` fetches missing wheels."""
+    fleet = session.fleet
+    platforms = session.each(lambda connection: Platform(*connection.call(agent.platform)))
+    for platform in set(platforms.values()):
+        try:
+            if not wheelhouse.wheels(fleet.wheelhouse, platform):
+                download(platform)
+        except FleetError as error:
+            session.errors |= {device: str(error) for device in platforms if platforms[device] == platform}
+    archive = wheelhouse.source_archive()
+
+    def step(connection: Connection) -> str:
+        device, state = connection.device, connection.call(agent.state)
+        wheels = wheelhouse.wheels(fleet.wheelhouse, platforms[device])
+        release = wheelhouse.release_name(wheels)
+        if is_outdated := state["release"] != release or status.version_error(state):
+            connection.call(
+                agent.install, release, [*(_encode(wheel.read_bytes()) for wheel in wheels), _encode(archive)]
+            )
+        if not _configure(fleet, connection) and not is_outdated:
+            return "up to date"
+        outcome = f"installed for {platforms[device]}" if is_outdated else "configured"
+        return outcome + ("; its node was stopped for that" if state["enabled"] else "")
+
+    return session.each(step)
+
+
+def start(session: Session) -> Started:
+    """Begin a new run, or let the remaining devices join the run that is under way."""
+    fleet = session.fleet
+    states = session.each(lambda connection: _prepare(fleet, connection))
+    ongoing = _ongoing_run(states)
+    run = ongoing["id"] if ongoing else f"{datetime.now():%Y%m%d-%H%M%S}"
+    waiting = [
+        device for device, state in states.items() if not (ongoing and state["run"] and state["run"]["id"] == run)
+    ]
+
+    def start_node(connection: Connection) -> float:
+        return float(connection.call(agent.start_node, run, list(bundle.units(connection.device))))
+
+    # Ad hoc radios that start at the same moment would each create their own cell.
+    node_starts: dict[Device, float] = {}
+    for device in waiting:
+        if device.radio and not node_starts:
+            node_starts = session.each(start_node, [device])
+    node_starts |= session.each(start_node, [device for device in waiting if device not in node_starts])
+    checks = session.each(lambda connection: connection.call(agent.doctor), waiting)
+    offsets = session.each(Connection.clock_offset, waiting)
+    begins = ongoing["begins"] if ongoing else time.time() + (DESK_LEAD if fleet.desk else LEAD)
+
+    def begin(connection: Connection) -> str:
+        device = connection.device
+        offset, error = offsets[device]
+        times = {"begins": begins, "monotonic": begins + offset, "node_started": node_starts[device] - offset}
+        schedule = fleet.schedules[device.id]._asdict() if fleet.desk else None
+        connection.call(agent.set_start_time, {"id": run, "duration": fleet.scenario.run.duration, **times}, schedule)
+        return f"{'joined' if ongoing else 'started'}, in step to {1000 * error:.1f} ms"
+
+    begun = session.each(begin, waiting)
+    status.check_cells(session, list(states))
+    outcomes = {device: begun.get(device, "already running") for device in states if device not in session.errors}
+    warnings = [
+        f"{device}: {check['name']}: {check['found']}; {check['fix']}"
+        for device in begun
+        for check in checks[device]
+        if check["level"] == "problem"
+    ]
+    return Started(run, begins, outcomes, warnings)
+
+
+def stop(session: Session) -> dict[Device, str]:
+    """Stop the nodes, also for later boots, and return each device's outcome."""
+    return session.each(lambda connection: "stopped" if connection.call(agent.stop) else "was not running")
+
+
+def _prepare(fleet: Fleet, connection: Connection) -> dict[str, Any]:
+    """Check the device's version, update its configuration, and return its state."""
+    if error := status.version_error(connection.call(agent.state)):
+        raise FleetError(error)
+    _configure(fleet, connection)
+    return dict(connection.call(agent.state))
+
+
+def _configure(fleet: Fleet, connection: Connection) -> bool:
+    if connection.device.radio:
+        connection.call(agent.claim_radio, connection.device.radio)
+    files = bundle.files(fleet, connection.device)
+    return bool(connection.call(agent.configure, {str(path): _encode(data) for path, data in files.items()}))
+
+
+def _ongoing_run(states: Mapping[Device, Mapping[str, Any]]) -> Mapping[str, Any] | None:
+    """Return the latest run, unless its time is up or one of its devices has been stopped."""
+    started = [state for state in states.values() if state["run"]]
+    latest = max((state["run"] for state in started), key=lambda run: run["begins"], default=None)
+    if latest is None or time.time() > latest["begins"] + latest["duration"]:
+        return None
+    return latest if all(state["enabled"] for state in started if state["run"]["id"] == latest["id"]) else None
+
+
+def _encode(data: bytes) -> str:
+    return base64.b64encode(data).decode()

@@ -1,0 +1,50 @@
+"""The fleet file, and the files that it produces for a device."""
+
+import tomllib
+
+import pytest
+
+from roamcast.emulation.fleet import bundle, config
+from roamcast.emulation.fleet.device import agent
+from roamcast.node.host import settings
+from roamcast.topologies import ScenarioError
+from tests.support import pages, testbed
+
+
+def load(folder, old="", new=""):
+    for name, text in pages.files(testbed.TUTORIAL):
+        (folder / name).write_text(text.replace(old, new))
+    return config.load(folder / "fleet.toml")
+
+
+def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
+    fleet = load(tmp_path, "id = 3,", 'id = 3, user = "ann", gpsd = "phone", radio.addresses = ["10.0.0.3/24"],')
+    assert bundle.prepare_keys(fleet, create=True) and not bundle.prepare_keys(fleet, create=True)
+    text = bundle.files(fleet, fleet.devices[3])[agent.NODE_FILE].decode()
+    file = settings.parse(agent.NODE_FILE, tomllib.loads(text))
+    assert (file.keys["node"], file.keys["gpsd"], file.config.encryption, file.config.secret) == (3, "phone", True, "")
+    assert (file.network.name, file.network.addresses) == ("walk", ("10.0.0.3/24",))
+    assert [device.ssh_options for device in fleet.devices[2:4]] == [("-l", "pi"), ("-l", "ann")]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        ("user =", "usr =", 'did you mean "user"'),
+        ("id = 3,", "", r"devices\[3\].id"),
+        ("channel = 1", "", "radio.channel: not found"),
+        ("user =", "disk = 0\nuser =", "disk: found 0"),
+        ("[run]", "hosts.count = 7\n[run]", "roam-7.local: found the id 7"),
+        ("user =", "desk = true\nuser =", "walk.toml: mobility"),
+        ("'kind =", "'kind ~~", "walk.toml: workload.subscribe"),
+        ('"walk.toml"', '"none.toml"', "none.toml: no such file"),
+    ],
+)
+def test_errors(tmp_path, old, new, message):
+    with pytest.raises(ScenarioError, match=message):
+        load(tmp_path, old, new)
+
+
+def test_a_repeated_host_is_left_out(tmp_path):
+    fleet = load(tmp_path, "roam-7", "roam-6")
+    assert len(fleet.devices) == 6 and len(fleet.conflicts) == 1 and "the same host" in fleet.conflicts[0]

@@ -1,0 +1,154 @@
+"""`roamcast fleet` against real sshd and systemd: each fault gives one error, and the other devices carry on."""
+
+import json
+import shutil
+import time
+from contextlib import contextmanager
+
+import pytest
+
+from roamcast.emulation.fleet import config, ssh, status
+from roamcast.emulation.fleet.device import agent
+from tests.support import testbed
+from tests.support.command import here
+
+pytestmark = [pytest.mark.extended, pytest.mark.needs(*testbed.PROGRAMS)]
+FAULTY = "roam-1.local (id 1)"
+
+
+@pytest.fixture(scope="module")
+def deployed(tmp_path_factory, container_platform):
+    with testbed.Bed(tmp_path_factory.mktemp("bed"), 2) as bed:
+        result = bed.roamcast("fleet", "deploy", "fleet.toml")  # also downloads the wheels
+        assert result.returncode == 0, result.stderr
+        yield bed
+
+
+@pytest.fixture
+def bed(deployed, monkeypatch):
+    monkeypatch.setenv("PATH", deployed.environment["PATH"])
+    yield deployed
+    assert fleet(deployed, "stop").returncode == 0
+
+
+def fleet(bed, verb, *options):
+    return here("fleet", verb, "fleet.toml", "-q", *options, cwd=bed.folder)
+
+
+def only_error(bed, verb) -> str:
+    result = fleet(bed, verb)
+    [line] = result.stderr.splitlines()
+    assert result.returncode == 1 and FAULTY in line and "roam-0.local" in result.stdout
+    return line
+
+
+@contextmanager
+def edited(path, old, new):
+    text = path.read_text()
+    assert old in text
+    path.write_text(text.replace(old, new))
+    try:
+        yield
+    finally:
+        path.write_text(text)
+
+
+def test_a_duplicate_id(bed):
+    with edited(bed.folder / "fleet.toml", "},\n]", '},\n{ id = 1, host = "spare" }]'):
+        assert "and spare (id 1) have the same id" in only_error(bed, "deploy")
+
+
+def test_ssh_asks_for_a_password(bed):
+    with edited(bed.devices[1].root / "etc/ssh/authorized_keys", "ssh-", "# ssh-"):
+        assert only_error(bed, "deploy").endswith(
+            "a password; install your public key once: ssh-copy-id pi@roam-1.local"
+        )
+
+
+def test_a_changed_host_key_and_its_fix(bed):
+    bed.devices[1].new_host_key()
+    problem, _, fix = only_error(bed, "deploy").partition("forget the old key: ")
+    assert "host key has changed" in problem
+    testbed.run("sh", "-c", fix)
+
+
+def test_mixed_versions_and_a_device_that_joins_late(bed):
+    bed.devices[1].shell(f"sed -i '/^__version__/s/0/9/' {agent.SOFTWARE}/lib/*/*/roamcast/node/__init__.py")
+    assert "found version 9." in only_error(bed, "start")
+    assert "must not be mixed" in only_error(bed, "status")
+    assert f"up to date\n{FAULTY}: installed" in fleet(bed, "deploy").stdout
+    assert f"already running\n{FAULTY}: joined" in fleet(bed, "start").stdout
+    first, second = map(json.loads, fleet(bed, "status", "--json").stdout.splitlines())
+    assert first["run"] == second["run"] and second["node"]["node"] == 1
+
+
+@pytest.mark.parametrize(("folder", "verbs"), [("/opt", "deploy"), ("/var/lib", "deploy start status")])
+def test_a_full_card(bed, folder, verbs):
+    bed.devices[1].shell(f"mount -t tmpfs -o size=1M card {folder}; ! cat /dev/zero > {folder}/video; true")
+    try:
+        for verb in verbs.split():
+            assert "the card is full (0 MB free" in only_error(bed, verb)
+    finally:
+        bed.devices[1].shell(f"umount {folder}")
+
+
+def test_sudo_asks_for_a_password(bed, monkeypatch):
+    bed.devices[1].shell("echo pi:raspberry | chpasswd -c SHA256")
+    with edited(bed.devices[1].root / "etc/sudoers", "NOPASSWD:", ""):
+        assert "sudo asks for a password" in only_error(bed, "status")
+        monkeypatch.setattr(ssh, "prompt_for_password", lambda: "strawberry")
+        assert "refused the password" in only_error(bed, "status")
+        monkeypatch.setattr(ssh, "prompt_for_password", lambda: "raspberry")
+        assert fleet(bed, "status").returncode == 0
+
+
+def test_a_node_that_cannot_start_gives_its_reason(bed):
+    with edited(bed.folder / "fleet.toml", "id = 1,", 'id = 1, interface = "wlan7",'):
+        assert "did not start: there is no interface wlan7" in only_error(bed, "start")
+
+
+def test_the_units_are_valid_and_the_doctor_runs_on_a_device(bed):
+    with edited(bed.folder / "fleet.toml", "devices =", 'disk = 30\nmqtt = ["a b/+/100%", "$x/#"]\ndevices ='):
+        assert fleet(bed, "deploy").returncode == 0
+    assert bed.devices[0].shell(f"systemd-analyze verify {agent.UNITS}/roamcast*.service 2>&1") == ""
+    assert "ok       address: 10.77.0.10" in testbed.run("ssh", "roam-0.local", "roamcast doctor")
+
+
+def test_the_monitor_reconnects_and_a_stopped_device_stays_stopped(bed):
+    assert fleet(bed, "start").returncode == 0
+    with status.Monitor(config.load(bed.folder / "fleet.toml")) as monitor:
+        testbed.wait_for(lambda: all(item.node and item.node["counters"]["delivered"] for item in monitor.latest()))
+        fleet(bed, "stop")
+        bed.devices[1].power_off()
+        testbed.wait_for(lambda: "unreachable" in str(monitor.latest()[1].error))
+        bed.devices[1].power_on()
+        testbed.wait_for(lambda: monitor.latest()[1].error is None)
+        assert monitor.latest()[1].node is None
+
+
+@pytest.mark.real_time
+def test_a_signed_desk_replay_and_an_interrupted_collection(bed):
+    (bed.folder / "apart.movements").write_text("0 0 0 12 0 0\n0 40 0 12 160 0\n")  # out of range after 6 s
+    (bed.folder / "desk.toml").write_text(
+        'base = "walk.toml"\nrun = {duration = 12, warm_up = 1, grace = 1, deadline = 1}\nnode.signatures = true\n'
+        'mobility.trace = "apart.movements"\nradio.range = 100\n'
+    )
+    with edited(bed.folder / "fleet.toml", '"walk.toml"', '"desk.toml"\ndesk = true'):
+        assert (result := fleet(bed, "start")).returncode == 0, result.stderr
+        time.sleep(21)
+        assert fleet(bed, "status").stdout.count("finished") == 2
+        fleet(bed, "stop")
+    result = fleet(bed, "collect", "--no-analysis", "--out", "desk")
+    print(result.stdout)
+    assert result.returncode == 0 and "kept in step" in result.stdout, result.stderr
+    records = list(map(json.loads, (bed.folder / "desk/nodes/0.jsonl").read_text().splitlines()))
+    assert sum(record["kind"] == "published" for record in records) == 12
+    assert 4.9 < max(r["t"] for r in records if r["kind"] == "delivered" and r["event"].startswith("1.")) < 6.1
+
+    copies = {path: path.read_bytes() for path in sorted(bed.folder.glob("fleet.records/*/*/*.jsonl"))}
+    interrupted, rotated = copies
+    interrupted.write_bytes(copies[interrupted][:-2000])
+    shutil.copy(interrupted, rotated)
+    assert "of which 2 kB are new" in fleet(bed, "collect", "--no-analysis", "--out", "desk").stdout
+    assert all(path.read_bytes() == data for path, data in copies.items())
+    assert "does not hold run" in fleet(bed, "collect", "--out", "wheelhouse").stderr
