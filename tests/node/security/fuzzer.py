@@ -48,7 +48,7 @@ COMPANIONS = ({}, {"strategy": "colored"}, {"strategy": "flood"}, {"strategy": "
 FILTERS = [parse(text) for text in ("*", "x = 1", "x < 2", "x >= 0", 'x = "a"', "x in [2, 3]", "x != 2 and y > 1e300")]
 VALUES = {
     "bool": (False, True),
-    "text": ("", "busy", "timeout", "link_lost", "no_path", "gone", "\x1b[2J"),
+    "text": ("", "busy", "timeout", "link_lost", "no_path", "gone", "accept", "up", "\x1b[2J"),
     "filter": FILTERS,
     "attributes": ({}, {"x": -1}, {"x": 0.25}, {"x": "a", "y": b"\0"}),
 }
@@ -73,7 +73,7 @@ def setting_choices() -> list[tuple[str, Any]]:
 
 def random_settings(seed: int, keyed: bool) -> dict[str, Any]:
     """Return a valid combination of settings, without those at their default."""
-    chosen: dict[str, Any] = {"secret": SECRET} if keyed else {"signatures": False}
+    chosen: dict[str, Any] = {"secret": SECRET} if keyed else {"signatures": False, "encryption": False}
     for name, value in random.Random(seed).sample(setting_choices(), 14):
         for more in (companion | {name: value} for companion in COMPANIONS):
             if not chosen.keys() & more.keys() and not any(NodeConfig(**TIMERS | chosen | more).conflicts()):
@@ -163,7 +163,7 @@ class Fuzzer(Attacker):
         return self.encode(sender, min(self.counters[frame.sender], MAX_U32), message, source, receiver)
 
     def _decode_and_learn(self, datagram: bytes) -> wire.Datagram:
-        decoded = wire.decode(datagram, self.network.keyed)
+        decoded = self.network.read(datagram)
         for message in decoded.messages:
             self._learn(message)
         return decoded

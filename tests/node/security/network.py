@@ -14,6 +14,7 @@ from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.broker import Broker
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import LinkId, Peer
+from tests.node.support.fixed_world import address
 from tests.node.support.radio_world import RadioWorld
 
 SECRET = "emulated"
@@ -55,6 +56,8 @@ class Network(RadioWorld):
     """
 
     def __init__(self, brokers: int = 4, devices: int = 0, seed: int = 1, **config: Any) -> None:
+        if config.get("tree") == "fixed":
+            config["seeds"] = "10.0.0.1"
         super().__init__(0, seed, make=self._make_host, **config)
         self.hosts, self.devices = range(brokers + devices), range(brokers, brokers + devices)
         self.keyed = bool(self.config.secret)
@@ -82,11 +85,17 @@ class Network(RadioWorld):
         return f"x >= 0 and x != {node}.5"
 
     def source(self, node: int) -> bytes:
-        return b"host %d" % node
+        return address(node) if self.config.tree == "fixed" else b"host %d" % node
 
     def inject(self, receiver: int, datagram: bytes, source: bytes) -> bool:
         """Hand a datagram to a host at once, and return whether the host accepted it."""
         return self.brokers[receiver].datagram_received(datagram, None, source)
+
+    def read(self, datagram: bytes) -> wire.Datagram:
+        """Decode an honest host's datagram."""
+        if self.config.encryption:
+            datagram = wire.decrypt(datagram, {GROUP_KEY.number: GROUP_KEY})
+        return wire.decode(datagram, self.keyed)
 
     def run_workload(self, seconds: float) -> None:
         """Publish two events per second, from each host in turn."""
@@ -117,10 +126,15 @@ class Network(RadioWorld):
             return Device(node, epoch, config, env, decode, bytes([node]) * 16)
         return Broker(node, epoch, config, env, decode)
 
-    def _send(self, sender: int, destination: int | None, datagram: bytes) -> None:
+    def _send(self, sender: int, destination: int | bytes | None, datagram: bytes) -> None:
+        reachable = self.hears[sender]
+        if isinstance(destination, bytes):  # routed
+            reachable = self.hosts
+            if (destination := next((host for host in reachable if self.source(host) == destination), None)) is None:
+                return
         for sniffer in self.sniffers:
             sniffer(destination, datagram)
-        receivers = frozenset(host for host in self.hears[sender] if destination in (None, host))
+        receivers = frozenset(host for host in reachable if destination in (None, host))
         self.at(self.time + 0.002, partial(self._arrive, Frame(sender, receivers, datagram)))
 
     def _arrive(self, frame: Frame) -> None:
@@ -150,7 +164,8 @@ class Attacker:
         self.accepted += self.network.inject(receiver, datagram, source)
 
     def encode(self, sender: Peer, counter: int, message: wire.Message, source: bytes, receiver: int) -> bytes:
-        return wire.encode(sender, counter, [message], self.key and wire.MacContext(self.key, source, receiver))
+        salt = bytes(8) if self.network.config.encryption else b""
+        return wire.encode(sender, counter, [message], self.key and wire.MacContext(self.key, source, receiver), salt)
 
     def send(self, sender: Peer, counter: int, receiver: int, message: wire.Message) -> None:
         """Send from the address of `sender`, and answer the challenge that this may cause."""
@@ -174,7 +189,7 @@ class Attacker:
         self.spoof(sender, receiver, wire.Data(self.next_segment(sender, receiver, ahead), message))
 
     def _overhear(self, destination: int | None, datagram: bytes) -> None:
-        (sender, _), counter, messages = wire.decode(datagram, self.network.keyed)
+        (sender, _), counter, messages = self.network.read(datagram)
         self.counters[sender] = max(self.counters[sender], counter)
         for message in messages:
             inner = message.message if type(message) is wire.Relay else message

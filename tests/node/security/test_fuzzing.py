@@ -48,6 +48,14 @@ def test_random_settings_cover_every_choice():
     assert seen == {*NON_DEFAULT, ("secret", SECRET)}
 
 
+@pytest.mark.extended
+@pytest.mark.parametrize("role", fuzzer.ROLES)
+def test_round_on_an_encrypted_fixed_network(role, monkeypatch):
+    settings = {"tree": "fixed", "max_degree": 3} | ({} if role == "no key" else {"secret": SECRET, "encryption": True})
+    monkeypatch.setattr(fuzzer, "random_settings", lambda seed, keyed: settings)
+    assert not fuzzer.run_round(1, role, 4000, 10.0).violations
+
+
 def valid_pairs():
     """Yield all valid pairs of settings. The pair that is not marked as slow once crashed."""
     for pair in map(dict, combinations(NON_DEFAULT, 2)):
