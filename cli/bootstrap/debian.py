@@ -41,7 +41,7 @@ def install(packages: list[str]) -> None:
     _apt(["clean"], packages)
 
 
-def fetch(packages: list[str], into: Path) -> None:
+def fetch(packages: list[str], into: Path, architecture: str | None = None) -> None:
     """Download the packages without their dependencies and unpack them below `into`; needs no root.
 
     Absolute symbolic links are redirected to their targets below `into`. Raises SetupError.
@@ -52,6 +52,8 @@ def fetch(packages: list[str], into: Path) -> None:
         (lists / "partial").mkdir(parents=True)
         (cache / "archives/partial").mkdir(parents=True)
         private = ["-o", f"Dir::State::Lists={lists}", "-o", f"Dir::Cache={cache}", "-o", "Acquire::Languages=none"]
+        if architecture is not None:
+            private += ["-o", f"APT::Architecture={architecture}", "-o", f"APT::Architectures={architecture}"]
         if os.geteuid() == 0:  # root's apt would drop its privileges and lose access to `into`
             private += ["-o", "APT::Sandbox::User=root"]
         _apt([*private, "update", "-o", "APT::Update::Error-Mode=any"], packages)

@@ -18,8 +18,22 @@ from roamcast.cli.errors import UserError
 HELP = "run the test suite; other arguments go to pytest"
 ROOT = Path(__file__).resolve().parents[2]
 MAX_WORKERS = 3  # one more than two cores, because real-time tests mostly wait
-DEBIAN_PACKAGES = {"chromedriver": "chromium-driver", "ip": "iproute2"}  # where the name differs from the program's
-EXTENDED_PROGRAMS = ("chromium", "chromedriver", "tshark", "ip", "babeld", "mosquitto", "iperf3", "openssl")
+DEBIAN_PACKAGES = {
+    "chromedriver": "chromium-driver",
+    "ip": "iproute2",
+    "qemu-aarch64": "qemu-user",
+}  # where the name differs from the program's
+EXTENDED_PROGRAMS = (
+    "chromium",
+    "chromedriver",
+    "tshark",
+    "ip",
+    "babeld",
+    "mosquitto",
+    "iperf3",
+    "openssl",
+    "qemu-aarch64",
+)
 STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "mkdocs build --strict")
 
 

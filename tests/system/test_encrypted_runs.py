@@ -56,7 +56,8 @@ def assert_no_key(data: bytes) -> None:
 
 def test_captures_contain_no_attribute_or_payload(folder):
     assert len(of_kind(folder / "private", "delivered")) == 4
-    for text in (b"patient", b"alice", bytes(32)):
+    payload = content(folder / "plain/captures").partition(b"alice\x58\xc8")[2][:200]  # a CBOR string of 200 bytes
+    for text in (b"patient", b"alice", payload[:32], payload[-32:]):
         assert text in content(folder / "plain/captures") and text not in content(folder / "private/captures")
     assert_no_key(content(folder / "private"))
 

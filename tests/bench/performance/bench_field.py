@@ -34,7 +34,7 @@ def ip(*words: str) -> None:
 class Node:
     """A daemon in a namespace of its own."""
 
-    def __init__(self, tag: str, number: int, folder: Path) -> None:
+    def __init__(self, tag: str, number: int, folder: Path, settings: str = "") -> None:
         self.space, self.control, self.records = (
             f"{tag}-{number}",
             folder / f"{number}.sock",
@@ -60,7 +60,7 @@ class Node:
         ip("-n", self.space, "link", "set", "radio", "up")
         (folder / f"{number}.toml").write_text(
             f'id = {number}\ninterface = "radio"\ncontrol = "{self.control}"\nrecords = "{self.records}"\n'
-            f'journal = "{folder}/{number}.journal"\nstate = "{folder}/{number}.state"\ndisk = 100\n'
+            f'journal = "{folder}/{number}.journal"\nstate = "{folder}/{number}.state"\ndisk = 100\n{settings}'
         )
         self.process = subprocess.Popen(
             [
