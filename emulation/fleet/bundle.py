@@ -13,8 +13,8 @@ from roamcast import node
 from roamcast.emulation.fleet import FleetError, workload
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent, player
+from roamcast.node.config import NodeConfig
 from roamcast.node.host import keyfile, roster
-from roamcast.node.schema import config
 
 _CLIENT_UNIT = """\
 [Unit]
@@ -63,7 +63,7 @@ def files(fleet: Fleet, device: Device) -> dict[Path, bytes]:
     if fleet.scenario.node.signatures:
         keys["signing_key"] = "signing.key", _signing_key(fleet, device)
         keys["roster"] = "roster", fleet.keys.with_suffix(".roster")
-    settings = fleet.scenario.node.model_dump(exclude={"secret"})
+    settings, defaults = fleet.scenario.node.model_dump(exclude={"secret"}), NodeConfig()
     node_file = {
         "id": device.id,
         "control": str(agent.CONTROL),
@@ -71,7 +71,7 @@ def files(fleet: Fleet, device: Device) -> dict[Path, bytes]:
         **{key: str(agent.CONFIG / name) for key, (name, _) in keys.items()},
         **({"schedule": str(agent.SCHEDULE)} if fleet.desk else {}),
         **device.node_file,
-        "node": {key: value for key, value in settings.items() if value != config.defaults()[key]},
+        "node": {key: value for key, value in settings.items() if value != getattr(defaults, key)},
     }
     return {
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),
