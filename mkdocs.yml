@@ -46,7 +46,9 @@ nav:
       - how-to/mininet.md
       - how-to/virtual-time.md
       - how-to/real-radios.md
+      - how-to/status.md
       - how-to/clients.md
+      - how-to/mqtt.md
       - how-to/captures.md
       - how-to/plugins.md
   - Concepts:
@@ -98,6 +100,7 @@ nav:
       - reference/tables.md
       - reference/records.md
       - reference/api.md
+      - reference/control-protocol.md
       - reference/glossary.md
       - reference/papers.md
   - Development:

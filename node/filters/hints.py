@@ -140,6 +140,8 @@ def _topic(match: re.Match[str]) -> str:
 
 def _path(match: re.Match[str]) -> str:
     name = re.split(r"[./@\[\]'\"$]+", match["path"].strip("'\"]"))[-1]
+    if match["path"].startswith("$"):  # JSONPath names nested values as we do
+        name = ".".join(re.findall(r"[\w-]+", match["path"]))
     if not name or not is_plain_name(name):
         return 'this is a path into a document; write an attribute by its plain name, as in `kind = "temp"`'
     return f"this is a path into a document; write an attribute by its plain name: `{name} = ...`"
@@ -169,6 +171,7 @@ _RULES = [
         rf"{_OUTSIDE_QUOTES}(?:^|\s)(?P<path>(?:\$|/{{1,2}}|@)\.?{_NAME}(?:[./]{_NAME})*|\$\[['\"]{_NAME}['\"]\])",
         _path,
     ),
+    _rule(r"\w(?<!\bin)\[(\d+)\]", lambda match: f"write `.{match[1]}` in place of `[{match[1]}]`"),
     _rule(rf"{_WORD_START}(?P<name>{_NAME})\s+(?P<no>not\s+)?in\s*[({{](?P<values>[^()]*)(?:[)}}]|$)", _choices),
     _rule(
         rf"{_WORD_START}(?P<name>{_NAME})\s*==?\s*(?P<value>[\w.-]+)\*",

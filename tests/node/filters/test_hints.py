@@ -60,6 +60,8 @@ EXPLAINED = {
     "$.kind == 'temp'": "`kind = ...`",
     "$['kind'] = 'temp'": "`kind = ...`",
     "/event/kind = 'temp'": "`kind = ...`",
+    "$.gps.lat > 5": "`gps.lat = ...`",
+    "tags[0] = 'a'": "write `.0` in place of `[0]`",
     "//kind": "`kind = ...`",
     "@kind = 'temp'": "`kind = ...`",
     "note = 'it''s'": '"it\'s"',

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import random
+import re
 import select
 import signal
 import socket
@@ -159,6 +160,7 @@ def test_an_interface_that_goes_down_and_comes_back(three):
         one.subscribe('kind = "back"')
         assert received(two, one, {"kind": "back"})[1].hops == 1
     assert "radio: cannot send to 10.77.0." in b.end()
+    assert re.findall(r"neighbor 2 is (up|down)", a.end())[:3] == ["up", "down", "up"]
 
 
 @pytest.mark.needs("ip", "nsenter")

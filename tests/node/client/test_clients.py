@@ -1,0 +1,160 @@
+"""Both clients, their commands and the documented examples, at a real node."""
+
+import inspect
+import json
+import random
+import signal
+import subprocess
+import sys
+
+import pytest
+import trio
+
+from roamcast import AsyncClient, Client, ClientError
+from roamcast.node import local_clients
+from roamcast.node.host import control_protocol
+from tests.node.filters.test_nested import READING
+from tests.node.host.test_programs import Node
+from tests.support import pages
+from tests.support.command import ENVIRONMENT, here, start
+
+WAIT = 30.0  # s
+LARGEST = random.Random(1).randbytes(256 * 1024)
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    node = Node(tmp_path_factory.mktemp("node"))
+    node.start()
+    try:
+        node.ready()
+        yield node
+    finally:
+        node.end()
+
+
+def test_both_clients_have_the_same_methods():
+    for name, method in vars(Client).items():
+        if not name.startswith("_") or name == "__init__":
+            assert inspect.signature(getattr(AsyncClient, name)) == inspect.signature(method)
+
+
+def test_nested_json_and_the_largest_payload_arrive_unchanged(node):
+    assert len(LARGEST) == control_protocol.MAX_PAYLOAD == local_clients.MAX_PAYLOAD
+    with Client(node.socket) as reader, Client(node.socket) as writer:
+        reader.subscribe("gps.lat > 50")
+        for _ in range(6):
+            writer.publish(READING, LARGEST)
+        assert all(reader.receive(WAIT)[1:3] == (READING, LARGEST) for _ in range(6))
+        with pytest.raises(ClientError, match="262145 bytes"):
+            writer.publish(READING, LARGEST + b"x")
+
+
+def test_pub_retains_and_clears(node, tmp_path):
+    def command(name, *words):
+        return here(name, "--control", node.socket, *words, cwd=tmp_path)
+
+    for text in ("closed", "open"):
+        assert command("pub", "-r", "-m", text, '{"kind": "valve"}', "at:=[1,null]").returncode == 0
+    event = json.loads(command("sub", "-C", 1, "-W", WAIT, "at.0 = 1").stdout)
+    assert (event["payload"], event["retain"], event["attributes"]["at"]) == ("open", "1:valve", [1, None])
+    command("pub", "--clear", "kind=valve")
+    assert command("sub", "-W", 0.2, 'kind = "valve"').returncode == 1
+
+
+def test_pub_refuses_bad_payloads(tmp_path):
+    (tmp_path / "large").write_bytes(LARGEST + b"x")
+    for words, error in (("-f large", "more than 262,144"), ("-f absent", "No such file"), ("-s -l", "cannot both")):
+        result = here("pub", "a=b", *words.split(), cwd=tmp_path)
+        assert result.returncode == 2 and error in result.stderr
+
+
+@pytest.mark.extended
+def test_sub_and_status_outlast_a_restart_and_files_arrive_unchanged(node, tmp_path):
+    (tmp_path / "photo").write_bytes(LARGEST)
+    control = "--control", node.socket
+    with (
+        start("sub", *control, "--raw", "-C", 2, "-W", 2 * WAIT, 'kind = "photo"', cwd=tmp_path) as sub,
+        start("status", *control, "--json", "--watch", 0.1, cwd=tmp_path) as watch,
+    ):
+        statuses = map(json.loads, watch.stdout)
+        epoch = next(status["epoch"] for status in statuses if status["subscriptions"])
+        node.end(signal.SIGKILL)
+        node.start()
+        next(status for status in statuses if status["epoch"] != epoch and status["subscriptions"] or sub.poll())
+        watch.terminate()
+        here("pub", *control, "kind=photo", "-f", "photo", cwd=tmp_path)
+        with (tmp_path / "photo").open() as photo:
+            start("pub", *control, "kind=photo", "-s", cwd=tmp_path, stdin=photo).communicate()
+        assert sub.stdout.buffer.read() == 2 * LARGEST and "reconnected" in sub.stderr.read()
+        assert (sub.wait(), watch.wait()) == (0, 0)
+
+
+@pytest.mark.extended
+def test_the_blocking_client_reconnects(node):
+    with Client(node.socket, WAIT) as client, Client(node.socket, reconnect=False) as once:
+        client.subscribe("n exists")
+        once.subscribe("n exists")
+        once.publish({"n": 1})
+        once.status()
+        node.end()
+        assert len(list(once)) == 1
+        node.start()
+        client.publish({"n": 2})  # waits for the node, and keeps the event that the old socket still holds
+        assert [client.receive(WAIT).attributes["n"] for _ in range(2)] == [1, 2] and client.reconnects == 1
+
+
+@pytest.mark.parametrize("restart", [False, True])
+@pytest.mark.extended_after(1)
+def test_tasks_share_a_trio_client(node, restart):
+    sent, received = {}, {}
+
+    async def publish(client, n):
+        sent[await client.publish({"n": n}, LARGEST if n % 10 == 0 else b"")] = n
+
+    async def receive(client):
+        while len(received) < 30:
+            with trio.move_on_after(0.002):  # cancellation must lose nothing
+                event = await anext(client)
+                received[event.id] = event.attributes["n"]
+
+    async def main():
+        with trio.fail_after(WAIT):
+            async with AsyncClient(node.socket, WAIT) as client, trio.open_nursery() as nursery:
+                await client.subscribe("n exists")
+                assert await client.receive(0) is None
+                for _ in range(2):
+                    nursery.start_soon(receive, client)
+                if restart:
+                    await trio.to_thread.run_sync(node.end, signal.SIGKILL)
+                    node.start()
+                for n in range(30):
+                    nursery.start_soon(publish, client, n)
+        assert [event async for event in client] == []
+
+    trio.run(main)
+    assert sent == received and len(sent) == 30
+
+
+@pytest.mark.parametrize(
+    ("page", "name", "options", "output"),
+    [
+        ("reference/control-protocol.md", "echo.py", ["-I", "-S"], "{'air': {'temp': 31}} b'hi'\n"),
+        ("how-to/clients.md", "thermometer.py", [], "{'kind': 'temp', 'value': 31}\n"),
+    ],
+)
+@pytest.mark.extended_after(1)
+def test_documented_programs(node, page, name, options, output):
+    command = [sys.executable, *options, "-c", dict(pages.files(page))[name], node.socket]
+    with subprocess.Popen(command, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as program:
+        line = program.stdout.readline()
+        program.kill()
+    assert line == output
+
+
+def test_the_reference_names_all_requests_and_status_fields(node):
+    with Client(node.socket) as client:
+        status = client.status()
+    names = [name for request, keys in control_protocol._REQUESTS.items() for name in (request, *keys)]
+    page = pages.read("reference/control-protocol.md")
+    assert [name for name in (*names, *status, *status["counters"]) if f"`{name}`" not in page] == []

@@ -1,0 +1,64 @@
+"""The status of simulated nodes, whose situation is known."""
+
+import json
+
+import pytest
+
+from roamcast.cli.commands.status import format_status
+from roamcast.node.host.status import Totals, node_status
+from tests.node.support.roaming_world import APP, World
+
+
+def status_of(world: World, host: int) -> dict:
+    totals = Totals()
+    for time, node, kind, fields in world.records:
+        if node == host:
+            totals.add(time, kind, fields)
+    return json.loads(json.dumps(node_status(world.sim.brokers[host], totals, 0))) | {"clients": []}
+
+
+def test_the_middle_of_a_chain():
+    world = World(3, devices=0)
+    broker = world.sim.brokers[1]
+    for host in (1, 2):
+        world.sim.brokers[host].subscribe(APP, 'kind = "temp"')
+    world.run(12.0)
+    broker.datagram_received(b"noise")
+    broker.qualities.heard(2, -61)
+    for _ in range(60):
+        broker.publish(APP, {"kind": "temp"}, bytes(30_000))
+    status = status_of(world, 1)
+    assert [(one["node"], one["loss"], one["signal"]) for one in status["neighbors"]] == [(0, 0, None), (2, 0, -61)]
+    assert (status["leader"], status["parent"], status["children"], status["uptime"]) == (0, 0, [2], 12)
+    assert status["counters"]["published"] == status["counters"]["delivered"] == 60 and status["congested"]
+    [queue] = [queue for queue in status["queues"] if queue["filters"]]
+    assert queue["neighbor"] == 2 and queue["bytes"] // 30_000 + status["drops"]["events"]["overflow"] == 60
+    assert status["drops"]["datagrams"]["short"] == 1
+    text = "\n".join(format_status(status))
+    assert all(part in text for part in ("parent 0, children 2", "-61 dBm", 'kind = "temp"', "(overflow "))
+
+
+def test_the_loss_is_that_of_the_link():
+    world, losses = World(2, devices=0, loss=0.2), []
+    for _ in range(20):
+        world.run(16.0)
+        losses += [neighbor["loss"] for neighbor in status_of(world, 0)["neighbors"]]
+    assert sum(losses) / len(losses) == pytest.approx(0.2, abs=0.06)
+
+
+def test_a_device_names_its_broker():
+    world = World(1, devices=1)
+    world.hear(1, [0])
+    world.run(8.0)
+    assert "tree       roaming client, broker 0" in format_status(status_of(world, 1))
+
+
+@pytest.mark.parametrize(
+    "config",
+    [{"strategy": "flood", "tree": "none"}, {"strategy": "colored", "tree": "colored"}, {"strategy": "wrapped"}],
+    ids=str,
+)
+def test_other_protocols(config):
+    world = World(2, devices=0, diameter=2, **config)
+    world.run(5.0)
+    assert next(format_status(status_of(world, 1))).endswith("up 0:00:05")
