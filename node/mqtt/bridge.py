@@ -27,6 +27,7 @@ ORIGIN, STORED = "mqtt", "mqtt_stored"  # attributes: the broker's address, and 
 RETRY_DELAY = 0.25  # s
 POLL_INTERVAL = 0.01  # s
 SYNC_TIME = 1.0  # s in which the node delivers its retained events
+JOIN_TIME = 8.0  # s after its start by which a node has the retained events of its neighbors
 MAX_CONGESTION_WAIT = 1.0  # s per message
 MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES = 10_000, 8 << 20  # on their way into the mesh
 WARNING_INTERVAL, MAX_WARNINGS = 60.0, 64  # s between equal warnings; distinct ones remembered
@@ -73,7 +74,7 @@ class Bridge:
             for subscription in _filters(self._inbound):
                 await node.subscribe(subscription)
             nursery.start_soon(self._stay_connected)
-            nursery.start_soon(self._synchronize)
+            nursery.start_soon(self._synchronize, node)
             nursery.start_soon(self._publish_events, node)
             await self._receive_events(node)
 
@@ -106,15 +107,19 @@ class Bridge:
         self._log(f"bridging {self._address}: {outbound} out to the mesh, {inbound} in from it")
         self._sync_needed.set()
 
-    async def _synchronize(self) -> None:
+    async def _synchronize(self, node: AsyncClient) -> None:
         """Compare the retained values each time that the broker has sent its own."""
         while True:
             await self._sync_needed.wait()
             self._sync_needed = trio.Event()
             with contextlib.suppress(ClientError):  # the node's return starts another round
                 await self._fetch_retained()
-                for message in self._retained.take_missing():
-                    self._enqueue(message, stored=True)
+                # After a reboot, the broker's old values must not replace newer ones that the node has yet to learn.
+                with trio.move_on_after(max(JOIN_TIME - (await node.status())["uptime"], 0)):
+                    await self._sync_needed.wait()
+                if self._connection.ready and not self._sync_needed.is_set():
+                    for message in self._retained.take_missing():
+                        self._enqueue(message, stored=True)
 
     async def _fetch_retained(self) -> None:
         """Forward the node's retained events, which it delivers only to a new subscriber."""

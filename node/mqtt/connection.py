@@ -130,7 +130,7 @@ class Connection:
         identifier = min(getattr(message.properties, "SubscriptionIdentifier", [1]))
         if not matches(self._patterns[: identifier - 1], message.topic):
             event = dict(getattr(message.properties, "UserProperty", ())).get(EVENT_PROPERTY)
-            self._deliver(Message(message.topic, message.payload, bool(message.retain), event))
+            self._deliver(Message(message.topic, bytes(message.payload), bool(message.retain), event))
 
 
 def matches(patterns: Sequence[str], topic: str) -> bool:

@@ -186,6 +186,19 @@ def test_retained_messages_outlast_every_restart_without_duplicates(node, sites)
     assert a.retained() == b.retained() == ["during 1", "new 1", "valve 2"]
 
 
+def test_the_value_of_the_mesh_replaces_one_that_a_broker_has_stored(node, sites):
+    a, _ = sites
+    a.start_broker()
+    a.publish("valve", "-r", "-m", "old")
+    a.publish("other", "-r", "-m", "kept")
+    with Client(until(lambda: serves(node.socket) and node.socket)) as client:
+        client.publish({"topic": "valve"}, b"new", retain=True)
+        client.subscribe("*")
+        a.start_bridge()
+        assert [client.receive(WAIT).payload for _ in range(2)] == [b"new", b"kept"]
+        assert a.retained() == ["other kept", "valve new"] and client.receive(0) is None
+
+
 def test_a_broker_with_passwords(sites, tmp_path):
     a, _ = sites
     subprocess.run(["mosquitto_passwd", "-c", "-b", tmp_path / "accounts", "ann", "for tests"], check=True)
