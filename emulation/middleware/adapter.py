@@ -28,7 +28,7 @@ def _resolve_host(value: Any, info: ValidationInfo) -> Any:
     except HostError as error:
         raise PydanticCustomError("hint", "{hint}", {"hint": error.hint}) from None
     if host not in range(naming.count):
-        raise PydanticCustomError("hint", "expected an id from 0 to {last}", {"last": naming.count - 1})
+        raise PydanticCustomError("hint", "{hint}", {"hint": f"expected an id from 0 to {naming.count - 1}"})
     return host
 
 

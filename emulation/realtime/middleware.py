@@ -36,6 +36,7 @@ SETTLE_TIME = 2.0  # s after `Adapter.start` in which daemons are still starting
 def run(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
     """Run the scenario's adapter for one epoch of a host. The arguments are those of `node.run`."""
     os.setpgid(0, 0)  # so that faults reach the daemons
+    threading.excepthook = threading.__excepthook__  # tracebacks belong in hosts.log, whoever started the run
     trio.run(_Process(plan, host, epoch).serve, began, channel)
 
 

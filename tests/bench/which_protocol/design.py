@@ -24,7 +24,7 @@ METRICS = {
 # In both tables, the first entry is the default node.
 PROTOCOLS = {
     "tree": {},
-    "flooding": {"node.strategy": "counter_flood", "node.tree": "none"},
+    "flooding": {"node.strategy": "counter_flood"},
     "structureless": {"node.strategy": "structureless"},
     "semi_probabilistic": {"node.strategy": "semi_probabilistic"},
     "epidemic": {"node.carry": "epidemic"},
