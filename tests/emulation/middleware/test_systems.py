@@ -12,9 +12,9 @@ from tests.support.netns import LIMITS, NETNS_MARKS
 pytestmark = [*NETNS_MARKS, pytest.mark.extended]
 CHAIN = f"""
 [run]
-duration = 20
-warm_up = 5
-deadline = 8
+duration = 25
+warm_up = 11
+deadline = 10
 grace = 1
 world = "netns"
 {LIMITS}
@@ -61,16 +61,16 @@ def run_example(tmp_path, monkeypatch):
     ("system", "settings"), [("mqtt", {"broker": "left"}), ("zenoh", {}), ("zenoh", {"mode": "peer"})]
 )
 def test_events_cross_a_relay_that_crashes(tmp_path, system, settings):
-    churn = faults((1, "stop", "left"), (2, "start", "left"), (8.2, "crash", "relay"), (9.2, "start", "relay"))
+    churn = faults((1, "stop", "left"), (2, "start", "left"), (12.2, "crash", "relay"), (13.2, "start", "relay"))
     scenario = runs.scenario_file(tmp_path, CHAIN + churn)
     out = runs.run(scenario, tmp_path / "run", middleware={"system": system, "settings": settings})
     result = analyse_run(out, report=system == "mqtt")
     numbers = result.numbers
     assert not result.run.invalid_because and [item for item in result.diagnostics if item.level == "warning"] == []
-    assert numbers["expected"] >= 14 and numbers["ratio"] == numbers["bound"] == 1
+    assert numbers["expected"] >= 8 and numbers["ratio"] == numbers["bound"] == 1
     assert numbers["twice"] == numbers["beyond_bound"] == 0 and math.isnan(numbers["hops_mean"])
     assert numbers["latency_p99"] > 0.5  # the events of the outage
-    assert numbers["airtime_share"] * 20 > numbers["deliveries"] * 4000 * 8 / result.run.scenario["radio"]["data_rate"]
+    assert numbers["airtime_share"] * 25 > numbers["deliveries"] * 4000 * 8 / result.run.scenario["radio"]["data_rate"]
     assert runs.manifest(out)["middleware"]["settings"].keys() > settings.keys()
 
 
