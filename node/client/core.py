@@ -243,7 +243,9 @@ class Session:
         attributes, payload = line["attributes"], control_protocol.decode_bytes("payload", line["payload"])
         with contextlib.suppress(control_protocol.ProtocolError):  # a nested object that only resembles bytes
             attributes = control_protocol.decode_attributes(attributes)
-        flags = {name: line[name] for name in ("recovered", "retain", "clear", "radius") if name in line}
+        flags: dict[str, Any] = {
+            name: line[name] for name in ("recovered", "retain", "clear", "radius") if name in line
+        }
         flags |= {name: tuple(line[name]) for name in ("position", "area") if name in line}
         self._event_bytes += len(payload)
         self._events.append(Received(line["event"], attributes, payload, line["hops"], line["published"], **flags))

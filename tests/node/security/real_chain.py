@@ -164,7 +164,7 @@ class Chain:
 
         def connected() -> bool:
             with contextlib.suppress(ClientError):
-                self.clients[node] = Client(paths["control"], TIMEOUT)
+                self.clients[node] = Client(paths["control"], TIMEOUT, reconnect=False)
             return node in self.clients
 
         self.until(connected, f"node {node} did not start")
