@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import asdict
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcast.node import exchange, optimize, overlay, reconcile, recovery, wire
 from roamcast.node.auth.keys import Keyring
@@ -21,7 +21,7 @@ from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.faults import Injection, Injector
-from roamcast.node.filters import Filter
+from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import (
     Digest,
     HopHandlers,
@@ -52,17 +52,23 @@ from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.location import LocationForwarding
+from roamcast.node.routing.outages import Outages
 from roamcast.node.routing.overhearing import Overhearing
+from roamcast.node.routing.propagation import MERGE_WINDOW, PropagatingStrategy
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema.config import enabled_features, location_tables_need
 from roamcast.node.settings_check import SettingsCheck
+from roamcast.node.store import EventStore
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent, id_of, untagged, unwrap_event
-from roamcast.node.wire.options import NO_OPTIONS, EventOptions
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
+
+if TYPE_CHECKING:
+    from roamcast.node.carry.carrier import Carrier
 
 # The replaceable components, by their names in schema/config.toml.
 TREES: dict[str, Callable[[overlay.Context], Tree]] = implementations("tree")
@@ -116,6 +122,8 @@ class Broker:
 
         # Protocols. Those that the settings turn off are None.
         table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures, endpoint.limiter)
+        self.store, self._seen = EventStore(endpoint), seen
+        self.carrier: Carrier | None = None
         interceptor = Interceptor(self.links) if "exchanges" in self._features else None
         self.tree = TREES[config.tree](overlay.Context(endpoint, self.neighbors, self.relay, self.links, self))
         self.recovery = self._create_recovery(table, seen)
@@ -123,6 +131,7 @@ class Broker:
         self.routing = self._create_routing(ctx)
         # Without a tree, this is a null object that never gets a link.
         self.tree_routing = self.routing if isinstance(self.routing, TreeStrategy) else TreeStrategy(ctx)
+        self.outages = self._create_outages()
         self.exchange = self._create_exchange(interceptor)
         self.reconciler = self._create_reconciler()
         self.optimizer = self._create_optimizer()
@@ -139,13 +148,15 @@ class Broker:
 
         self._injector: Injector | None = None
         self._register_handlers()
+        if config.carry != "none":
+            self._require_carrier()
 
     # ---- construction ----------------------------------------------------------------------------------------------
     def _create_recovery(self, table: SubscriptionTable, seen: SeenEvents) -> Recovery | None:
         if self.config.recovery == "none":
             return None
         ctx = recovery.Context(self.endpoint, self.links, self.source_router, table, seen, self, self._tree_links)
-        return RECOVERIES[self.config.recovery](ctx)
+        return RECOVERIES[self.config.recovery](ctx._replace(store=self.store))
 
     def _routing_context(self, table: SubscriptionTable, seen: SeenEvents, interceptor: Interceptor | None) -> Context:
         config = self.config
@@ -156,6 +167,9 @@ class Broker:
             has_room=self.links.accepts_control,
             announcements_may_wait=may_wait,
             transport=OneHopTransport(self.endpoint, self.neighbors, self.source_router),
+            store=self.store,
+            measures_outages=True,
+            observe=self._observe,
         )
 
     def _create_routing(self, ctx: Context) -> Strategy:
@@ -165,6 +179,24 @@ class Broker:
         if config.location_tables and not location_tables_need(asdict(config)):
             return LocationForwarding(ctx)
         return STRATEGIES[config.strategy](ctx)
+
+    def _create_outages(self) -> Outages | None:
+        if not isinstance(self.routing, PropagatingStrategy) or self.config.replay_window <= MERGE_WINDOW:
+            return None
+        return Outages(self.endpoint, self.links, self.tree, self.routing)
+
+    def _require_carrier(self) -> Carrier:
+        """Return the carrier. Without the setting `carry`, the first retained event creates it."""
+        if self.carrier is None:
+            from roamcast.node.carry import carrier
+
+            services = self.endpoint, self.neighbors, self.links, self.tree, self.store, self.signatures
+            ctx = carrier.Context(*services, self._tree_links, self._subscribers, self._was_routed, self.deliver)
+            self.carrier = carrier.Carrier(ctx)
+            self._neighbor_down_hooks.append(self.carrier.neighbor_down)
+            self.clients.next_revision = self.carrier.retained.next_revision
+            self.sessions.on_subscribed = self._subscribed
+        return self.carrier
 
     def _create_exchange(self, interceptor: Interceptor | None) -> Exchange | None:
         if interceptor is None:
@@ -209,7 +241,7 @@ class Broker:
         """Merge the components' handler tables and neighbor hooks. Each component defines only those that it needs."""
         components: list[object] = [self.neighbors, self.links, self.relay, self.source_router, self.settings_check]
         components += [self.routing, self.tree, self.reconciler, self.sessions]
-        components += [self.recovery, self.optimizer, self.make_before_break]
+        components += [self.outages, self.recovery, self.optimizer, self.make_before_break]
 
         def merged(table: str) -> dict[type[wire.Message], Any]:
             return dict(entry for component in components for entry in getattr(component, table, {}).items())
@@ -221,6 +253,7 @@ class Broker:
         self.neighbors.beacon_extensions = hooks("beacon_messages")
         self.relay.start(merged("relay_handlers"), self._unhandled)
         self.hop_handlers: HopHandlers = merged("hop_handlers")
+        self.hop_handlers[wire.Contact] = self._contact_received
         self.link_handlers: LinkHandlers = self.settings_check.wrap_handlers(merged("link_handlers"))
         self.routed_handlers: RoutedHandlers = merged("routed_handlers")
         # These see each message of a tree link before its handler does, and return True to consume the message.
@@ -251,8 +284,10 @@ class Broker:
     # ---- inputs from the world -------------------------------------------------------------------------------------
     def start(self) -> None:
         """Start all components. Call this once."""
-        optional = self.recovery, self.optimizer, self.make_before_break
-        beacons = self.neighbors if self.routing.needs_beacons or self.endpoint.keyed else None  # they carry challenges
+        optional = self.outages, self.recovery, self.optimizer, self.make_before_break
+        beacons = (
+            self.neighbors if self.routing.needs_beacons or self.carrier or self.endpoint.keyed else None
+        )  # they carry challenges
         for component in (self.endpoint, self.routing, beacons, self.tree, self.endpoint.traffic, *optional):
             if component is not None:
                 component.start()
@@ -333,9 +368,13 @@ class Broker:
 
     def detach(self, client: str) -> None:
         self.clients.detach(client)
+        if self.carrier is not None:
+            self.carrier.retained.remove_client(client)
 
     def subscribe(self, client: str, subscription: Filter | str) -> Filter:
-        return self.clients.subscribe(client, subscription)
+        parsed = self.clients.subscribe(client, subscription)
+        self._subscribed(client, [parsed])
+        return parsed
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
         self.clients.unsubscribe(client, subscription)
@@ -380,6 +419,8 @@ class Broker:
         self.tree.hello_received(peer, hello)
         self.routing.hello_received(peer.node, hello)
         self.settings_check.hello_received(peer.node, hello)
+        if self.carrier is not None:
+            self.carrier.hello_received(peer, hello)
         if self.config.digest:
             self.tree_routing.digests_received(peer.node, hello.digests)
 
@@ -428,6 +469,8 @@ class Broker:
     def gained(self, link: LinkId) -> None:
         self._record_link("link_gained", link)
         self.links.open(link)
+        if self.outages is not None:
+            self.outages.link_gained(link)
         self.reconciler.gained(link)
         for callback in self._new_link_callbacks:
             callback(link)
@@ -453,6 +496,8 @@ class Broker:
     def tree_changed(self) -> None:
         self.settings_check.path_observed(self.tree.status().depth)
         self.tree_routing.tree_changed()
+        if self.outages is not None:
+            self.outages.tree_changed()
 
     def retired(self, link: LinkId) -> None:
         self._record_link("link_lost", link, reason="exchanged")
@@ -467,6 +512,8 @@ class Broker:
 
     # ---- Delivery and RecoveryDelivery -----------------------------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
+        if (event.options or self.carrier is not None) and not self._is_due(client, event, published_at):
+            return False
         if published_at is None:  # a late event may have crossed several trees
             self.settings_check.path_observed(event.hop_count)
         elif self.signatures is not None:
@@ -478,9 +525,10 @@ class Broker:
             return session.deliver(untagged(event), published_at)
         if client not in self.clients:  # a corrupt table entry can outlive its client
             return False
-        if published_at is not None and not self.clients.was_subscribed(client, event.attributes, published_at):
+        subscribed_by = None if event.options and options_of(event).is_value else published_at
+        if subscribed_by is not None and not self.clients.was_subscribed(client, event.attributes, subscribed_by):
             return False
-        if self.overhearing is not None and self.overhearing.was_delivered(event, published_at):
+        if self.overhearing and self.overhearing.was_delivered(event, published_at) and not options_of(event).key:
             return False
         self.clients.deliver(client, untagged(event), recovered=published_at is not None)
         return True
@@ -490,6 +538,8 @@ class Broker:
         heard = unwrap_event(message, now)
         if heard is None or not self.clients.subscribers(heard.event.attributes, now):
             return
+        if options_of(heard.event).key:  # carrying brings retained events to every node
+            return
         if overhearing.is_new(heard.event) and (self.signatures is None or self.signatures.verify(message, sender)):
             overhearing.hold(heard.event, now if heard.published_at is None else heard.published_at)
 
@@ -497,8 +547,52 @@ class Broker:
         if self.signatures is not None:
             published_at = self.signatures.clamp_publication_time(published_at)
         for client in self.clients.subscribers(event.attributes, published_at):
-            self.clients.deliver(client, event, recovered=True)
+            if self._is_due(client, event, published_at):
+                self.clients.deliver(client, event, recovered=True)
 
     def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
+        self._observe(event, published_at, False)
         _, clients = self.routing.table.match(event.attributes)
         return sum(self.deliver(client, event, published_at) for client in clients)
+
+    # ---- lifetimes, carried events and retained values -------------------------------------------------------------
+    def _observe(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
+        if self.carrier is not None or options_of(event).key:
+            self._require_carrier().observe(event, published_at, published_here)
+
+    def _contact_received(self, sender: Peer, message: wire.Contact) -> None:
+        self._require_carrier().contacts.contact_received(sender, message)
+
+    def _subscribers(self, attributes: Attributes) -> list[str]:
+        devices = [
+            hop
+            for hop, session in self.sessions.hops.items()
+            if any(subscription.matches(attributes) for subscription in session.filters.values())
+        ]
+        return self.clients.subscribers(attributes, self.endpoint.env.now()) + devices
+
+    def _was_routed(self, event: AnyEvent, published_at: float) -> bool:
+        if self.recovery is not None:
+            return self.recovery.has_received(id_of(event), published_at)
+        return self._seen.has(*event[:4], published_at)
+
+    def _is_due(self, client: str, event: AnyEvent, published_at: float | None) -> bool:
+        """Return False for an event that has expired, was replaced, or has reached the client by carrying."""
+        lifetime = self.store.lifetime(event)
+        if lifetime and published_at is not None and published_at + lifetime < self.endpoint.env.now():
+            return False
+        # A device has its own duplicate filter.
+        return self.carrier is None or self.carrier.admit(
+            client if client in self.clients else None, event, published_at
+        )
+
+    def _subscribed(self, client: str, filters: list[Filter]) -> None:
+        """Deliver the matching retained values, after the client's request has been answered."""
+
+        def deliver_values(carrier: Carrier) -> None:
+            for entry in carrier.retained.matching(filters):
+                if client in self._subscribers(entry.event.attributes):
+                    self.deliver(client, entry.event, entry.published_at)
+
+        if self.carrier is not None:
+            self.env.call_later(0.0, partial(deliver_values, self.carrier))

@@ -43,11 +43,10 @@ CLIENT_ADVERTISEMENTS = FilterLimit(256, 4096, 192 << 10)  # distinct filters, i
 # Channels. The setting `channel_queue` limits the events of each.
 CONTROL_HIGH_WATER = 128 << 10  # bytes of control messages in one queue, above which subscription changes wait
 CONTROL_BYTES = 2 << 20  # likewise, above which the link fails
-QUEUED_BYTES = 32 << 20  # in all queues, above which the longest fails; at least 128 times `channel_queue`
+QUEUED_BYTES = 32 << 20  # in all queues, above which the longest fails; at least 32 times `channel_queue`
 SEGMENT_OVERHEAD = 200  # bytes that each queued segment adds to that total
 
-# Events
-BACKFILL_BYTES = 256 << 10  # recent events, kept for new links
+# Events. The setting `cache_bytes` limits the event store.
 OVERHEARD_BYTES = 256 << 10  # overheard events that wait for the tree's copy
 SEEN_SOURCES = 4096  # publishers in the duplicate filter
 SEEN_EVENTS = 1 << 23  # two bytes each, for all publishers together

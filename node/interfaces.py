@@ -14,7 +14,7 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter
-from roamcast.node.types import LinkId, NodeId, Peer, Route
+from roamcast.node.types import EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
@@ -254,6 +254,9 @@ class Recovery(Protocol):
 
         `in_link` is None for a local publication. `published_at` (s) is given only for late events.
         """
+
+    def has_received(self, event_id: EventId, published_at: float | None = None) -> bool:
+        """Return whether the event has arrived over the tree or by gossip."""
 
     def link_subscribed(self, link: LinkId, key: bytes) -> None:
         """Note a new table entry for a tree link."""

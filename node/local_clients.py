@@ -29,9 +29,10 @@ from roamcast.node.wire.events import id_of, record_fields
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key
 
 MAX_SEQUENCE = 2**32 - 1
+MAX_LINGER = 10.0  # s
 MAX_NAME = 64  # characters
 MAX_SHOWN = 120  # characters of advertisements in an error
-MAX_PAYLOAD = 32768  # bytes, schema/messages.toml
+MAX_PAYLOAD = 262144  # bytes, schema/messages.toml
 
 Deliver = Callable[[wire.Event], object]  # returns False if the client's queue is full
 
@@ -211,7 +212,10 @@ class LocalClients:
             event=str(event_id),
             attributes=attributes_as_record(checked),
             bytes=len(payload),
+            **({"lifetime": float(options.lifetime)} if options.lifetime else {}),
         )
+        if options.retain:
+            self._env.record("retained", event=str(event_id), key=options.key, clear=options.clear)
         self._routing.publish(event if self._signer is None else self._signer.sign(event))
         return event_id
 
@@ -281,13 +285,13 @@ class LocalAdvertisements:
     """The advertisements of all local clients (jaeger-self-managing-thesis, section 3.4.2).
 
     The routing, if given, learns of each distinct filter once. A withdrawn filter lingers for one to two times
-    `replay_window`. A program can therefore advertise, publish and exit at once: subscriptions still reach this node
+    MAX_LINGER. A program can therefore advertise, publish and exit at once: subscriptions still reach this node
     and fetch the event by backfill.
     """
 
     def __init__(self, endpoint: LocalNode, routing: Advertiser | None) -> None:
         self._env = endpoint.env
-        self._linger = endpoint.config.replay_window
+        self._linger = min(endpoint.config.replay_window, MAX_LINGER)
         self._routing = routing
         self._by_client: dict[str, dict[Filter, None]] = {}
         self._reference_counts: Counter[Filter] = Counter()  # 0 while the filter lingers

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -14,7 +15,7 @@ from roamcast.analysis.delivery.matching import Attributes
 
 # The record kinds that refer to an event. For speed, a record is a plain tuple of these fields.
 EVENT_FIELDS = {
-    "published": ["t", "node", "client", "attributes", "bytes"],
+    "published": ["t", "node", "client", "attributes", "bytes", "lifetime"],
     "forwarded": ["t", "node", "from", "to"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
     "falsely_delivered": ["t", "node", "client"],
@@ -22,6 +23,8 @@ EVENT_FIELDS = {
     "duplicate": ["t", "node", "link"],
     "event_dropped": ["t", "node", "link", "reason"],
     "event_recovered": ["node"],
+    "event_carried": ["node"],
+    "event_evicted": ["node"],
     "publication_dropped": ["node"],
     "buffer_dropped": ["t", "node", "device", "reason"],
     "limit_reached": ["node"],
@@ -63,9 +66,10 @@ class PublishedEvent(Event):
 
     def __init__(self, id: str, records: Records) -> None:
         super().__init__(id, records)
-        self.published, self.source, _, self.attributes, self.payload = min(
+        self.published, self.source, _, self.attributes, self.payload, lifetime = min(
             records["published"], key=lambda record: record[:3]
         )
+        self.expires: float = self.published + (lifetime or math.inf)  # s
         self.area = destination(self.attributes)
 
     @property

@@ -26,8 +26,8 @@ class EventTrace:
     """How far one event travelled. Times are in s. Where records repeat, the earliest counts."""
 
     def __init__(self, event: Event) -> None:
-        # A recovered event goes only to local clients, so its delivery does not show progress through the tree.
-        recovered = {host for (host,) in event.records("event_recovered")}
+        # The delivery of a recovered or carried event does not show progress through the tree.
+        recovered = {host for kind in ("event_recovered", "event_carried") for (host,) in event.records(kind)}
         sightings = [
             record[:2]
             for kind in ("published", "forwarded", "duplicate", "event_dropped", "delivered", "undelivered")
@@ -90,6 +90,7 @@ class Evidence(NamedTuple):
     radio_overflows: Mapping[int, list[float]]  # by host: when the world reported a full transmit queue
     congestion: Congestion
     middleware: str | None  # see Run.middleware
+    carries: bool  # whether hosts carry events for others
     uses_tables: bool  # whether events follow routing tables, and are not flooded
     rejections: Mapping[tuple[int, int], Rejections]  # by (receiver, sender)
     progress: Mapping[LinkEnd, LinkProgress]  # by incoming link
@@ -116,6 +117,7 @@ def collect_evidence(
         radio_overflows={} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict(),
         congestion=find_congestion(records, uptime.traffic_interval(run)),
         middleware=run.middleware,
+        carries=run.scenario.get("node", {}).get("carry", "none") != "none",
         uses_tables=not floods(run.scenario.get("node", {})),
         rejections={
             hosts: Rejections(frozenset(rows["event"]), sorted(rows["t"]))

@@ -29,6 +29,11 @@ class _IntervalSet:
         self._ups, downs = zip(*sorted(intervals), strict=True)
         self._downs: list[float] = list(accumulate(downs, max, initial=-math.inf))
 
+    def next_start(self, after: float) -> float:
+        """Return the first start of an interval after this time, or inf."""
+        index = bisect_right(self._ups, after)
+        return float(self._ups[index]) if index < len(self._ups) else math.inf
+
     def latest_end(self, at: float) -> float:
         """Return the latest end of the intervals that have begun by `at`, or -inf."""
         return self._downs[bisect_right(self._ups, at)]
@@ -89,6 +94,14 @@ class Subscribers:
             if self.is_subscribed(client, start, end) or down and _covers(self._requested.get(client, []), start, end):
                 expected.append((client, down))
         return expected
+
+    def joining(self, after: float) -> list[tuple[Client, float]]:
+        """Return the clients that had not asked for the event at this time, each with its next subscription, or inf."""
+        return [
+            (client, min(intervals.next_start(after) for intervals in sets))
+            for client, sets in sorted(self._registered.items())
+            if not _covers(self._requested.get(client, sets), after, after)
+        ]
 
     def leaving(self, at: float, end: float) -> list[Client]:
         """Return the clients that were subscribed at `at`, but withdrew before `end` while their host stayed up."""

@@ -66,11 +66,14 @@ class LossClassifier:
     path to it from the hop at which the event was last seen.
     """
 
-    def __init__(self, state: NetworkState, evidence: Evidence, event: PublishedEvent, filters: frozenset[str]) -> None:
-        """`filters` holds the hashes of the filters that the event matches."""
+    def __init__(
+        self, state: NetworkState, evidence: Evidence, event: PublishedEvent, filters: frozenset[str], due: float
+    ) -> None:
+        """`filters` holds the hashes of the filters that the event matches, and `due` (s) starts the deadline."""
         self._state, self._config, self._evidence = state, state.config, evidence
         self._event, self._filters, self._trace = event, filters, EventTrace(event)
-        self._deadline = event.published + state.config.deadline
+        self._deadline = min(due + state.config.deadline, event.expires)
+        self._for_late_subscriber = due > event.published
         self._was_up = state.uptime.was_up
 
     def classify(
@@ -83,6 +86,7 @@ class LossClassifier:
         cause = (
             self._at_endpoints(client, bound, source_down)
             or self._rejected(host, remaining)
+            or self._in_store(bound)
             or self._detached(host)
             or self._disconnected(host, bound, path)
         )
@@ -101,7 +105,8 @@ class LossClassifier:
 
     def _at_endpoints(self, client: Client, bound: float | None, source_down: bool) -> Cause | None:
         if self._config.radio_known and bound is None:
-            return "partitioned", "no path before the deadline"
+            expired = self._deadline == self._event.expires
+            return "partitioned", "no path within its lifetime" if expired else "no path before the deadline"
         if deliveries := self._event.deliveries.get(client):
             _, _, recovered = deliveries[0]
             if self._evidence.middleware:
@@ -133,6 +138,18 @@ class LossClassifier:
             if index < len(rejected.times) and rejected.times[index] <= seen + REJECTION_INTERVAL:
                 return "rejected", "the next host was dropping events from the same neighbor for their signatures"
         return None
+
+    def _in_store(self, bound: float | None) -> Cause | None:
+        """Explain the loss of an event that depended on being carried or retained."""
+        replaced = self._state.retained_until.get(self._event.id)
+        waited = self._for_late_subscriber or self._config.radio_known and bound != self._event.published
+        if not waited or replaced is None and not self._evidence.carries:
+            return None
+        if replaced is not None and replaced <= self._deadline:
+            return "apart", "a newer value replaced it before it arrived"
+        if "event_evicted" in self._event.kinds:
+            return "overflow", "a full event store evicted it"
+        return "apart", "it was stored, but no host with a copy met the subscriber for long enough"
 
     def _disconnected(self, host: int, bound: float | None, path: list[Hop] | None) -> Cause | None:
         source, published = self._event.source, self._event.published

@@ -14,7 +14,15 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from roamcast.analysis.delivery.event import REFUSALS, Event, PublishedEvent, Records, group_records, publication_time
+from roamcast.analysis.delivery.event import (
+    REFUSALS,
+    Client,
+    Event,
+    PublishedEvent,
+    Records,
+    group_records,
+    publication_time,
+)
 from roamcast.analysis.delivery.expected import Subscribers
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
@@ -101,31 +109,52 @@ def evaluate_grouped(state: NetworkState, events: Mapping[str, Records]) -> Even
         _count(state, event, subscribers, totals)
         if start <= event.published <= end:
             _count_leavers(state, event, subscribers, totals)
-            rows += _outcomes(state, event, filters, subscribers, totals)
+        for demand in _demands(state, event, subscribers):
+            rows += _outcomes(state, event, filters, demand, totals)
         if len(rows) >= BATCH_ROWS:
             batches.append(_to_table(state, rows))
             rows = []
     return EventResults(pa.concat_tables([*batches, _to_table(state, rows)]), totals)
 
 
+class _Demand(NamedTuple):
+    """The clients at which an event is due from one moment on."""
+
+    since: float  # s; the publication, or a later subscription
+    deadline: float  # s
+    clients: list[tuple[Client, bool]]  # each with whether its host was down
+
+
+def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscribers) -> Iterator[_Demand]:
+    """Yield the demands that begin in the measurement window."""
+    config, published, (start, end) = state.config, event.published, state.config.window
+    if start <= published <= end:
+        deadline = round_time(min(published + config.deadline, event.expires))
+        yield _Demand(published, deadline, subscribers.expected(round_time(published - config.grace), deadline))
+    if (replaced := state.retained_until.get(event.id)) is not None:
+        for client, subscribed in subscribers.joining(round_time(published - config.grace)):
+            if start <= (since := max(subscribed, published)) <= end and since < min(replaced, event.expires):
+                deadline = round_time(min(since + config.deadline, event.expires))
+                if subscribers.is_subscribed(client, since, deadline):
+                    yield _Demand(since, deadline, [(client, False)])
+
+
 def _outcomes(
-    state: NetworkState, event: PublishedEvent, filters: frozenset[str], subscribers: Subscribers, totals: EventTotals
+    state: NetworkState, event: PublishedEvent, filters: frozenset[str], demand: _Demand, totals: EventTotals
 ) -> Iterator[tuple[object, ...]]:
     """Yield the _ROW_FIELDS for each client at which the event is expected."""
-    config, source, published = state.config, event.source, event.published
-    deadline = round_time(published + config.deadline)
-    expected = subscribers.expected(round_time(published - config.grace), deadline)
+    config, source, (published, deadline, expected) = state.config, event.source, demand
     if event.area is not None:
         start = round_time(published - config.grace)
         expected = [pair for pair in expected if state.positions.stayed_in(event.area, pair[0][0], start, deadline)]
     if not expected:
         return
     kind, source_down = event.kind, not state.uptime.was_up(source, published, deadline)
-    arrivals = state.radio.earliest_arrivals(source, published, deadline)
+    arrivals = state.radio.earliest_arrivals(source, event.published, deadline)
     classifier = None  # built at the first loss
     for client, node_down in expected:
         host, name = client
-        earliest = arrivals.time.item(host)
+        earliest = max(arrivals.time.item(host), published)
         bound, connected = earliest if earliest < math.inf else None, earliest == published
         deliveries = event.deliveries.get(client, ())
         delivered, hops, recovered = deliveries[0] if deliveries else (None, None, None)
@@ -137,7 +166,7 @@ def _outcomes(
             if clock_error is None or clock_error <= delivered - published:
                 latency = delivered - published
         elif not node_down and state.evidence is not None:
-            classifier = classifier or LossClassifier(state, state.evidence, event, filters)
+            classifier = classifier or LossClassifier(state, state.evidence, event, filters, published)
             loss = classifier.classify(client, bound, source_down)
             if loss[0] == "corrupted":
                 totals.error_times.add(published)
@@ -177,7 +206,9 @@ def _speeds(trajectories: Sequence[Trajectory], hosts: np.ndarray, times: np.nda
 def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, totals: EventTotals) -> None:
     """Add an event to `totals`. Its `subscribers` are unknown if its publication was not recorded."""
     counts, publications = totals.counts, len(event.records("published"))
-    counts["repeats_after_restart"] += totals.safety.check_repeats(event, state.uptime)
+    counts["repeats_after_restart"] += totals.safety.check_repeats(
+        event, state.uptime, event.id in state.retained_until
+    )
     totals.safety.check_publication(event, state.publications)
     if subscribers is not None:
         totals.error_times.update(totals.safety.check_subscriptions(event, subscribers, state.positions))

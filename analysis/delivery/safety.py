@@ -57,14 +57,19 @@ class SafetyLog:
         self.counts: Counter[str] = Counter()  # violating deliveries, by property
         self._examples: dict[str, list[_Example]] = {name: [] for name in PROPERTIES}
 
-    def check_repeats(self, event: Event, uptime: UptimeIndex) -> int:
-        """Check (a). Return the number of repeats that followed a restart of the subscriber's host."""
+    def check_repeats(self, event: Event, uptime: UptimeIndex, retained: bool = False) -> int:
+        """Check (a). Return the number of repeats that followed a restart of the subscriber's host.
+
+        A `retained` value is meant to reach each incarnation.
+        """
         after_restart = 0
         for client, deliveries in event.deliveries.items():
             if len(deliveries) > 1:
                 times = [t for t, _, _ in deliveries]
-                self._add("twice", [(times[-1], client, event.id)], len(times) - 1)
-                after_restart += sum(uptime.restarted(client[0], *pair) for pair in pairwise(times))
+                restarts = sum(uptime.restarted(client[0], *pair) for pair in pairwise(times))
+                if repeats := len(times) - 1 - (restarts if retained else 0):
+                    self._add("twice", [(times[-1], client, event.id)], repeats)
+                after_restart += 0 if retained else restarts
         return after_restart
 
     def check_publication(self, event: Event, recorded: RecordedPublications) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -13,6 +13,7 @@ from roamcast.analysis.delivery.areas import PositionIndex
 from roamcast.analysis.delivery.evidence import Evidence, collect_evidence
 from roamcast.analysis.delivery.expected import SubscriptionIndex, UptimeIndex
 from roamcast.analysis.delivery.matching import FilterIndex
+from roamcast.analysis.delivery.retained import replacement_times
 from roamcast.analysis.delivery.safety import RecordedPublications
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
@@ -39,6 +40,7 @@ class NetworkState:
     positions: PositionIndex
     radio: ContactGraph
     tree_changes: np.ndarray  # s, ascending: when tree links closed
+    retained_until: Mapping[str, float]  # s, by the id of a retained value
     attachments: AssociationIndex | None = None  # None unless clients roam
     sessions: AssociationIndex | None = None  # likewise
     evidence: Evidence | None = None  # None skips the loss causes
@@ -61,6 +63,7 @@ class NetworkState:
             positions=PositionIndex(tables),
             radio=ContactGraph.from_intervals(intervals.radio_links, intervals.uptime, hosts),
             tree_changes=np.sort(intervals.tree_links["down"].to_numpy(float)),
+            retained_until=replacement_times(tables["retained"]),
         )
 
     def with_roaming(self, attachments: pd.DataFrame, sessions: pd.DataFrame, devices: Sequence[int]) -> NetworkState:

@@ -59,7 +59,12 @@ TABLES = {
             Column("node", "int64", "", "the subscriber's host"),
             Column("client", "string", "", "the subscriber's client name on that host"),
             Column("source", "int64", "", "the publisher's host"),
-            Column("published", "double", "s", "when it was published"),
+            Column(
+                "published",
+                "double",
+                "s",
+                "when it was published, or when a later subscriber asked for a retained event",
+            ),
             Column("kind", "string", "", "the event's `kind` attribute; null if it has none"),
             Column("local", "bool", "", "the client is on the publisher's host; excluded from the delivery ratio"),
             Column(

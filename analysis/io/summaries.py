@@ -32,6 +32,7 @@ KEPT = {
     "subscriptions_released": ["link"],
     "subscribed": ["client", "filter", "hash", "constraints"],
     "unsubscribed": ["client", "hash"],
+    "retained": ["event", "key", "clear"],
     "tree_state": ["leader", "seeking", "parent"],
     "repair_started": ["cause"],
     "repair_ended": ["cause", "outcome", "seconds"],

@@ -34,7 +34,7 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
     types = set(sent["type"])
     carriers = [name for name in ("TAGGED_EVENT", "EVENT") if name in types]
     if misrouted and not carriers:  # all events were replayed, or too large for a datagram
-        carriers = ["LATE" if "LATE" in types else "FRAGMENT"]
+        carriers = [next((name for name in ("LATE", "EVENT_FRAGMENT") if name in types), "FRAGMENT")]
 
     def row_cost(name: str, messages: int, filters: float) -> float:
         if name in carriers:
@@ -80,7 +80,7 @@ def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
         links_abandoned=counts.get("link_abandoned", 0),
         tables_repaired=counts.get("table_healed", 0),
         order_given_up=counts.get("order_given_up", 0),
-        fragments=int(sent.loc[sent["type"] == "FRAGMENT", "messages"].sum()),
+        fragments=int(sent.loc[sent["type"].isin(["FRAGMENT", "EVENT_FRAGMENT"]), "messages"].sum()),
     )
 
 

@@ -38,6 +38,7 @@ _RECORD_COLUMNS = {
     "undelivered": ["t", "node"],
     "duplicate": ["t", "node", "link"],
     "event_recovered": ["t", "node"],
+    "event_carried": ["t", "node"],
 }
 _Records = dict[str, list[tuple[Any, ...]]]  # one event's rows of _RECORD_COLUMNS, by kind
 
@@ -150,8 +151,10 @@ def _arrivals(records: _Records) -> list[tuple[float, int, str | None]]:
     for t, node, link, _ in records["forwarded"]:
         if link is not None:
             relayed[node, link] = min(t, relayed.get((node, link), t))
-    # A recovered event did not arrive over a tree link.
-    explained = {node for node, _ in relayed} | {node for _, node in records["event_recovered"]}
+    # A recovered or carried event did not arrive over a tree link.
+    explained = {node for node, _ in relayed} | {
+        node for _, node in records["event_recovered"] + records["event_carried"]
+    }
     leaves: dict[int, float] = {}
     for t, node in sorted(records["delivered"] + records["undelivered"]):
         if node not in explained:

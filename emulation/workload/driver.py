@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache, partial
 from itertools import chain
@@ -15,6 +15,7 @@ from roamcast.emulation.workload.plan import Event, generate, kind_names, logged
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
 from roamcast.node.filters import Filter, parse
+from roamcast.node.wire.options import NO_OPTIONS
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.workload import Workload
@@ -137,7 +138,7 @@ class Driver:
     def _on_event(self, host: int, events: Iterator[Event], event: Event) -> None:
         self._schedule_event(host, events)
         if not is_down(self._downtime, host, event.time):
-            self._publish(host, event.attributes, event.payload)
+            self._publish(host, event)
 
     def _schedule_period(self, host: int, periods: Iterator[schedule.SubscriptionPeriod]) -> None:
         """Schedule the start and the end of the next subscription period."""
@@ -178,12 +179,13 @@ class Driver:
         if broker is not None:
             (broker.advertise if self._advertised[host][advertisement] else broker.unadvertise)(CLIENT, advertisement)
 
-    def _publish(self, host: int, attributes: Mapping[str, object], payload: bytes) -> None:
+    def _publish(self, host: int, event: Event) -> None:
         broker = self._broker_of(host)
         if broker is not None:
             if self._positions:
                 self._positions[host].update(broker)
-            broker.publish(CLIENT, attributes, payload)
+            options = () if event.options == NO_OPTIONS else (event.options,)  # other middleware takes none
+            broker.publish(CLIENT, event.attributes, event.payload, *options)
             self.counts.published += 1
 
     def _deliver(self, event: object) -> None:

@@ -84,6 +84,11 @@ def _is_measured(scenario: Scenario, downtime: Spans, event: _Publication) -> bo
     return run.window[0] <= event.time <= run.last_measured and not is_down(downtime, event.host, event.time)
 
 
+def _retained_sources(scenario: Scenario) -> set[str]:
+    """Return the tables whose events also count for later subscribers."""
+    return {f"workload.publish[{index}]" for index, table in enumerate(scenario.workload.publish) if table.retain}
+
+
 def _check_sources(scenario: Scenario, measured: set[str]) -> Iterator[Diagnostic]:
     workload, run = scenario.workload, scenario.run
     sources = [f"workload.publish[{index}]" for index in range(len(workload.publish))]
@@ -92,7 +97,7 @@ def _check_sources(scenario: Scenario, measured: set[str]) -> Iterator[Diagnosti
     if workload.log is not None:
         sources.append("workload.log")
     for source in sources:
-        if source not in measured:
+        if source not in measured | _retained_sources(scenario):
             message = f"no event is published in the measured window, {run.window[0]:g} to {run.last_measured:g} s"
             hint = "change the times of the events, run.warm_up or run.duration"
             yield Diagnostic("unmeasured-events", source, message, hint)
@@ -132,7 +137,10 @@ def _expects_delivery(
         for text in period.filters
         for event in matches[text]
     )
+    retained = _retained_sources(scenario)
     for comparisons, (host, period, event) in enumerate(candidates):
+        if event.source in retained and host != event.host and run.window[0] <= period.begin <= run.last_measured:
+            return True
         if comparisons > MAX_COMPARISONS or (
             period.begin + run.grace <= event.time <= (period.until or math.inf) - run.deadline
             and host != event.host
@@ -166,7 +174,7 @@ def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator
     for key, applies, size, limit, outcome in (
         ("strategy", node.strategy in FLOODING_STRATEGIES, encoded, MAX_EVENT_BYTES, "flooded"),
         ("channel_queue", node.tree != "none", encoded, node.channel_queue, "forwarded"),
-        ("cache_bytes", node.recovery != "none", size_of(event), node.cache_bytes, "recovered"),
+        ("cache_bytes", node.recovery != "none" or node.carry != "none", size_of(event), node.cache_bytes, "recovered"),
         ("client_buffer", bool(scenario.workload.roam), encoded, node.client_buffer, "buffered for a roaming client"),
     ):
         if applies and size > limit:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.workload import sampling, schedule
 from roamcast.node.location.attributes import destination_attributes
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.distributions import Scalar
@@ -26,6 +27,7 @@ class Event(NamedTuple):
     time: float  # s
     attributes: Mapping[str, Scalar]
     payload: bytes
+    options: EventOptions = NO_OPTIONS
 
 
 @lru_cache(maxsize=4)
@@ -77,9 +79,10 @@ def table_events(
         keyed_random.stream(seed, f"workload.values/{index}/{host}"),
     )
     destination = destination_attributes(table.area, table.radius)
+    options = EventOptions(table.lifetime, table.retain, table.clear)
     times = schedule.publication_times(table, index, host, rank, hosts, seed, end)
     return (
-        Event(time, {**sample_attributes(rng), **destination}, payload)
+        Event(time, {**sample_attributes(rng), **destination}, payload, options)
         for time, payload in zip(times, schedule.payloads(table, index, host, seed))
     )
 

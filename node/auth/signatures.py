@@ -6,6 +6,7 @@ change invalidates recorded events. A two-byte hint in front of it identifies th
 
 from __future__ import annotations
 
+import math
 from hashlib import blake2s
 from typing import Protocol
 
@@ -46,6 +47,8 @@ class Signatures:
         self._endpoint = endpoint
         self._env, config = endpoint.env, endpoint.config
         self._max_age = config.replay_window + (0.0 if config.recovery == "none" else config.cache_lifetime)
+        if config.carry != "none":
+            self._max_age = math.inf  # an event may have any lifetime
         self.set_keys(keys or SigningKeys(signing.emulated_key(endpoint.local.node), None))
 
     def set_keys(self, keys: SigningKeys) -> None:

@@ -22,8 +22,9 @@ from roamcast.node.link.segment import Segment
 URGENT = frozenset(
     {wire.Leader, wire.Sub, wire.Unsub, wire.Owned, wire.Resync, wire.Snapshot, wire.Flush, wire.SubFlush}
     | {wire.Loc, wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
+    | {wire.History, wire.Outage}
 )
-BACKFILL = frozenset({wire.Late, wire.BackfillOffer})
+BACKFILL = frozenset({wire.Late, wire.BackfillOffer, wire.Carried})
 MIN_STANDING_BYTES = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing
 BURST_TOLERANCE = 8  # times the target: how long the delay may stay at twice the target
 RELAPSE_TIME = 8  # times the target

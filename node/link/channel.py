@@ -18,7 +18,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.interfaces import AckListener, ChannelOwner
 from roamcast.node.link.backlog import Backlog
 from roamcast.node.link.congestion import MIN_WINDOW_BYTES, TARGET_ROUND_TRIP, CongestionMonitor, CongestionWindow
-from roamcast.node.link.segment import DataMessage, Segment
+from roamcast.node.link.segment import AnyFragment, DataMessage, Segment
 from roamcast.node.types import LinkId, NodeId
 
 MAX_WINDOW = 64  # sequence numbers in flight: the width of an ACK's `sack`
@@ -100,7 +100,7 @@ class Channel:
         self.link = link
         self.peer = peer
         self.owner = owner
-        self.ack_listener: AckListener | None = None  # set only on the channels of roaming devices
+        self.ack_listener: AckListener | None = None  # set only on the channels of roaming devices and contacts
         self.closed = False  # nothing is sent or delivered any more
         self._window = min(config.channel_window, MAX_WINDOW)
         self._give_up = config.channel_give_up
@@ -132,7 +132,7 @@ class Channel:
         self.retransmit_at = 0.0
         # Receiver
         self.next_expected = 0
-        self.reorder_buffer: dict[int, wire.Fragment] = {}  # encoded, to save memory
+        self.reorder_buffer: dict[int, AnyFragment] = {}  # encoded, to save memory
         self._reassembly = bytearray()
         self.unacknowledged = 0  # segments received since our last ACK
         self._unacknowledged_bytes = 0
@@ -388,7 +388,7 @@ class Channel:
             self.ack_now = True
         return in_order
 
-    def take_buffered(self) -> wire.Fragment | None:
+    def take_buffered(self) -> AnyFragment | None:
         """Remove and return the buffered segment that is next in order, if any."""
         fragment = self.reorder_buffer.pop(self.next_expected, None)
         if fragment is not None:

@@ -101,6 +101,7 @@ class ChannelManager:
         self.hop_handlers: HopHandlers = {
             wire.Data: self._on_data,
             wire.Fragment: self._on_data,
+            wire.EventFragment: self._on_data,
             wire.Ack: self._on_ack,
             wire.Reset: self._on_reset,
             wire.Once: self._on_once,
@@ -200,11 +201,20 @@ class ChannelManager:
         """Return the open channels, for inspection only."""
         return self._links.values()
 
+    def has_waiting(self, link: LinkId) -> bool:
+        """Return whether messages wait for their first transmission."""
+        channel = self._links.get(link)
+        return channel is not None and bool(channel.queue or channel.backlog)
+
+    def is_drained(self, link: LinkId) -> bool:
+        """Return whether the peer has acknowledged all messages."""
+        return not self.has_waiting(link) and self.acknowledged_position(link) == self.sent_position(link)
+
     def is_open(self, link: LinkId) -> bool:
         return link in self._links
 
     def serves_tree(self, link: LinkId) -> bool:
-        """Return whether the channel is open and does not belong to a device's session."""
+        """Return whether the channel is open and does not belong to a device's session or a contact."""
         return link in self._links and self._links[link].ack_listener is None
 
     def sent_position(self, link: LinkId) -> int:
@@ -248,7 +258,7 @@ class ChannelManager:
 
     def _limit_total_memory(self) -> None:
         """Fail the link with the longest queue if all queues together exceed their capacity."""
-        limit = max(capacity.QUEUED_BYTES, 128 * self._config.channel_queue)
+        limit = max(capacity.QUEUED_BYTES, 32 * self._config.channel_queue)
         if sum([channel.memory for channel in self._links.values()]) > limit:
             longest = max(self._links.values(), key=lambda channel: channel.memory)
             self._endpoint.limiter.limit_reached("queued_bytes", limit, f"link {longest.link}")

@@ -19,7 +19,9 @@ from roamcast.node.util.workqueue import WorkQueue
 
 COUNTER_LIMIT = "datagram_counter"  # name of the limit in `limit_reached`
 MAX_DATAGRAMS = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
-ACKNOWLEDGED = frozenset({wire.Data, wire.Fragment, wire.Ack, wire.Relay, wire.RelayAck})  # and their ACKs
+ACKNOWLEDGED = frozenset(
+    {wire.Data, wire.Fragment, wire.EventFragment, wire.Ack, wire.Relay, wire.RelayAck}
+)  # and their ACKs
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, source address)

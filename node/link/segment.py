@@ -17,20 +17,28 @@ MIN_AGGREGATE_BYTES = 500  # at low rates, the headers of more frames would cost
 # Messages whose loss leaves the routing state consistent.
 DROPPABLE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 
-DataMessage = wire.Data | wire.Fragment
+AnyFragment = wire.Fragment | wire.EventFragment
+DataMessage = wire.Data | AnyFragment
 
 
 class Segment:
     """The content of one DATA or FRAGMENT. All channels that queue a segment share one object."""
 
-    __slots__ = ("data", "droppable", "event_id", "is_fragment", "last", "message", "size")
+    __slots__ = ("data", "droppable", "event_id", "is_fragment", "last", "message", "of_event", "size")
 
     def __init__(
-        self, message: wire.Message | None, data: bytes, last: bool, droppable: bool, event_id: str | None
+        self,
+        message: wire.Message | None,
+        data: bytes,
+        last: bool,
+        droppable: bool,
+        event_id: str | None,
+        of_event: bool = False,
     ) -> None:
         """`message` is the decoded `data`, or None for a fragment of a larger message."""
         self.message = message  # cleared while the segment waits: decoded, it can take 100 times the memory
         self.is_fragment = message is None
+        self.of_event = of_event  # a fragment that counts as event traffic
         self.data = data
         self.last = last
         self.size = len(data)
@@ -46,7 +54,7 @@ class Segment:
         if not self.is_fragment:
             with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
                 return wire.Data(recipients, self.message or wire.decode_message(self.data))
-        return wire.Fragment(recipients, self.last, self.data)
+        return (wire.EventFragment if self.of_event else wire.Fragment)(recipients, self.last, self.data)
 
 
 def aggregate_bytes(rate: float) -> int:
@@ -60,7 +68,8 @@ def split(message: wire.Message) -> list[Segment]:
     size, droppable = len(encoded), type(message) in DROPPABLE
     if size <= MAX_SEGMENT_BYTES:
         return [Segment(message, encoded, True, droppable, event_id)]
+    of_event = event_id is not None or message.family == "events"
     return [
-        Segment(None, encoded[i : i + MAX_SEGMENT_BYTES], i + MAX_SEGMENT_BYTES >= size, droppable, event_id)
+        Segment(None, encoded[i : i + MAX_SEGMENT_BYTES], i + MAX_SEGMENT_BYTES >= size, droppable, event_id, of_event)
         for i in range(0, size, MAX_SEGMENT_BYTES)
     ]

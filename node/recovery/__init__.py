@@ -18,6 +18,7 @@ from typing import NamedTuple
 from roamcast.node.interfaces import Channels, LocalNode, RecoveryDelivery, SourceRouting
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId
 
 
@@ -31,3 +32,4 @@ class Context(NamedTuple):
     seen: SeenEvents  # events published here or received over the tree
     delivery: RecoveryDelivery
     tree_links: Callable[[], Collection[LinkId]] = tuple  # returns the open links; needed only with covering
+    store: EventStore | None = None  # by default, one of its own

@@ -18,6 +18,7 @@ from roamcast.node.recovery.digest import Digest, too_large
 from roamcast.node.recovery.lost import Loss
 from roamcast.node.recovery.replies import ReplyQueue
 from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
+from roamcast.node.store import EventStore
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.wire.events import AnyEvent, id_of, record_fields
@@ -53,10 +54,10 @@ class Gossip:
     """Implements `Recovery`. A subclass adds `start_round`, `_resolve_loss` and its message handlers."""
 
     def __init__(self, ctx: Context) -> None:
-        self._endpoint, self._channels, self._source_router, self._table, self._seen, self._delivery, _ = ctx
+        self._endpoint, self._channels, self._source_router, self._table, self._seen, self._delivery = ctx[:6]
         self._env, self._config = env, config = ctx.endpoint.env, ctx.endpoint.config
         self._local, self._rng = ctx.endpoint.local.node, env.random
-        self.cache = Cache(config.cache_bytes, config.cache_lifetime, config.cache_eviction, env.now, env.random)
+        self.cache = Cache(EventStore(ctx.endpoint) if ctx.store is None else ctx.store, config.cache_lifetime, env.now)
         self._replies = ReplyQueue(ctx.endpoint, ctx.source_router)
         # Separate from `seen`: a recovered event must still be forwarded when it arrives over the tree.
         self._recovered = SeenEvents(env.now, True) if config.signatures else RecoveredEvents(env.now)

@@ -5,6 +5,8 @@ Source: cugola-murphy-picco-mobile-environment, section 4. The messages between 
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from roamcast.node import capacity, wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.filters import Filter
@@ -53,6 +55,7 @@ class Sessions:
         self._tree = tree
         self._verifier = verifier
         self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
+        self.on_subscribed: Callable[[str, list[Filter]], None] = lambda hop, filters: None
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
@@ -230,6 +233,7 @@ class Sessions:
             admitted.append(subscription)
         if admitted:
             self._routing.subscribe_all(session.hop, admitted)
+            self.on_subscribed(session.hop, admitted)
         for subscription in admitted:
             self._watcher(session.hop, subscription, True)
         if session.is_registering:

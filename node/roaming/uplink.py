@@ -19,6 +19,7 @@ from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import BufferedEvent, id_of
+from roamcast.node.wire.options import options_of
 
 FRAMING_BYTES = 8  # upper bound on the overhead of WANT per filter
 RETRY_BEACONS = 10  # beacon intervals between requests for denied filters
@@ -156,6 +157,8 @@ class Uplink:
         event, published_at = buffered
         if not self._seen.add_if_new(*event[:4], published_at):
             return False
+        if event.options and options_of(event).is_value:
+            published_at = None  # also for later subscribers
         for client in self._table.match(event.attributes)[1]:
             if published_at is None or self._delivery.was_subscribed(client, event.attributes, published_at):
                 self._delivery.deliver(client, event, late)

@@ -2,7 +2,7 @@
 
 Our addition; costa-epidemic-reliability recovers the same losses by gossip. A SUB over a new link states since when its
 filters may have missed events. It travels to the publishers, or to brokers that received all those events
-(cugola-frey-murphy-picco-dynamic-topology, observation 1). Each broker on the way answers from its cache. This also
+(cugola-frey-murphy-picco-dynamic-topology, observation 1). Each broker on the way answers from its store. This also
 recovers the events that the broken link left unacknowledged.
 
 The peer has seen most of these events, so a broker offers their ids first, as in NNTP's IHAVE (RFC 3977).
@@ -10,17 +10,16 @@ The peer has seen most of these events, so a broker offers their ids first, as i
 
 from __future__ import annotations
 
-import math
 from collections import deque
 from collections.abc import Callable, Collection
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter, Index
 from roamcast.node.interfaces import Channels
+from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId
-from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.wire.events import AnyEvent, id_of, size_of
+from roamcast.node.wire.events import AnyEvent, id_of
 
 MAX_OFFERED_EVENTS, MAX_OFFERED_BYTES = 32, 16384  # in one offer; the bytes are those of the events
 OFFER_TIMEOUT = 30.0  # s; an unanswered offer must not block the link forever
@@ -28,73 +27,45 @@ OFFER_TIMEOUT = 30.0  # s; an unanswered offer must not block the link forever
 EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
 
 
-class CachedEvent:
-    """An event that passed through this broker."""
-
-    __slots__ = ("arrived_at", "published_at", "event", "cached", "links", "size")
-
-    def __init__(self, event: AnyEvent, arrived_at: float, published_at: float, links: set[LinkId]) -> None:
-        self.event = event
-        self.arrived_at, self.published_at = arrived_at, published_at  # s, local clock; the latter is an estimate
-        self.links = links  # the open links that the event has crossed
-        self.size = size_of(event)
-        self.cached = True  # False after eviction
-
-
 class RecentEvents:
-    """The events of the last `window` seconds, limited to `capacity.BACKFILL_BYTES`."""
+    """The stored events that the tree has routed through this broker in the last `window` seconds."""
 
-    def __init__(self, window: float, limiter: RateLimiter) -> None:
+    def __init__(self, window: float, store: EventStore) -> None:
         self._window = window
-        self._limiter = limiter
-        self._evicted_until = -math.inf  # s; arrival of the newest event that was evicted for lack of memory
-        self._events: deque[CachedEvent] = deque()  # oldest first
-        self._bytes = 0
+        self.store = store
 
     def add(
-        self, event: AnyEvent, now: float, published_at: float, in_link: LinkId | None, links: Collection[LinkId]
+        self,
+        event: AnyEvent,
+        now: float,
+        published_at: float,
+        in_link: LinkId | None,
+        links: Collection[LinkId],
     ) -> None:
-        """Cache an event that arrived over `in_link` and leaves over `links`."""
-        entry = CachedEvent(event, now, published_at, {*links} if in_link is None else {in_link, *links})
-        self._events.append(entry)
-        self._bytes += entry.size
-        self.expire(now)
-
-    def expire(self, now: float) -> None:
-        """Evict the events that exceed the time window or the memory limit."""
-        while self._events and (
-            self._bytes > capacity.BACKFILL_BYTES or self._events[0].arrived_at < now - self._window
-        ):
-            oldest = self._events.popleft()
-            oldest.cached = False
-            if oldest.arrived_at >= now - self._window:
-                self._evicted_until = oldest.arrived_at
-            self._bytes -= oldest.size
-
-    def remove_link(self, link: LinkId) -> None:
-        for entry in self._events:
-            entry.links.discard(link)
+        """Store an event that arrived over `in_link` and leaves over `links`."""
+        if entry := self.store.add(event, published_at, in_link is None, now - published_at + self._window):
+            entry.links = (*links,) if in_link is None else (in_link, *links)
 
     def missed(
         self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None
-    ) -> list[CachedEvent]:
+    ) -> list[StoredEvent]:
         """Return the matching events that arrived since `since` (s) and have not crossed the link, oldest first.
 
-        From now on they count as having crossed it.
+        From now on they count as having crossed it. `only` selects further.
         """
-        if since <= self._evicted_until:
-            self._limiter.limit_reached("backfill_bytes", capacity.BACKFILL_BYTES, f"link {link}")
-        candidates = [entry for entry in self._events if entry.arrived_at >= since and link not in entry.links]
-        if only is not None:
-            candidates = [entry for entry in candidates if only(entry.event)]
+        self.store.check_complete(since)
+        recent = self.store.added_since(since)
+        candidates = [entry for entry in recent if entry.links is not None and link not in entry.links]
         if not candidates:
             return []
         index = Index()
         for subscription in filters:
             index.add(subscription, link)
-        found = [entry for entry in candidates if index.match(entry.event.attributes)]
+        found = [
+            entry for entry in candidates if index.match(entry.event.attributes) and (not only or only(entry.event))
+        ]
         for entry in found:
-            entry.links.add(link)
+            entry.links = (*(entry.links or ()), link)
         return found
 
 
@@ -104,8 +75,8 @@ class _Transfer:
     __slots__ = ("offered", "offered_at", "waiting")
 
     def __init__(self) -> None:
-        self.waiting: deque[CachedEvent] = deque()  # oldest first
-        self.offered: list[CachedEvent] = []  # in the unanswered offer
+        self.waiting: deque[StoredEvent] = deque()  # oldest first
+        self.offered: list[StoredEvent] = []  # in the unanswered offer
         self.offered_at = 0.0  # s
 
 
@@ -133,7 +104,6 @@ class Backfill:
         """Offer the matching events that arrived since `since` (s) and have not crossed the link."""
         transfer = self._links.setdefault(link, _Transfer())
         transfer.waiting.extend(self._recent.missed(link, filters, since, only))
-        self._recent.expire(self._env.now())
         self._drop_evicted(link, transfer)
         # A request does not name its offer, so only one offer may be open.
         if not transfer.offered or self._env.now() - transfer.offered_at > OFFER_TIMEOUT:
@@ -143,7 +113,6 @@ class Backfill:
         """Send the requested events, and offer the next batch."""
         if (transfer := self._links.get(link)) is None:
             return
-        self._recent.expire(self._env.now())
         wanted = [entry for index, entry in enumerate(transfer.offered) if message.wanted >> index & 1]
         self._record(link, wanted, 0)
         for entry in wanted:
@@ -157,17 +126,17 @@ class Backfill:
 
     def remove_link(self, link: LinkId) -> None:
         """Drop a closed link's waiting events. Its replacement will request them again."""
-        self._recent.remove_link(link)
+        self._recent.store.remove_link(link)
         if (transfer := self._links.pop(link, None)) is not None:
             self._record(link, [], len(transfer.offered) + len(transfer.waiting))
 
     def _drop_evicted(self, link: LinkId, transfer: _Transfer) -> None:
-        waiting = deque(entry for entry in transfer.waiting if entry.cached)
+        waiting = deque(entry for entry in transfer.waiting if self._recent.store.holds(entry))
         self._record(link, [], len(transfer.waiting) - len(waiting))
         transfer.waiting = waiting
 
     def _offer(self, link: LinkId, transfer: _Transfer) -> None:
-        batch: list[CachedEvent] = []
+        batch: list[StoredEvent] = []
         waiting, size = transfer.waiting, 0
         while waiting and len(batch) < MAX_OFFERED_EVENTS:
             size += waiting[0].size
@@ -178,7 +147,7 @@ class Backfill:
         if batch:
             self._channels.send([link], wire.BackfillOffer(tuple(entry.event[:4] for entry in batch)))
 
-    def _record(self, link: LinkId, batch: list[CachedEvent], dropped: int) -> None:
+    def _record(self, link: LinkId, batch: list[StoredEvent], dropped: int) -> None:
         if batch or dropped:
             self._env.record(
                 "replayed", link=str(link), events=[str(id_of(entry.event)) for entry in batch], left=dropped

@@ -82,7 +82,7 @@ class LocationForwarding(SubscriptionForwarding):
         if cell not in self._held_cells and len(self._held_cells) >= MAX_OLD_CELLS:
             cell = EVERYWHERE
         is_new = cell not in self._held_cells
-        self._held_cells[cell] = self._env.now() + max(self._window, SWEEP_INTERVAL)
+        self._held_cells[cell] = self._env.now() + max(self._merge_window, SWEEP_INTERVAL)
         if is_new:
             self._announce_boxes()
 
@@ -130,7 +130,7 @@ class LocationForwarding(SubscriptionForwarding):
         self.locations[link] = new
         self._announce_boxes()
         # No broker knows how long LOC took to get here, so backfill covers the whole window.
-        since = self._env.now() - self._window if self._window else None
+        since = self._env.now() - self._merge_window if self._window else None
         for subscription in self.table.distinct():
             area = area_of(subscription)
             if _reaches(area, old) == _reaches(area, new):

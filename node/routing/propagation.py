@@ -11,12 +11,15 @@ from roamcast.node.routing.announced import WILDCARD
 from roamcast.node.routing.backfill import Backfill, RecentEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.tree_strategy import TreeStrategy
+from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import SeenSet
+from roamcast.node.util.containers import BoundedDict, SeenSet
 
 TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others
 REPAIR_WINDOW = 3.0  # s; the longest outage assumed for a link that a repair replaces
+MERGE_WINDOW = 10.0  # s; the same for any other link, unless outages.py finds a longer outage
+EXTENSION_TIME = 5.0  # s within which a new link's subscriptions arrive
 SINCE_UNIT = 0.01  # s, the unit of `since` in messages
 MAX_SINCE = 65535
 
@@ -27,6 +30,8 @@ class PropagatingStrategy(TreeStrategy):
     def __init__(self, ctx: Context, window: float) -> None:
         super().__init__(ctx)
         self._window = window
+        self._merge_window = min(window, MERGE_WINDOW) if ctx.measures_outages else window
+        self._extensions: BoundedDict[LinkId, tuple[float, float]] = BoundedDict(MAX_REPAIRS)  # since, valid until
         config = ctx.endpoint.config
         tables = TABLES.get(config.strategy, 1) * (2 if config.advertisements == "on" else 1)
         self.table.share_capacity(tables)
@@ -38,7 +43,7 @@ class PropagatingStrategy(TreeStrategy):
         self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)
         self._backfill: Backfill | None = None
         if self._window:
-            self._recent = RecentEvents(self._window, ctx.endpoint.limiter)
+            self._recent = RecentEvents(self._window, EventStore(ctx.endpoint) if ctx.store is None else ctx.store)
             self._backfill = Backfill(self._env, ctx.channels, self._recent, self._forward)
             self.link_handlers[wire.BackfillRequest] = self._backfill.request_received
 
@@ -48,6 +53,7 @@ class PropagatingStrategy(TreeStrategy):
     def share_backfill(self, router: PropagatingStrategy) -> None:
         """Use the event cache of `router`, which forwards events on behalf of this strategy."""
         self._backfill, self._repairs, self._started_at = router._backfill, router._repairs, router._started_at
+        self._extensions = router._extensions
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link)
@@ -57,6 +63,11 @@ class PropagatingStrategy(TreeStrategy):
 
     def note_repair(self, link: LinkId) -> None:
         self._repairs.add_if_new(link)
+
+    def extend_backfill(self, link: LinkId, since: float) -> None:
+        """Let the backfill requests of a new link reach back to `since` (s)."""
+        now = self._env.now()
+        self._extensions.put(link, (max(since, now - self._window), now + EXTENSION_TIME))
 
     def backfill(self, link: LinkId, filters: Collection[Filter], since: float | None) -> None:
         """Send the link the cached events since `since` (s) that match these filters. None sends nothing."""
@@ -81,12 +92,16 @@ class PropagatingStrategy(TreeStrategy):
         """Return the time (s) from which a new link may have missed events, or None without backfill."""
         if not self._window:
             return None
-        window = min(REPAIR_WINDOW, self._window) if link in self._repairs else self._window
+        window = min(REPAIR_WINDOW, self._window) if link in self._repairs else self._merge_window
         return max(self._env.now() - window, self._started_at)
 
-    def _decode_since(self, ago: int | None) -> float | None:
+    def _decode_since(self, link: LinkId, ago: int | None) -> float | None:
         """Convert a SUB's `since` to local time (s), limited to the backfill window."""
-        return None if ago is None or not self._window else self._env.now() - min(ago * SINCE_UNIT, self._window)
+        if ago is None or not self._window:
+            return None
+        since = self._env.now() - min(ago * SINCE_UNIT, self._window)
+        extended, valid_until = self._extensions.get(link, (since, math.inf))
+        return min(since, extended) if self._env.now() <= valid_until else since
 
     def _encode_since(self, since: float | None) -> int | None:
         """Convert local time (s) to a SUB's `since`."""

@@ -25,6 +25,7 @@ from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.wire.events import AnyEvent, id_of, record_fields
 
@@ -48,6 +49,10 @@ class Context(NamedTuple):
     # triggers the wildcard at once.
     announcements_may_wait: bool = False
     transport: OneHopTransport | None = None  # in a world with a radio
+    store: EventStore | None = None  # shared with recovery and carrying
+    measures_outages: bool = False  # True if outages.py runs. Otherwise a merge backfills the whole window.
+    # Shows carrying a new event, its publication time if it is late, and whether it is published here.
+    observe: Callable[[AnyEvent, float | None, bool], None] = lambda event, published_at, published_here: None
 
 
 class Strategy:
@@ -62,6 +67,7 @@ class Strategy:
         self._local = ctx.endpoint.local.node
         self._delivery = ctx.delivery
         self._seen = ctx.seen
+        self._observe, self._carries = ctx.observe, ctx.endpoint.config.carry != "none"
         # Signatures do not cover the hop count, so a forged count must not stop a signed event.
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
         self.table = ctx.table
@@ -124,6 +130,8 @@ class Strategy:
         raise NotImplementedError
 
     def _deliver_locally(self, event: AnyEvent, published_at: float | None = None) -> None:
+        if self._carries or event.options:
+            self._observe(event, published_at, False)
         for client in self.table.match(event.attributes)[1]:
             self._delivery.deliver(client, event, published_at)
 
@@ -132,6 +140,8 @@ class Strategy:
         new = self._seen.add_if_new(event.source, event.epoch, event.sequence, event.published)
         if not new and (event.source == self._local or self._seen.is_outside_window(*id_of(event))):
             self._env.record("duplicate", **record_fields(event), link=None)
+        if new and (self._carries or event.options):
+            self._observe(event, None, True)
         return new
 
     # ---- fault injection

@@ -121,6 +121,8 @@ class TreeStrategy(Strategy):
             links.remove(self.blocked_link)
         if self._recovery is not None:
             event, clients = self._recovery.process_event(event, in_link, clients, published_at)
+        if self._carries or event.options:
+            self._observe(event, published_at, False)
         if self._recent is not None:
             now = self._env.now()
             self._recent.add(event, now, now if published_at is None else published_at, in_link, links)

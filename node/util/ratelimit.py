@@ -57,7 +57,7 @@ LIMITS: Mapping[str, Limit] = {
     "scout_replies": Limit(total=Rate(20, 20)),
     "discovery_requests": Limit(per_neighbor=Rate(16, 4)),
     # Recovery
-    "gossip_reply_bytes": Limit(total=Rate(262144, 131072)),
+    "gossip_reply_bytes": Limit(total=Rate(307200, 131072)),
 }
 
 

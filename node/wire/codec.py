@@ -25,8 +25,9 @@ __all__ = [
     "TooLong", "decode_message", "encode_hop_message", "encode_message", "encoded_size", "event_bytes", "filter_steps",
 ]  # fmt: skip
 
-MAX_MESSAGE = 65536  # bytes of an encoded message, after reassembly
-MAX_EVENT = 60000  # bytes of an event's payload and attributes, which leaves space for any envelope
+MAX_MESSAGE = 307200  # bytes of an encoded message, after reassembly
+MAX_FILTER_MESSAGE = 65536  # the same for a message with filters, which take far more memory when decoded
+MAX_EVENT = 290000  # bytes of an event's payload and attributes, which leaves space for any envelope
 MAX_STEPS = 6000  # decoding cost of one message (`canonical.steps`); a single datagram cannot exceed it
 MAX_FILTER_STEPS = 3400  # the same for one list of filters; senders split longer lists
 EVENTS: frozenset[type[Message]] = frozenset({Event, TaggedEvent})
@@ -104,8 +105,9 @@ def encode_message(message: Message) -> bytes:
         encoded = bytes(out)
     except fastcodec.FALLBACK_ERRORS:
         encoded = cbor2.dumps(_pack(message, "inside"), default=_write_filter)
-    if len(encoded) > MAX_MESSAGE:
-        raise TooLong(f"{len(encoded)} bytes of {message.name}; a message has at most {MAX_MESSAGE}")
+    limit = MAX_FILTER_MESSAGE if type(message) in _WITH_FILTERS else MAX_MESSAGE
+    if len(encoded) > limit:
+        raise TooLong(f"{len(encoded)} bytes of {message.name}; a message has at most {limit}")
     if canonical.exceeds(encoded, MAX_STEPS):
         raise TooLong(f"{message.name} takes more than {MAX_STEPS} steps to decode")
     return encoded
@@ -275,6 +277,8 @@ def _decode_filter(value: Any) -> Filter:
 def _check_filter_steps(filters: tuple[Filter, ...]) -> tuple[Filter, ...]:
     if sum(map(filter_steps, filters)) > MAX_FILTER_STEPS:
         raise _Invalid(f"takes more than {MAX_FILTER_STEPS} steps to decode")
+    if sum([len(one.key) for one in filters]) > MAX_FILTER_MESSAGE:
+        raise _Invalid(f"takes more than {MAX_FILTER_MESSAGE} bytes")
     return filters
 
 
@@ -291,6 +295,7 @@ class _Format(NamedTuple):
     required: int  # further fields are left out if they are empty
 
 
+_WITH_FILTERS: set[type[Message]] = set()
 _FORMATS: dict[int, _Format] = {}
 _HOP_READERS: dict[int, fastcodec.Reader] = {}
 _INSIDE_READERS: dict[int, fastcodec.Reader] = {}
@@ -303,7 +308,9 @@ def _register(table: schema.MessageSchema) -> None:
     positions = {table.scope, "inside"} if table.inside else {table.scope}
     decoders, encoders = ([_converter(spec, encoding) for spec in specs] for encoding in (False, True))
     _FORMATS[table.code] = _Format(cls, positions, decoders, encoders, table.required)
-    if not specs or any(spec.contains("filter") for spec in specs):
+    if any(spec.contains("filter") for spec in specs):
+        _WITH_FILTERS.add(cls)
+    if not specs or cls in _WITH_FILTERS:
         return
     read, write = fastcodec.reader(cls, table, _INSIDE_READERS), fastcodec.writer(table, _INSIDE_WRITERS)
     if table.scope == "hop":

@@ -25,6 +25,13 @@ __all__ = [
     "Late",
     "BackfillOffer",
     "BackfillRequest",
+    "History",
+    "Outage",
+    "Contact",
+    "CarryOffer",
+    "CarryRequest",
+    "Carried",
+    "EventFragment",
     "Resync",
     "Snapshot",
     "Owned",
@@ -265,6 +272,55 @@ class _BackfillRequest(NamedTuple):
 
 class BackfillRequest(_BackfillRequest, Message):
     """Backfill: selects the events of the last BACKFILL_OFFER that the sender has not seen. They follow as LATE."""
+
+class _History(NamedTuple):
+    leaders: tuple[tuple[NodeId, int], ...]  # a recent leader of the sender, and the seconds since the sender last followed it
+    outages: tuple[tuple[int, int], ...]  # seconds since the start and since the end of a recent OUTAGE
+
+class History(_History, Message):
+    """The first message on a new tree link. It lets the receiver compute how long the two were in different trees."""
+
+class _Outage(NamedTuple):
+    duration: int  # s: how far back their events may differ
+    hop_count: int  # links crossed so far
+
+class Outage(_Outage, Message):
+    """Spreads from a new link that has joined two trees after a long time apart."""
+
+class _Contact(NamedTuple):
+    link_token: int  # token of the channel
+    accepted: bool  # this is the answer
+
+class Contact(_Contact, Message):
+    """Carrying: asks a radio neighbor to open a channel for CARRY_OFFER, or accepts that. RESET closes the channel."""
+
+class _CarryOffer(NamedTuple):
+    events: tuple[tuple[NodeId, Epoch, int, float, int, Mapping[str, Value]], ...]  # the first four fields of EVENT; with spray and wait the sender's copies and the attributes, otherwise 0 and none
+
+class CarryOffer(_CarryOffer, Message):
+    """Carrying: stored events that the sender has not yet offered to this neighbor, which answers with CARRY_REQUEST."""
+
+class _CarryRequest(NamedTuple):
+    wanted: int  # bit i: the event at index i of the offer
+
+class CarryRequest(_CarryRequest, Message):
+    """Carrying: selects events of the last CARRY_OFFER. They follow as CARRIED."""
+
+class _Carried(NamedTuple):
+    age: int  # ms: approximate time since publication
+    copies: int  # spray and wait: the copies that the receiver takes over
+    event: Message  # EVENT
+
+class Carried(_Carried, Message):
+    """A stored event, copied to a radio neighbor."""
+
+class _EventFragment(NamedTuple):
+    recipients: tuple[tuple[NodeId, int, int], ...]  # as in DATA
+    last: bool  # as in FRAGMENT
+    data: bytes  # as in FRAGMENT
+
+class EventFragment(_EventFragment, Message):
+    """A FRAGMENT of a message of the family events, so that records and captures count its bytes as such."""
 
 class _Resync(NamedTuple):
     position: int  # channel position of the comparison; the request is void if filters were sent after it, unless it is 2^32 - 1

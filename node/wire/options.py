@@ -42,6 +42,11 @@ class EventOptions(NamedTuple):
         """The key of a retained event."""
         return self.retain if isinstance(self.retain, str) else None
 
+    @property
+    def is_value(self) -> bool:
+        """Whether the event also goes to clients that subscribe after its publication."""
+        return self.key is not None and not self.clear
+
     def encode(self) -> bytes:
         """Return the wire form, which is empty without options."""
         return b"" if self == NO_OPTIONS else cbor2.dumps(list(self))

@@ -15,7 +15,7 @@ from roamcast.topologies.schema.base import AsTuple, Host, Hosts, NotNegative, P
 from roamcast.topologies.schema.distributions import Amount, Distribution, Value, mean
 
 MAX_FILTERS = 1024  # a node's limit per client
-MAX_PAYLOAD = 32_768  # bytes
+MAX_PAYLOAD = 262_144  # bytes
 MIN_INTERVAL = 1e-3  # s: of an on or off period, and between two events of a table
 
 Filter = Annotated[str, Field(min_length=1, max_length=4096)]
@@ -110,11 +110,20 @@ class Publish(Section):
     )
     night: Share = Field(0.0, description="lowest rate of the day as a share of the highest")
     noon: NotNegative | None = Field(None, description="s: time of the highest rate; by default `day` / 2")
-    payload: Amount = Field(0, description="bytes: payload size, rounded, at most 32,768; a number or a distribution")
+    payload: Amount = Field(0, description="bytes: payload size, rounded, at most 262,144; a number or a distribution")
     area: Area | None = Field(
         None, description="m: deliver only to subscribers in [x_min, y_min, x_max, y_max]; by default anywhere"
     )
     radius: Radius | None = Field(None, description="m: deliver only within this distance of the publisher")
+    lifetime: Annotated[float, Field(gt=0, le=30 * 86400)] | None = Field(
+        None, description="s: how long an event may be stored and delivered late; by default the node's settings decide"
+    )
+    retain: bool | Annotated[str, Field(min_length=1, max_length=256)] = Field(
+        False,
+        description="keep the last event for later subscribers, under this key; with true, per `topic`, or else per "
+        "publisher and `kind`",
+    )
+    clear: bool = Field(False, description="delete the retained event of that key instead")
     event: Event = Field(min_length=1, max_length=64, description="attributes of the event: values or distributions")
 
     @property

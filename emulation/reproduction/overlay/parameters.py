@@ -85,7 +85,7 @@ class Parameters:
     gossip_forward: float = NODE.gossip_forward  # P_forward
     gossip_subscribers: float = NODE.gossip_subscribers
     lost_patience: float = NODE.lost_patience  # s
-    cache_bytes: int = NODE.cache_bytes
+    cache_bytes: int = 262144
     cache_lifetime: float = NODE.cache_lifetime  # s
     cache_eviction: str = NODE.cache_eviction
     # not specified by the papers

@@ -1,0 +1,206 @@
+"""Decides which events a node carries, and for whom (the setting `carry`).
+
+- Epidemic routing (Vahdat and Becker, 2000): every node gets a copy. Retained events always spread in this way.
+- Binary spray and wait (Spyropoulos, Psounis and Raghavendra, WDTN 2005, section 3): the publisher starts with
+  `spray_copies` copies, and a holder hands half of its copies to each neighbor that has none. Any holder delivers to
+  the subscribers that it meets. An event has no single destination, so the holder keeps its last copy.
+
+Carrying runs beside the routing strategy. A carried event goes to this node's clients, and never enters the tree.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from itertools import takewhile
+from typing import NamedTuple
+
+from roamcast.node import wire
+from roamcast.node.auth.signatures import Signatures
+from roamcast.node.carry.contacts import Contacts, Replica
+from roamcast.node.carry.retained import RetainedValues
+from roamcast.node.filters import Attributes
+from roamcast.node.interfaces import Neighborhood, Radio, TreeView
+from roamcast.node.link.channels import ChannelManager
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.strategy import MAX_HOPS
+from roamcast.node.store import EventStore, StoredEvent
+from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.util.containers import SeenSet
+from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, record_fields, untagged, version_of
+from roamcast.node.wire.options import options_of
+
+BATCH_EVENTS, BATCH_BYTES = 32, 16384  # of the events in one offer; a larger event goes alone
+BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usually delivers them
+MAX_DISCARDED = 16384  # events that are no longer carried, and must not be fetched again
+
+
+class Context(NamedTuple):
+    """A carrier's collaborators."""
+
+    endpoint: Radio
+    neighbors: Neighborhood
+    channels: ChannelManager
+    tree: TreeView
+    store: EventStore
+    signatures: Signatures | None
+    tree_links: Callable[[], Collection[LinkId]]
+    subscribers: Callable[[Attributes], list[str]]  # the matching clients and sessions
+    was_routed: Callable[[AnyEvent, float], bool]  # whether routing or recovery brought an event, given its time
+    deliver: Callable[[str, AnyEvent, float], bool]  # as in `Delivery`
+
+
+class Carrier:
+    """The replicas of one node. Implements `Replicator`."""
+
+    def __init__(self, ctx: Context) -> None:
+        self._ctx, self._store = ctx, ctx.store
+        self._env, self._config = env, config = ctx.endpoint.env, ctx.endpoint.config
+        self._sprays = config.carry == "spray_and_wait"
+        self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self)
+        self.retained = RetainedValues(ctx.store, config.replay_window)
+        self._delivered = SeenEvents(env.now, config.signatures)  # by carrying, so other copies are duplicates
+        self._replicas: dict[EventVersion, Replica] = {}  # by ascending serial
+        self._discarded: SeenSet[EventVersion] = SeenSet(MAX_DISCARDED)
+        self._leaders: dict[NodeId, NodeId] = {}  # of the two-way neighbors
+        self._serial = 0
+        self._poll_scheduled = False
+        ctx.store.on_remove.append(self._removed)
+
+    # ---- input from the node
+    def observe(self, event: AnyEvent, published_at: float | None, published_here: bool = False) -> None:
+        """Consider carrying an event that the routing handles. `published_at` (s) is None unless it is late."""
+        copies = self._config.spray_copies if published_here else 0
+        self._take(event, self._env.now() if published_at is None else published_at, copies, None)
+
+    def admit(self, client: str | None, event: AnyEvent, published_at: float | None) -> bool:
+        """Return whether to deliver an event, however it came. A retained value is admitted once per named client."""
+        value = self.retained.get(options_of(event).key)
+        if value is None:
+            return not self._delivered.has(*event[:4], published_at)
+        if value.entry.event[:4] != event[:4] or client in value.clients:
+            return False
+        if client is not None:
+            value.clients.add(client)
+        return True
+
+    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
+        self._leaders[peer.node] = hello.leader
+        self.contacts.poll(peer)
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        self._leaders.pop(peer.node, None)
+        self.contacts.neighbor_down(peer)
+
+    # ---- replicas
+    def _take(self, event: AnyEvent, published_at: float, copies: int, previous_hop: Peer | None) -> None:
+        version, key = version_of(event), options_of(event).key
+        if self._has_carried(version):
+            return
+        if key is not None:
+            old = self.retained.get(key)
+            entry, copies = self.retained.update(event, published_at), 0
+            if old is not None and self.retained.get(key) is not old:
+                self._discard(old.entry.event)
+        elif self._config.carry == "epidemic" or self._sprays and copies:
+            entry = self._store.add(event, published_at, local=event.source == self._ctx.endpoint.local.node)
+        else:
+            return
+        if entry is None:
+            self._discard(event)
+            return
+        self._serial += 1
+        self._replicas[version] = Replica(entry, self._serial, copies if self._sprays else 0, previous_hop)
+        if not self._poll_scheduled:
+            self._poll_scheduled = True
+            self._env.call_later(BATCH_DELAY * self._env.random.uniform(0.5, 1.5), self._poll)
+
+    def _has_carried(self, version: EventVersion) -> bool:
+        return version in self._replicas or version in self._discarded
+
+    def _discard(self, event: AnyEvent) -> None:
+        self._replicas.pop(version_of(event), None)
+        self._discarded.put(version_of(event), None)
+
+    def _removed(self, entry: StoredEvent) -> None:
+        if version_of(entry.event) in self._replicas:
+            self._discard(entry.event)
+            if entry.expires_at >= self._env.now():
+                self._env.record("event_evicted", **record_fields(entry.event))
+                self._store.check_complete(entry.added_at)
+
+    def _poll(self) -> None:
+        self._poll_scheduled = False
+        peers = list(self._ctx.neighbors.two_way.values())
+        self._env.random.shuffle(peers)  # the rate limit may not admit all
+        for peer in peers:
+            self.contacts.poll(peer)
+
+    # ---- Replicator
+    def next_batch(self, peer: Peer, cursor: int) -> tuple[list[Replica], int]:
+        batch: list[Replica] = []
+        if cursor == self._serial or not self._is_due(peer.node):
+            return batch, cursor
+        size = 0
+        for replica in reversed([*takewhile(lambda one: one.serial > cursor, reversed(self._replicas.values()))]):
+            if replica.previous_hop != peer and self._store.holds(replica.entry):
+                size += replica.entry.size
+                if batch and (size > BATCH_BYTES or len(batch) == BATCH_EVENTS):
+                    return batch, batch[-1].serial
+                batch.append(replica)
+        return batch, self._serial
+
+    def _is_due(self, neighbor: NodeId) -> bool:
+        """Within one tree, an epidemic needs only the tree's links, and only when the routing leaves them idle."""
+        ctx = self._ctx
+        links = ctx.tree_links()
+        for link in links:
+            if link.other_end(ctx.endpoint.local.node) == neighbor:
+                return not ctx.channels.has_waiting(link)
+        leader = ctx.tree.status().leader
+        return self._sprays or not links or self._leaders.get(neighbor, leader) != leader
+
+    def offer(self, batch: list[Replica]) -> wire.CarryOffer:
+        return wire.CarryOffer(
+            tuple((*one.entry.event[:4], one.copies, one.entry.event.attributes if one.copies else {}) for one in batch)
+        )
+
+    def select(self, offer: wire.CarryOffer) -> wire.CarryRequest:
+        wanted = 0
+        for index, (source, epoch, sequence, published, copies, attributes) in enumerate(offer.events):
+            event = wire.Event(source, epoch, sequence, published, 0, attributes, b"")
+            if not self._has_carried(version_of(event)) and (
+                copies != 1 or self._ctx.subscribers(attributes) and self._is_new(event, self._env.now())
+            ):
+                wanted |= 1 << index
+        return wire.CarryRequest(wanted)
+
+    def hand_over(self, batch: list[Replica], request: wire.CarryRequest) -> list[wire.Carried]:
+        messages = []
+        for index, replica in enumerate(batch):
+            if request.wanted >> index & 1 and self._store.holds(entry := replica.entry):
+                handed = replica.copies // 2
+                replica.copies -= handed
+                event = untagged(entry.event)._replace(hop_count=min(entry.event.hop_count + 1, MAX_HOPS))
+                messages.append(wire.Carried(age_of(entry.published_at, self._env.now()), handed, event))
+        return messages
+
+    def receive(self, peer: Peer, message: wire.Carried) -> None:
+        ctx, event, published_at = self._ctx, message.event, self._env.now() - message.age / 1000
+        if type(event) is not wire.Event:
+            ctx.endpoint.dropped("misplaced")
+            return
+        if ctx.signatures is not None and not ctx.signatures.verify(event, peer.node):
+            return
+        if self._has_carried(version_of(event)):  # two neighbors offered it at once
+            return
+        self._take(event, published_at, message.copies, peer)
+        self._env.record("event_carried", **record_fields(event), giver=peer.node, copies=message.copies)
+        # A retained value can be older than the duplicate filters reach. It has its own list of recipients.
+        is_value = options_of(event).key is not None and version_of(event) in self._replicas
+        if (clients := ctx.subscribers(event.attributes)) and (is_value or self._is_new(event, published_at)):
+            for client in clients:
+                ctx.deliver(client, event, published_at)
+            self._delivered.add_if_new(*event[:4], published_at)
+
+    def _is_new(self, event: AnyEvent, published_at: float) -> bool:
+        return not (self._ctx.was_routed(event, published_at) or self._delivered.has(*event[:4], published_at))

@@ -1,0 +1,181 @@
+"""Contacts: reliable channels over which a node offers stored events to a radio neighbor.
+
+This is the anti-entropy session of Vahdat and Becker (Epidemic Routing for Partially-Connected Ad Hoc Networks, 2000,
+section 3.2). Each direction has its own channel, and one batch is under way at a time:
+
+    CONTACT ->, <- CONTACT, and then for each batch: CARRY_OFFER ->, <- CARRY_REQUEST, CARRIED ... ->
+
+The sender remembers how far each neighbor has got, so a later contact resumes there.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Protocol
+
+from roamcast.node import wire
+from roamcast.node.interfaces import Neighborhood, Radio
+from roamcast.node.link.channels import ChannelManager
+from roamcast.node.store import StoredEvent
+from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.ratelimit import Rate, TokenBucket
+
+MAX_CONTACTS = 16  # channels in each direction
+MAX_CURSORS = 1024  # neighbors whose progress is remembered
+RETRY_INTERVAL, IDLE_TIMEOUT, STALL_TIMEOUT = 0.4, 5.0, 20.0  # s
+OFFERS = Rate(burst=40, per_second=10)  # handshakes, and offers of which the neighbor wanted nothing
+DENSE_CELL = 8  # neighbors, beyond which that rate falls
+
+
+@dataclass(slots=True, eq=False)
+class Replica:
+    """A stored event that this node passes on."""
+
+    entry: StoredEvent
+    serial: int  # counts this node's replicas
+    copies: int  # of spray and wait; 0 for an event that goes to all nodes
+    previous_hop: Peer | None
+
+
+class Replicator(Protocol):
+    """Chooses, sends and accepts the events of contacts."""
+
+    def next_batch(self, peer: Peer, cursor: int) -> tuple[list[Replica], int]:
+        """Return the replicas to offer now from those beyond the serial `cursor`, and the cursor after them."""
+
+    def offer(self, batch: list[Replica]) -> wire.CarryOffer: ...
+    def select(self, offer: wire.CarryOffer) -> wire.CarryRequest: ...
+    def hand_over(self, batch: list[Replica], request: wire.CarryRequest) -> list[wire.Carried]: ...
+    def receive(self, peer: Peer, message: wire.Carried) -> None: ...
+
+
+@dataclass(slots=True, eq=False)
+class _Contact:
+    peer: Peer
+    link: LinkId
+    on_ack: Callable[[_Contact], None]
+    active_at: float = -math.inf  # s
+    offered: list[Replica] = field(default_factory=list)  # in the unanswered offer
+    cursor: int | None = None  # applies once the current batch has been acknowledged
+    received: int = 0  # the position of an incoming channel at `active_at`
+
+    def acknowledged(self) -> None:
+        self.on_ack(self)
+
+
+class Contacts:
+    """Opens, uses and closes the contacts of one node. Implements `ChannelOwner`."""
+
+    def __init__(self, radio: Radio, neighbors: Neighborhood, channels: ChannelManager, events: Replicator) -> None:
+        self._radio, self._env, self._local = radio, radio.env, radio.local.node
+        self._neighbors, self._channels, self._events = neighbors, channels, events
+        self._outgoing: dict[NodeId, _Contact] = {}
+        self._incoming: dict[NodeId, _Contact] = {}
+        self._cursors: BoundedDict[Peer, int] = BoundedDict(MAX_CURSORS)
+        self._budget = TokenBucket(OFFERS, self._env.now())
+
+    def poll(self, peer: Peer) -> None:
+        """Offer a two-way neighbor its next batch, if one is due. Regular calls also drive retries and timeouts."""
+        now, contact = self._env.now(), self._outgoing.get(peer.node)
+        if (incoming := self._incoming.get(peer.node)) and self._is_stalled(incoming):
+            self._close(incoming)
+        if contact is not None and contact.cursor is not None:
+            if now - contact.active_at > STALL_TIMEOUT:
+                self._close(contact)
+            return
+        if self._budget.available(now) <= 0:
+            return
+        batch, cursor = self._events.next_batch(peer, self._cursors.get(peer, 0))
+        if not batch:
+            self._cursors.put(peer, cursor)
+            if contact is not None and (now - contact.active_at > IDLE_TIMEOUT or len(self._outgoing) >= MAX_CONTACTS):
+                self._close(contact)
+        elif contact is not None and self._channels.is_open(contact.link):
+            contact.offered, contact.cursor, contact.active_at = batch, cursor, now
+            self._channels.send([contact.link], self._events.offer(batch))
+        else:
+            self._connect(peer, contact)
+
+    def neighbor_down(self, peer: Peer) -> None:
+        for contacts in (self._outgoing, self._incoming):
+            if contact := contacts.pop(peer.node, None):
+                self._channels.close(contact.link)
+
+    def contact_received(self, sender: Peer, message: wire.Contact) -> None:
+        """Handle either step of the handshake."""
+        link = LinkId.between(self._local, sender.node, message.link_token)
+        if self._neighbors.two_way.get(sender.node) != sender:
+            return
+        outgoing, incoming = self._outgoing.get(sender.node), self._incoming.get(sender.node)
+        if outgoing is not None and outgoing.link == link:
+            if message.accepted and not self._channels.is_open(link):
+                self._channels.open(link, outgoing, self)
+                self.poll(sender)
+        elif not message.accepted:
+            if incoming is not None and incoming.link != link:
+                self._close(incoming)
+            if len(self._incoming) < MAX_CONTACTS and not self._channels.is_open(link):
+                incoming = self._incoming[sender.node] = _Contact(sender, link, lambda _: None, self._env.now())
+                self._channels.open(link, incoming, self)
+            if sender.node in self._incoming:
+                self._radio.unicast(sender.node, message._replace(accepted=True))
+
+    def _connect(self, peer: Peer, contact: _Contact | None) -> None:
+        if contact is None and len(self._outgoing) < MAX_CONTACTS:
+            link = LinkId.between(self._local, peer.node, self._env.random.getrandbits(32))
+            contact = self._outgoing[peer.node] = _Contact(peer, link, self._acknowledged)
+        if contact is not None and self._env.now() - contact.active_at >= RETRY_INTERVAL:
+            contact.active_at = self._env.now()
+            self._charge()
+            self._radio.unicast(peer.node, wire.Contact(contact.link.link_token, False))
+
+    def _charge(self) -> None:
+        self._budget.consume(max(len(self._neighbors.two_way) / DENSE_CELL, 1), self._env.now())
+
+    def _is_stalled(self, incoming: _Contact) -> bool:
+        """Return whether nothing has arrived for long, perhaps because the sender's RESET was lost."""
+        if (position := self._channels.received_position(incoming.link)) != incoming.received:
+            incoming.received, incoming.active_at = position, self._env.now()
+        return self._env.now() - incoming.active_at > STALL_TIMEOUT
+
+    def _acknowledged(self, contact: _Contact) -> None:
+        contact.active_at = self._env.now()
+        if contact.cursor is not None and not contact.offered and self._channels.is_drained(contact.link):
+            self._cursors.put(contact.peer, contact.cursor)
+            contact.cursor = None
+            self.poll(contact.peer)
+
+    def _close(self, contact: _Contact) -> None:
+        self._radio.unicast(contact.peer.node, wire.Reset(contact.link.link_token))
+        self.link_failed(contact.link, "reset")
+
+    # ---- ChannelOwner
+    def link_message(self, link: LinkId, message: wire.Message) -> None:
+        node = link.other_end(self._local)
+        contact = self._outgoing.get(node)
+        if type(message) is wire.CarryOffer:
+            self._channels.send([link], self._events.select(message))
+        elif type(message) is wire.Carried:
+            self._events.receive(self._neighbors.two_way[node], message)
+        elif type(message) is wire.CarryRequest and contact is not None and contact.link == link:
+            batch, contact.offered = contact.offered, []
+            for carried in self._events.hand_over(batch, message):
+                self._channels.send([link], carried)
+            if not message.wanted:
+                self._charge()
+            self._acknowledged(contact)
+        else:
+            self._radio.dropped("misplaced")
+
+    def link_failed(self, link: LinkId, reason: str) -> None:
+        self._channels.close(link)
+        node = link.other_end(self._local)
+        for contacts in (self._outgoing, self._incoming):
+            if node in contacts and contacts[node].link == link:
+                del contacts[node]
+
+    def link_unanswered(self, link: LinkId, since: float) -> None:
+        """A contact says nothing about the tree, so it just keeps trying."""

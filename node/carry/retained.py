@@ -1,0 +1,87 @@
+"""Retained events: the last value of each key, as in MQTT 3.1.1, section 3.3.1.3.
+
+Every broker holds all values, so a value outlives its publisher and a late subscriber gets it at once. The event that
+clears a key stays as a tombstone. Otherwise a returning host would bring the old value back.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+from typing import NamedTuple
+
+from roamcast.node.filters import Filter
+from roamcast.node.store import EventStore, StoredEvent
+from roamcast.node.wire.events import AnyEvent
+from roamcast.node.wire.options import MAX_REVISION, options_of
+
+# s by which estimated publication times can differ. Nodes may disagree at exactly this distance, so it is not round.
+AGE_ERROR = 0.87
+SEQUENCE_HORIZON = 30.0  # s beyond which ages also order one publisher's events, so that a forgery does not last
+
+
+class Value(NamedTuple):
+    entry: StoredEvent
+    clients: set[str]  # the local clients that have had it
+
+
+class RetainedValues:
+    """An index of the store by key. A replaced value stays stored for `keep_replaced` seconds, for backfill."""
+
+    def __init__(self, store: EventStore, keep_replaced: float) -> None:
+        self._store, self._keep_replaced = store, keep_replaced
+        self._values: dict[str | None, Value] = {}
+        store.on_remove.append(self._removed)
+
+    def get(self, key: str | None) -> Value | None:
+        """Return the key's value or tombstone, which may have expired."""
+        return self._values.get(key)
+
+    def next_revision(self, key: str) -> int:
+        value = self.get(key)
+        return 0 if value is None else min(options_of(value.entry.event).revision + 1, MAX_REVISION)
+
+    def update(self, event: AnyEvent, published_at: float) -> StoredEvent | None:
+        """Make a retained event its key's value and return its entry, unless it is known, outdated or too large."""
+        key = options_of(event).key
+        if (old := self.get(key)) is not None:
+            if not _replaces(event, published_at, old.entry):
+                return None
+            del self._values[key]
+            self._store.release(old.entry, self._keep_replaced)
+        entry = self._store.add(event, published_at, keep=math.inf, retained=True)
+        if entry is None or entry.event.options != event.options:
+            return None
+        self._values[key] = Value(entry, set())
+        return entry
+
+    def matching(self, filters: Collection[Filter]) -> list[StoredEvent]:
+        """Return the values for a new subscriber, oldest first."""
+        return [
+            entry
+            for entry, _ in self._values.values()
+            if any(subscription.matches(entry.event.attributes) for subscription in filters)
+            and self._store.holds(entry)
+            and not options_of(entry.event).clear
+        ]
+
+    def remove_client(self, client: str) -> None:
+        for value in self._values.values():
+            value.clients.discard(client)
+
+    def _removed(self, entry: StoredEvent) -> None:
+        key = options_of(entry.event).key
+        if key in self._values and self._values[key].entry is entry:
+            del self._values[key]
+
+
+def _replaces(event: AnyEvent, published_at: float, current: StoredEvent) -> bool:
+    """Return whether an event is newer. Where ages are too close to tell, all nodes apply the same tie-break."""
+    old, later_by = current.event, published_at - current.published_at
+    if event[:4] == old[:4]:
+        return False
+    if event[:2] == old[:2] and abs(later_by) < SEQUENCE_HORIZON:
+        return event.sequence > old.sequence
+    if abs(later_by) > AGE_ERROR:
+        return later_by > 0
+    return (options_of(event).revision, event.published, event[:2]) > (options_of(old).revision, old.published, old[:2])

@@ -1,0 +1,94 @@
+"""Measures how long the two ends of a new tree link were in different trees, so that backfill covers that time.
+
+Our addition. A node remembers until when it followed each of its recent leaders. The ends of a new link exchange these
+histories, and the last time at which both followed the same leader is the start of their outage. An ordinary repair
+therefore costs one short message each way.
+
+After a long outage, either side may still hold or lack events of a third partition. So the outage is announced through
+the tree, and a later outage that overlaps it reaches back to its start. Times are in seconds on the local clock.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+
+from roamcast.node import wire
+from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, TreeView
+from roamcast.node.routing.propagation import MERGE_WINDOW, REPAIR_WINDOW, PropagatingStrategy
+from roamcast.node.routing.strategy import MAX_HOPS
+from roamcast.node.types import LinkId, NodeId
+from roamcast.node.util.containers import BoundedDict
+
+MAX_LEADERS, MAX_OUTAGES = 8, 4  # schema/messages.toml
+SETTLING_TIME = 4.0  # under a new leader, until backfill has probably ended
+SHORT_OUTAGE = MERGE_WINDOW - REPAIR_WINDOW  # which the backfill of any merge covers
+DETECTION_TIME = 6.0  # for which a link may have been broken before the tree changed
+
+
+class Outages:
+    """Extends the backfill of `routing` on the links that end a long outage."""
+
+    def __init__(self, node: LocalNode, channels: Channels, tree: TreeView, routing: PropagatingStrategy) -> None:
+        self._now, self._window = node.env.now, node.config.replay_window
+        self._channels, self._tree, self._routing = channels, tree, routing
+        self._leader: NodeId | None = None  # None during a repair
+        self._settled_at = math.inf
+        self._followed_until: BoundedDict[NodeId, float] = BoundedDict(MAX_LEADERS)
+        self._outages: deque[tuple[float, float]] = deque(maxlen=MAX_OUTAGES)  # start and end
+        self.link_handlers: LinkHandlers = {wire.History: self._history_received, wire.Outage: self._outage_received}
+
+    def start(self) -> None:
+        self.tree_changed()
+
+    def tree_changed(self) -> None:
+        status, now = self._tree.status(), self._now()
+        leader = None if status.seeking else status.leader
+        if leader != self._leader:
+            resumed = now - self._history().get(status.leader, -math.inf) <= SHORT_OUTAGE
+            self._leader, self._settled_at = leader, now if resumed else now + SETTLING_TIME
+
+    def link_gained(self, link: LinkId) -> None:
+        """Send the history. Call this before the link's subscriptions are sent."""
+        if history := self._history():
+            cutoff = min(self._now() - self._window, max(history.values()))
+            leaders = tuple((leader, self._age(until)) for leader, until in history.items() if until >= cutoff)
+            outages = tuple((self._age(start), self._age(end)) for start, end in self._outages if end >= cutoff)
+            self._channels.send([link], wire.History(leaders, outages))
+
+    def _history(self) -> BoundedDict[NodeId, float]:
+        if self._leader is not None and self._now() >= self._settled_at:
+            self._followed_until.put(self._leader, self._now())
+        return self._followed_until
+
+    def _age(self, time: float) -> int:
+        return round(min(max(self._now() - time, 0), self._window))
+
+    def _history_received(self, link: LinkId, message: wire.History) -> None:
+        now, ours = self._now(), self._history()
+        theirs = {leader: now - age for leader, age in message.leaders}
+        outages = [(now - start, now - end) for start, end in message.outages]
+        if not ours:  # this node has just started, and may be the bridge between two older trees
+            ours.update(theirs)
+            self._outages.extend(outages)
+            for other in self._links_except(link):
+                self.link_gained(other)
+            return
+        shared = [min(ours[leader], until) for leader, until in theirs.items() if leader in ours]
+        parted_at = max([now - self._window, *shared])
+        since = min([parted_at, *(start for start, end in (*self._outages, *outages) if end > parted_at)])
+        if now - since > SHORT_OUTAGE:
+            self._routing.extend_backfill(link, since - DETECTION_TIME)
+        if now - parted_at > SHORT_OUTAGE:
+            self._outage_received(link, wire.Outage(self._age(since), 0))
+
+    def _outage_received(self, link: LinkId, message: wire.Outage) -> None:
+        start, outages = self._now() - message.duration, self._outages
+        while outages and outages[-1][0] >= start:
+            outages.pop()
+        outages.append((start, self._now()))
+        if message.hop_count < MAX_HOPS:
+            self._channels.send(self._links_except(link), message._replace(hop_count=message.hop_count + 1))
+
+    def _links_except(self, link: LinkId) -> list[LinkId]:
+        return [other for other in self._routing.links if other != link]

@@ -1,0 +1,183 @@
+"""The node's one event store, which serves backfill, recovery, carrying and retained values.
+
+An event is stored once, for as long as the most patient user asks, or for its own lifetime if it has one. All times
+are in seconds on the local clock: messages carry an event's age, as in the bundle protocol (RFC 9171, section 4.4.2).
+
+Events belong to one of three classes: in transit, local (published here, or kept for gossip by a subscriber),
+and retained. A full store first drops expired events, and then evicts from the class that takes the most bytes, so no
+class starves another.
+"""
+
+from __future__ import annotations
+
+import heapq
+import math
+from collections import OrderedDict
+from collections.abc import Callable, Iterator
+from itertools import islice, takewhile
+from operator import attrgetter
+
+from roamcast.node.interfaces import LocalNode
+from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent, size_of
+from roamcast.node.wire.options import options_of
+
+SWEEP_INTERVAL = 5.0  # s between a full store's searches for expired events
+
+Key = tuple[int, int, int]  # an EventId
+
+
+class StoredEvent:
+    """An entry of the store."""
+
+    __slots__ = ("added_at", "event", "expires_at", "links", "pool", "published_at", "serial", "size")
+
+    def __init__(self, event: AnyEvent, published_at: float) -> None:
+        self.event = event
+        self.size = size_of(event)  # bytes
+        self.published_at = self.expires_at = self.added_at = published_at  # an estimate
+        self.serial = 0  # orders the entries by `added_at`
+        self.links: tuple[LinkId, ...] | None = None  # the open links crossed; None unless the tree routed the event
+        self.pool: _Pool | None = None  # None after removal
+
+
+class _Pool(OrderedDict[Key, StoredEvent]):
+    """The entries of one class, oldest first."""
+
+    bytes = 0
+
+
+class EventStore:
+    """Events by id, limited to the setting `cache_bytes`. Iteration yields the unexpired entries, oldest first."""
+
+    def __init__(self, node: LocalNode) -> None:
+        self._node, self._now, config = node, node.env.now, node.config
+        self.max_bytes = config.cache_bytes
+        self.bytes = 0
+        self.on_remove: list[Callable[[StoredEvent], None]] = []
+        # Gossip alone follows costa-epidemic-reliability, section 5: events in transit never displace local ones.
+        self._transit_first = config.recovery != "none" and not config.replay_window and config.carry == "none"
+        self._pools = self._transit, self._local, self._retained = _Pool(), _Pool(), _Pool()
+        self._serial = 0
+        self._evicted_until = -math.inf  # the latest `added_at` of an evicted entry
+        self._swept_at = -math.inf
+
+    def __iter__(self) -> Iterator[StoredEvent]:
+        return iter(self.added_since(-math.inf))
+
+    def __len__(self) -> int:
+        return len(self.added_since(-math.inf))
+
+    def add(
+        self,
+        event: AnyEvent,
+        published_at: float | None = None,
+        local: bool = False,
+        keep: float | None = None,
+        retained: bool = False,
+    ) -> StoredEvent | None:
+        """Store an event and return its entry, or None if the event has expired or does not fit.
+
+        `published_at` defaults to now. An event without a lifetime stays until `keep` seconds after its publication,
+        by default `carry_lifetime`. Adding a stored event again can only prolong its stay and raise its class.
+        """
+        now, key = self._now(), event[:3]
+        entry = self._find(key)
+        if entry is not None and (entry.event.published != event.published or entry.expires_at < now):
+            self.remove(key)  # a forgery must not shadow the genuine event
+            entry = None
+        entry = entry or StoredEvent(event, now if published_at is None else published_at)
+        keep = self.lifetime(event) or (self._node.config.carry_lifetime if keep is None else keep)
+        entry.expires_at = max(entry.expires_at, entry.published_at + keep)
+        pool = self._local if local or entry.pool is self._local else self._transit
+        if retained or entry.pool is self._retained:
+            pool = self._retained
+        if entry.pool is None:
+            if entry.expires_at < now or not self._make_room(entry.size, pool, now):
+                return None
+            self.bytes += entry.size
+        self._append(key, entry, pool)
+        return entry
+
+    def get(self, event_id: Key) -> StoredEvent | None:
+        """Return the event's entry, unless it has expired."""
+        entry = self._find(event_id)
+        return entry if entry is not None and self.holds(entry) else None
+
+    def holds(self, entry: StoredEvent) -> bool:
+        """Return whether an entry is still stored and has not expired."""
+        return entry.pool is not None and entry.expires_at >= self._now()
+
+    def lifetime(self, event: AnyEvent) -> float | None:
+        """Return the lifetime that the publisher gave the event, by this node's clock."""
+        lifetime = options_of(event).lifetime if event.options else None
+        return lifetime and lifetime / self._node.config.time_scale
+
+    def added_since(self, since: float) -> list[StoredEvent]:
+        """Return the unexpired entries that were added at or after `since`, oldest first."""
+        recent = [takewhile(lambda entry: entry.added_at >= since, reversed(pool.values())) for pool in self._pools]
+        now, merged = self._now(), heapq.merge(*recent, key=attrgetter("serial"), reverse=True)
+        return [entry for entry in merged if entry.expires_at >= now][::-1]
+
+    def check_complete(self, since: float) -> None:
+        """Record that the store is too small, if it has evicted an event that was added at or after `since`."""
+        if since <= self._evicted_until:
+            self._node.limiter.limit_reached("cache_bytes", self.max_bytes)
+
+    def release(self, entry: StoredEvent, keep: float) -> None:
+        """Turn a retained entry into an ordinary one, which stays for at most `keep` more seconds."""
+        entry.expires_at = min(entry.expires_at, self._now() + keep)
+        self._append(entry.event[:3], entry, self._transit)
+
+    def remove(self, event_id: Key) -> None:
+        """Remove an event, if it is stored."""
+        entry = self._find(event_id)
+        if entry is not None:
+            self._unlink(event_id, entry)
+            self.bytes -= entry.size
+            for callback in self.on_remove:
+                callback(entry)
+
+    def remove_link(self, link: LinkId) -> None:
+        """Forget which events have crossed a closed link."""
+        for pool in self._pools:
+            for entry in pool.values():
+                if entry.links and link in entry.links:
+                    entry.links = tuple([other for other in entry.links if other != link])
+
+    def _find(self, key: Key) -> StoredEvent | None:
+        return self._transit.get(key) or self._local.get(key) or self._retained.get(key)
+
+    def _append(self, key: Key, entry: StoredEvent, pool: _Pool) -> None:
+        self._unlink(key, entry)
+        self._serial += 1
+        entry.pool, entry.serial, entry.added_at = pool, self._serial, self._now()
+        pool[key] = entry
+        pool.bytes += entry.size
+
+    def _unlink(self, key: Key, entry: StoredEvent) -> None:
+        if entry.pool is not None:
+            del entry.pool[key]
+            entry.pool.bytes -= entry.size
+            entry.pool = None
+
+    def _make_room(self, size: int, target: _Pool, now: float) -> bool:
+        for pool in self._pools:
+            while pool and pool[oldest := next(iter(pool))].expires_at < now:
+                self.remove(oldest)
+        if self.bytes + size > self.max_bytes and now - self._swept_at >= SWEEP_INTERVAL:
+            self._swept_at = now  # lifetimes differ, so expired events need not be the oldest
+            for key in [key for pool in self._pools for key, entry in pool.items() if entry.expires_at < now]:
+                self.remove(key)
+        while self.bytes + size > self.max_bytes:
+            self._node.limiter.limit_reached("event_store", self.max_bytes)
+            pool = max(self._pools, key=attrgetter("bytes"))
+            if self._transit_first and (self._transit or target is self._transit):
+                pool = self._transit
+            if size > self.max_bytes or not pool:
+                return False
+            index = self._node.env.random.randrange(len(pool)) if self._node.config.cache_eviction == "random" else 0
+            key = next(islice(pool, index, None))
+            self._evicted_until = max(self._evicted_until, pool[key].added_at)
+            self.remove(key)
+        return True
