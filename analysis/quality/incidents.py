@@ -11,7 +11,7 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
 # Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
-ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent")
+ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent", "event_store")
 _KEY_OR_VERSION_DROPS = (
     "authenticated",
     "unauthenticated",

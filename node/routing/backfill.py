@@ -10,6 +10,7 @@ The peer has seen most of these events, so a broker offers their ids first, as i
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Collection
 
@@ -22,6 +23,8 @@ from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, id_of
 
 MAX_OFFERED_EVENTS, MAX_OFFERED_BYTES = 32, 16384  # in one offer; the bytes are those of the events
+# A large event can be under way for much longer than an outage, so it is offered even if it is older.
+LARGE_EVENT_BYTES, TRANSFER_TIME = 16384, 30.0  # the latter in s
 OFFER_TIMEOUT = 30.0  # s; an unanswered offer must not block the link forever
 
 EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
@@ -33,6 +36,7 @@ class RecentEvents:
     def __init__(self, window: float, store: EventStore) -> None:
         self._window = window
         self.store = store
+        self._large_added_at = -math.inf  # s
 
     def add(
         self,
@@ -45,6 +49,8 @@ class RecentEvents:
         """Store an event that arrived over `in_link` and leaves over `links`."""
         if entry := self.store.add(event, published_at, in_link is None, now - published_at + self._window):
             entry.links = (*links,) if in_link is None else (in_link, *links)
+            if entry.size > LARGE_EVENT_BYTES:
+                self._large_added_at = now
 
     def missed(
         self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None
@@ -54,7 +60,9 @@ class RecentEvents:
         From now on they count as having crossed it. `only` selects further.
         """
         self.store.check_complete(since)
-        recent = self.store.added_since(since)
+        earliest = since - TRANSFER_TIME if self._large_added_at >= since - TRANSFER_TIME else since
+        stored = self.store.added_since(earliest)
+        recent = [entry for entry in stored if entry.added_at >= since or entry.size > LARGE_EVENT_BYTES]
         candidates = [entry for entry in recent if entry.links is not None and link not in entry.links]
         if not candidates:
             return []

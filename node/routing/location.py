@@ -129,8 +129,8 @@ class LocationForwarding(SubscriptionForwarding):
             return
         self.locations[link] = new
         self._announce_boxes()
-        # No broker knows how long LOC took to get here, so backfill covers the whole window.
-        since = self._env.now() - self._merge_window if self._window else None
+        # No broker knows how long LOC took to get here, so backfill covers as much as after a merge.
+        since = self._merged_since(link)
         for subscription in self.table.distinct():
             area = area_of(subscription)
             if _reaches(area, old) == _reaches(area, new):

@@ -95,6 +95,10 @@ class PropagatingStrategy(TreeStrategy):
         window = min(REPAIR_WINDOW, self._window) if link in self._repairs else self._merge_window
         return max(self._env.now() - window, self._started_at)
 
+    def _merged_since(self, link: LinkId) -> float | None:
+        """Return the time (s) from which to backfill if the link has just joined two trees."""
+        return self._decode_since(link, round(self._merge_window / SINCE_UNIT))
+
     def _decode_since(self, link: LinkId, ago: int | None) -> float | None:
         """Convert a SUB's `since` to local time (s), limited to the backfill window."""
         if ago is None or not self._window:

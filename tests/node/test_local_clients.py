@@ -112,7 +112,7 @@ def test_sequences_count_the_events_of_a_node_not_of_a_client():
         (lambda c: c.attach("c", print), "'c' is already attached"),
         (lambda c: c.attach("", print), "1 to 64 characters"),
         (lambda c: c.attach("n" * 65, print), "1 to 64 characters"),
-        (lambda c: c.publish("c", {}, bytes(MAX_PAYLOAD + 1)), "payload: found 32769 bytes"),
+        (lambda c: c.publish("c", {}, bytes(MAX_PAYLOAD + 1)), "payload: found 262145 bytes"),
     ],
 )
 def test_invalid_requests_raise_client_error(operation, found):

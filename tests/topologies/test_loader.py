@@ -195,7 +195,7 @@ def test_a_gzip_bomb_is_not_unpacked(tmp_path, monkeypatch):
     ("[workload]\nkinds = 1000000000", "1000000 or less"),
     ("[workload]\nkinds = 2000\nsubscriptions = 1025", "1024 or less"),
     ("[workload]\npublish_interval = 1e-9", "0.001 s or more"),
-    ("[workload]\npayload = 32769", "32768 or less"),
+    ("[workload]\npayload = 262145", "262144 or less"),
     ("".join(f"[[workload.subscribe]]\nhosts = [1]\nfilter = 'a > {k}'\n" for k in range(1025)),
      "expected at most 1024"),
 ])  # fmt: skip

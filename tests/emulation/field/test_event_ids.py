@@ -54,6 +54,8 @@ EVENT, LINK = "1.100.40", "0-2.00000001"
 NAMING = {
     "undelivered": {"client": "a", "event": EVENT},
     "event_recovered": {"event": EVENT, "giver": 1, "rounds": 1, "seconds": 1.0},
+    "event_carried": {"event": EVENT, "giver": 1, "copies": 0},
+    "event_evicted": {"event": EVENT},
     "duplicate": {"event": EVENT, "link": None},
     "forwarded": {"event": EVENT, "from": None, "to": [LINK]},
     "event_dropped": {"event": EVENT, "link": LINK, "reason": "overflow"},

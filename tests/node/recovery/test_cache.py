@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import example, given
@@ -10,11 +11,19 @@ from hypothesis import strategies as st
 
 from roamcast.node.filters import parse
 from roamcast.node.recovery import cache as caches
-from roamcast.node.recovery.cache import Cache, size_of
+from roamcast.node.recovery.cache import Cache
 from roamcast.node.types import EventId
+from roamcast.node.wire.events import size_of
+from tests.node.support.client_world import event_store
 from tests.node.support.recovery_harness import Clock, tagged_event
 
 A, B = b"a" * 16, b"b" * 16
+
+
+def make_cache(size, lifetime, eviction, clock, rng):
+    env = SimpleNamespace(now=clock, random=rng, record=lambda *_, **__: None)
+    store = event_store(env, cache_bytes=size, cache_eviction=eviction, recovery="push", replay_window=0)
+    return Cache(store, lifetime, clock)
 
 
 # number 0 from 0 to 19 s, number 2 at 19 s, number 0 again when it has expired
@@ -30,7 +39,7 @@ RETURNED = [(0, True, 0, 0.0), *[(0, True, 0, 1.0)] * 19, (2, True, 0, 0.0), (0,
 @example(RETURNED, "random", 0)
 def test_cache_respects_its_limits_and_finds_events_by_id_tag_and_pattern(additions, eviction, seed):
     clock = Clock()
-    cache = Cache(2500, 20.0, eviction, clock, random.Random(seed))
+    cache = make_cache(2500, 20.0, eviction, clock, random.Random(seed))
     added, pattern = {}, parse("even = true")
     for sequence, local, size, wait in additions:
         clock.time += wait
@@ -42,7 +51,7 @@ def test_cache_respects_its_limits_and_finds_events_by_id_tag_and_pattern(additi
             cache.matching(pattern)
         held = [name for name in (EventId(7, 1, k) for k in range(61)) if cache.get(name) is not None]
         assert len(cache) == len(held)
-        assert cache.bytes == sum(size_of(cache.get(name)) for name in held) <= 2500
+        assert sum(size_of(cache.get(name)) for name in held) <= cache.store.bytes <= 2500
         assert all(clock.time - added[name.sequence] <= 20.0 for name in held)
         for k in range(61):
             assert (cache.get_by_tag((A, 7, 1, k)) is not None) == (EventId(7, 1, k) in held)
@@ -55,7 +64,7 @@ def test_cache_respects_its_limits_and_finds_events_by_id_tag_and_pattern(additi
 @pytest.mark.parametrize("eviction", ["fifo", "random"])
 def test_transit_events_are_evicted_first(eviction):
     each = size_of(tagged_event(0, [(A, 1)]))
-    cache = Cache(10 * each, 100.0, eviction, Clock(), random.Random(1))
+    cache = make_cache(10 * each, 100.0, eviction, Clock(), random.Random(1))
     for k in range(10):
         cache.add(tagged_event(k, [(A, k)]), local=k < 5)
     for k in range(10, 15):
@@ -71,7 +80,7 @@ def test_fifo_and_random_eviction():
     each = size_of(tagged_event(0))
     gone = {}
     for eviction in ("fifo", "random"):
-        cache = Cache(20 * each, 100.0, eviction, Clock(), random.Random(3))
+        cache = make_cache(20 * each, 100.0, eviction, Clock(), random.Random(3))
         for k in range(30):
             cache.add(tagged_event(k), True)
         gone[eviction] = [k for k in range(30) if cache.get(EventId(7, 1, k)) is None]
@@ -80,17 +89,17 @@ def test_fifo_and_random_eviction():
 
 
 def test_oversized_event_is_not_cached():
-    cache = Cache(1000, 100.0, "fifo", Clock(), random.Random(1))
+    cache = make_cache(1000, 100.0, "fifo", Clock(), random.Random(1))
     cache.add(tagged_event(1), True)
     cache.add(tagged_event(2, payload=bytes(1000)), True)
     assert cache.get(EventId(7, 1, 1)) and not cache.get(EventId(7, 1, 2))
-    nothing = Cache(0, 100.0, "fifo", Clock(), random.Random(1))
+    nothing = make_cache(0, 100.0, "fifo", Clock(), random.Random(1))
     nothing.add(tagged_event(1), True)
     assert len(nothing) == 0
 
 
 def test_memoized_matches_are_complete_and_bounded():
-    cache = Cache(1 << 20, 100.0, "fifo", Clock(), random.Random(1))
+    cache = make_cache(1 << 20, 100.0, "fifo", Clock(), random.Random(1))
     for k in range(50):
         cache.add(tagged_event(k, x=k), True)
     for k in range(caches.MAX_SCANS + 10):

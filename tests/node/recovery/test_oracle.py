@@ -113,7 +113,7 @@ def test_recovery_is_limited_by_the_cache(recovery):
     assert 5 < len(world.missing()) < 55
     recovered = [record for record in world.records if record["kind"] == "event_recovered"]
     assert all(record["giver"] != record["node"] and record["rounds"] >= 1 for record in recovered)
-    assert all(broker.recovery.cache.bytes <= 4000 for broker in world.brokers.values())
+    assert all(broker.recovery.cache.store.bytes <= 4000 for broker in world.brokers.values())
 
 
 @pytest.mark.extended
@@ -202,7 +202,7 @@ class CombinedThatNeverAnswers(Combined):
 
 class CombinedThatKeepsNothing(Combined):
     def process_event(self, event, in_link, clients, published_at=None):
-        self.cache.max_bytes = 0
+        self.cache.store.max_bytes = 0
         return super().process_event(event, in_link, clients, published_at)
 
 

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import capacity, wire
+from roamcast.node import wire
 from roamcast.node.broker import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.routing import backfill
 from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.types import LinkId
-from roamcast.node.util.ratelimit import RateLimiter
+from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import Env, TreeWorld
 
@@ -210,7 +210,7 @@ def test_events_evicted_while_waiting_are_recorded():
 @pytest.mark.parametrize(("delay", "offers"), [(11.0, 1), (backfill.OFFER_TIMEOUT + 1, 2)])
 def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
     env, sent = Env([]), []
-    cache = RecentEvents(10.0, RateLimiter(env))
+    cache = RecentEvents(10.0, event_store(env))
     sender = backfill.Backfill(env, SimpleNamespace(send=lambda _, offer: sent.append(offer)), cache, None)
     for number, env.time in enumerate([0.0, delay]):  # the first event leaves the cache
         cache.add(event(number), env.time, env.time, None, ())
@@ -248,18 +248,18 @@ def test_hundreds_of_events_of_a_long_break_all_come_over_radio():
 
 
 def test_the_cache_has_a_byte_limit():
-    cache = RecentEvents(100.0, RateLimiter(Env([])))
+    cache = RecentEvents(100.0, event_store(Env([]), cache_bytes=262144))
     for number in range(20):
         cache.add(event(number, size=30000), 0.0, 0.0, None, ())
     missed = cache.missed(LINK, [ALL], 0.0)
-    assert len(missed) == capacity.BACKFILL_BYTES // missed[0].size and missed[-1].event.sequence == 19
+    assert len(missed) == 262144 // missed[0].size and missed[-1].event.sequence == 19
     assert not cache.missed(LINK, [ALL], 0.0), "it has gone over the link"
     assert len(cache.missed(OTHER, [ALL], 0.0)) == len(missed)
 
 
 @pytest.mark.parametrize("filters", [['kind = "b"'], []])
 def test_only_matching_events_that_have_not_crossed_the_link_are_sent(filters):
-    cache = RecentEvents(100.0, RateLimiter(Env([])))
+    cache = RecentEvents(100.0, event_store(Env([])))
     cache.add(event(1), 0.0, 0.0, LINK, ())
     cache.add(event(2), 0.0, 0.0, OTHER, [LINK])
     cache.add(event(3), 0.0, 0.0, None, [OTHER])
@@ -268,7 +268,8 @@ def test_only_matching_events_that_have_not_crossed_the_link_are_sent(filters):
 
 
 def test_the_cache_has_an_age_limit():
-    cache = RecentEvents(10.0, RateLimiter(Env([])))
+    cache = RecentEvents(10.0, event_store(env := Env([])))
     cache.add(event(1), 0.0, 0.0, None, ())
+    env.time = 11.0
     cache.add(event(2), 11.0, 11.0, None, ())
     assert [one.event.sequence for one in cache.missed(LINK, [ALL], 0.0)] == [2]

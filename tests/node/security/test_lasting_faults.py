@@ -211,7 +211,7 @@ def plant_events(recovery: str, **config: object) -> tuple[RadioWorld, Counter]:
         broker.subscribe("program", "t = 1")
     world.run(8.0)
     member = world.brokers[ATTACKER]
-    member.recovery.cache.max_bytes = 1 << 20
+    member.recovery.cache.store.max_bytes = 1 << 20
     for k in range(EVENTS):
         event = wire.Event(INVENTED_ID, 1, 1 + k * SPACING, 1.0, 0, {"t": 1}, b"")
         if recovery != "push":  # a low number is a new baseline, and a high one makes all lost again

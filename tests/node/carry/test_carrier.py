@@ -1,0 +1,85 @@
+"""Epidemic routing, and spray and wait."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.node.support.client_world import ClientWorld
+
+
+def apart(nodes, subscribers, carry="epidemic", **config):
+    world = ClientWorld(nodes, carry=carry, **{"replay_window": 0} | config)
+    world.subscribe(*subscribers)
+    world.run(1.0)
+    return world
+
+
+@pytest.mark.parametrize("carry", ["epidemic", "spray_and_wait"])
+@pytest.mark.parametrize(
+    "config",
+    [
+        {},
+        {"loss": 0.2, "replay_window": 120},
+        {"recovery": "combined"},
+        {"strategy": "flood", "tree": "none", "flood_beacons": False},
+        {"strategy": "structureless", "tree": "none"},
+        {"secret": "emulated", "signatures": True},
+    ],
+    ids=str,
+)
+def test_a_carrier_delivers_once_and_only_to_earlier_subscribers(carry, config):
+    world = apart(4, [2], carry, **config)
+    for n in range(40):
+        world.publish(0, n)
+    world.meet(0, 1)
+    world.subscribe(3)
+    world.meet(1, 2)
+    assert world.numbers(2) == list(range(40))
+    world.link(0, 2, 3)
+    world.run(6.0)
+    world.publish(0, 40)
+    world.run(3.0)
+    assert world.numbers(2) == list(range(41)) and world.numbers(3) == [40]
+
+
+def test_spraying_halves_the_copies_and_then_waits_for_subscribers():
+    world = apart(6, [4, 5], "spray_and_wait", spray_copies=4)
+    world.publish(0, 1)
+    for other in range(1, 6):
+        world.meet(0, other)
+    assert [(r["node"], r["copies"]) for r in world.of_kind("event_carried")] == [(1, 2), (2, 1), (4, 0), (5, 0)]
+    assert world.numbers(4) == world.numbers(5) == [1]
+
+
+def test_a_lifetime_counts_from_the_publication_and_overrides_the_default():
+    world = apart(4, [3], carry_lifetime=20)
+    for n, lifetime in enumerate([None, 20, 40]):
+        world.publish(0, n, lifetime=lifetime)
+    for node in range(3):
+        world.meet(node, node + 1)
+    assert world.numbers(3) == [2] and len(world.of_kind("event_carried")) == 3 + 3 + 1
+
+
+def test_an_interrupted_contact_resumes_and_a_repeated_one_offers_nothing():
+    world = apart(2, [1])
+    for n in range(8):
+        world.publish(0, n, bytes(6000))
+    world.link(0, 1)
+    while len(world.numbers(1)) < 3 and world.time < 10:
+        world.run(0.002)
+    world.meet(0, 1, 0.0)
+    assert world.numbers(1) == [0, 1, 2]
+    world.meet(0, 1)
+    offers = world.sent("CARRY_OFFER")
+    world.meet(0, 1)
+    assert world.numbers(1) == list(range(8)) and world.sent("CARRY_OFFER") == offers
+
+
+def test_a_full_store_evicts_the_oldest_and_records_it():
+    world = apart(2, [1], cache_bytes=4000)
+    for n in range(5):
+        world.publish(0, n, bytes(1000))
+    world.meet(0, 1)
+    assert world.numbers(1) == [2, 3, 4]
+    assert [record["event"] for record in world.of_kind("event_evicted")] == ["0.1.1", "0.1.2"]
+    assert "cache_bytes" in {record["name"] for record in world.of_kind("limit_reached")}

@@ -1,0 +1,106 @@
+"""Retained events."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from roamcast.node.local_clients import MAX_PAYLOAD, ClientError
+from tests.node.support.client_world import ClientWorld
+
+
+def chain(nodes=4, **config):
+    world = ClientWorld(nodes, range(nodes), **config)
+    world.run(6.0)
+    return world
+
+
+@pytest.mark.parametrize(
+    "config",
+    [
+        *({}, {"recovery": "combined"}, {"carry": "spray_and_wait"}, {"strategy": "wrapped"}),
+        *({"strategy": name, "tree": "none"} for name in ("flood", "semi_probabilistic")),
+        {"secret": "emulated", "signatures": True},
+    ],
+    ids=str,
+)
+def test_a_late_subscriber_gets_the_last_value_of_each_key_once(config):
+    world = chain(**config)
+    world.subscribe(1)
+    for n, key in enumerate("aab"):
+        world.run(1.0)
+        world.publish(0, n, retain=key)
+    world.run(3.0)
+    world.crash(0)
+    for text in ("n >= 0", "*"):
+        world.subscribe(3, text=text)
+        world.run(3.0)
+    assert world.numbers(1) == [0, 1, 2] and world.numbers(3) == [1, 2]
+
+
+def test_a_host_that_starts_much_later_gets_the_value():
+    world = chain(2)
+    world.crash(1)
+    world.publish(0, 1, retain=True)
+    world.publish(0, 2, retain="brief", lifetime=100)
+    world.run(200.0)
+    world.boot(1)
+    world.subscribe(1)
+    world.run(5.0)
+    assert world.numbers(1) == [1]
+
+
+def test_a_returning_host_does_not_revive_a_cleared_value():
+    world = chain()
+    world.subscribe(1)
+    world.publish(3, 1, retain="a")
+    world.run(2.0)
+    world.unlink(2, 3)
+    world.publish(0, 2, retain="a", clear=True)
+    world.run(20.0)
+    world.meet(0, 3)
+    world.subscribe(0, 2, 3)
+    world.run(1.0)
+    assert [world.numbers(node) for node in range(4)] == [[], [1, 2], [], []]
+
+
+def test_a_restarted_publisher_replaces_its_value():
+    world = chain(2)
+    for n in range(3):
+        world.publish(0, n, retain=True)
+    world.run(2.0)
+    world.crash(0)
+    world.boot(0)
+    world.publish(0, 3, retain=True)
+    world.run(8.0)
+    world.subscribe(0, 1)
+    world.run(1.0)
+    assert world.numbers(0) == world.numbers(1) == [3]
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_concurrent_publishers_converge(seed):
+    world, rng = chain(seed=seed), random.Random(seed)
+    world.subscribe(*range(4))
+    for n in range(20):
+        world.publish(rng.randrange(4), n, retain="a")
+        world.run(rng.choice([0, 0, 0.01, 0.5]))
+    world.run(5.0)
+    assert len({world.numbers(node)[-1] for node in range(4)}) == 1
+    assert all(len(set(world.numbers(node))) == len(world.numbers(node)) for node in range(4))
+
+
+def test_the_largest_payload_is_retained():
+    world, payload = chain(3), random.Random(1).randbytes(MAX_PAYLOAD)
+    world.publish(0, 1, payload, retain=True)
+    world.run(1.0)
+    world.subscribe(2)
+    world.run(6.0)
+    assert [event.payload for event in world.received[2]] == [payload]
+
+
+@pytest.mark.parametrize("options", [{"lifetime": 0}, {"lifetime": float("nan")}, {"retain": ""}, {"clear": 1}])
+def test_invalid_options_are_refused(options):
+    with pytest.raises(ClientError, match=f"{next(iter(options))}: found"):
+        ClientWorld(1).publish(0, 1, **options)

@@ -1,0 +1,46 @@
+"""The event store. See also recovery/test_cache.py."""
+
+from __future__ import annotations
+
+import math
+
+from roamcast.node import wire
+from roamcast.node.wire.events import ENTRY_OVERHEAD
+from tests.node.support.client_world import event_store
+from tests.node.support.tree_world import Env
+
+
+def event(number):
+    return wire.Event(7, 1, number, 0.0, 0, {}, b"")
+
+
+def numbers(store):
+    return [entry.event.sequence for entry in store]
+
+
+def test_an_event_is_stored_once_for_the_longest_request():
+    store = event_store(env := Env([]))
+    assert store.add(event(1), keep=50) is store.add(event(1), keep=5) and store.bytes == ENTRY_OVERHEAD
+    env.time = 49.0
+    assert numbers(store) == [1]
+    env.time = 51.0
+    assert not numbers(store) and store.get((7, 1, 1)) is None
+
+
+def test_the_largest_class_loses_its_oldest_event():
+    store = event_store(env := Env([]), cache_bytes=4 * ENTRY_OVERHEAD)
+    store.add(event(0), keep=math.inf, retained=True)
+    store.add(event(1), local=True)
+    for number in range(2, 9):
+        store.add(event(number))
+    assert numbers(store) == [0, 1, 7, 8]
+    assert [record["name"] for record in env.of_kind("limit_reached")] == ["event_store"]
+
+
+def test_expired_events_go_before_older_ones():
+    store = event_store(env := Env([]), cache_bytes=2 * ENTRY_OVERHEAD)
+    store.add(event(0), keep=99)
+    store.add(event(1), keep=1)
+    env.time = 2.0
+    store.add(event(2))
+    assert numbers(store) == [0, 2] and not env.of_kind("limit_reached")

@@ -1,0 +1,102 @@
+"""Reported cases about partitions, retained events and large payloads, as whole simulations."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from roamcast import topologies
+from roamcast.emulation.studies.backends import measure_scenario
+from roamcast.node import schema
+from tests.support.runs import LIBRARY, of_kind, run
+from tests.support.scenarios import codes
+
+CASES = Path(__file__).parents[1] / "data" / "cases"
+VALVE = {"hosts": [0], "at": 10, "retain": True, "event": {"kind": "valve"}}
+PICTURE = {"hosts": [0], "at": 10, "payload": 262144, "event": {"kind": "picture"}}
+
+
+def measure(path, overrides=None):
+    numbers = measure_scenario(topologies.load(CASES / path, overrides or {}))["numbers"]
+    assert numbers["twice"] == numbers["unsubscribed"] == numbers["beyond_bound"] == 0
+    return numbers
+
+
+def delivered(path, overrides=None):
+    numbers = measure(path, overrides)
+    return numbers["delivered"], numbers["expected"]
+
+
+def test_round2_case_05_a_host_gets_what_it_missed_in_a_minute():
+    assert delivered("away.toml") == (13, 13)
+
+
+@pytest.mark.extended_after(1)
+@pytest.mark.parametrize(("carry", "count"), [("epidemic", 10), ("spray_and_wait", 10), ("none", 0)])
+def test_round2_case_05_a_bus_carries_the_mail(carry, count):
+    assert delivered("ferry.toml", {"node.carry": carry}) == (count, 10)
+
+
+@pytest.mark.extended
+def test_the_bound_respects_lifetimes():
+    chat = {"hosts": [0], "at": 12, "every": 5, "until": 75, "lifetime": 32, "event": {"kind": "chat"}}
+    numbers = measure("away.toml", {"workload.publish": [chat]})
+    assert (numbers["delivered"], numbers["expected"], numbers["ratio_to_bound"]) == (7, 13, 1)
+
+
+@pytest.mark.extended
+def test_epidemic_carrying_nearly_reaches_the_bound_in_a_sparse_network():
+    assert measure(LIBRARY / "envelope/sparse.toml", {"node.carry": "epidemic"})["ratio_to_bound"] >= 0.95
+
+
+def test_round2_case_06_a_late_subscriber_gets_the_retained_value():
+    overrides = {"workload.publish": [VALVE]}
+    numbers = measure("late.toml", overrides)
+    assert numbers["delivered"] == numbers["expected"] == 1 and numbers["latency_median"] < 1
+    assert not codes(topologies.load(CASES / "late.toml", overrides))
+
+
+@pytest.mark.parametrize(
+    ("later", "count"), [({}, 1), ({"clear": True}, 0), ({"lifetime": 5}, 0), ({"retain": "b"}, 2)]
+)
+def test_only_current_values_are_expected(later, count):
+    numbers = measure("late.toml", {"workload.publish": [VALVE, VALVE | {"at": 15} | later]})
+    assert numbers["expected"] == numbers["deliveries"] == count
+
+
+def test_a_restarted_subscriber_gets_the_value_again():
+    faults = [{"at": 45, "host": 1, "action": "crash"}, {"at": 47, "host": 1, "action": "start"}]
+    result = measure_scenario(topologies.load(CASES / "late.toml", {"workload.publish": [VALVE], "faults": faults}))
+    assert result["records"]["delivered"] == 2 and result["numbers"]["twice"] == 0
+
+
+@pytest.mark.parametrize("device", [0, 1])
+def test_roaming_clients_publish_and_receive_large_retained_events(device):
+    overrides = {"workload.publish": [VALVE | {"payload": 262144}], "workload.roam": [device]}
+    assert delivered("late.toml", overrides) == (1, 1)
+
+
+def test_round2_case_07_payloads_count_as_event_bytes(tmp_path):
+    directory, sent = run(CASES / "big.toml", tmp_path / "run", workload__publish=[PICTURE]), Counter()
+    for record in of_kind(directory, "traffic"):
+        for row in record["sent"]:
+            sent[schema.messages()[row["type"]].family] += row["bytes"]
+    assert len(of_kind(directory, "delivered")) == 1
+    assert sent["events"] > 3 * PICTURE["payload"] > 10 * sent["links"]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("rate", [2e6, 24e6])
+@pytest.mark.parametrize("relay", [1, 4])
+def test_a_burst_of_the_largest_payloads_survives_a_repair(relay, rate):
+    overrides = {
+        "mobility.positions": [[0, 0], [100, 0], [200, 0], [300, 0], [100, 30]],
+        "radio.base_rate": min(rate, 6e6),
+        "radio.data_rate": rate,
+        "run.deadline": 45,
+        "workload.publish": [PICTURE | {"burst": 3}],
+        "faults": [{"at": 10 + 6e6 / rate, "host": relay, "action": "crash"}],
+    }
+    assert delivered("big.toml", overrides) == (3, 3)
