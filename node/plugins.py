@@ -6,6 +6,7 @@ import inspect
 import random
 from collections.abc import Callable, Iterator
 from dataclasses import asdict, replace
+from difflib import get_close_matches
 from typing import Any
 
 from roamcast.node.auth import signing
@@ -72,6 +73,12 @@ def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
             inspect.signature(method).bind(*inspect.signature(required).parameters)
         except TypeError:
             yield f"{cls.__name__}.{name} takes ({_parameters(method)}); {expected}"
+    unused = [
+        name for name in dir(interface) if name.startswith("on_") and getattr(cls, name) is getattr(interface, name)
+    ]
+    for name in sorted(set(dir(cls)) - set(dir(interface))):
+        for meant in get_close_matches(name, unused, 1, cutoff=0.95) if name.startswith("on_") else ():
+            yield f"{cls.__name__}.{name} is never called; rename it to {meant}"
 
 
 def _parameters(method: Callable[..., Any]) -> str:

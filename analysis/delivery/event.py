@@ -17,6 +17,8 @@ from roamcast.analysis.delivery.matching import Attributes
 EVENT_FIELDS = {
     "published": ["t", "node", "client", "attributes", "bytes", "lifetime"],
     "forwarded": ["t", "node", "from", "to"],
+    "event_sent": ["t", "node", "recipient"],
+    "event_received": ["t", "node"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
     "falsely_delivered": ["t", "node", "client"],
     "undelivered": ["t", "node", "client"],

@@ -30,7 +30,15 @@ class EventTrace:
         recovered = {host for kind in ("event_recovered", "event_carried") for (host,) in event.records(kind)}
         sightings = [
             record[:2]
-            for kind in ("published", "forwarded", "duplicate", "event_dropped", "delivered", "undelivered")
+            for kind in (
+                "published",
+                "forwarded",
+                "event_received",
+                "duplicate",
+                "event_dropped",
+                "delivered",
+                "undelivered",
+            )
             for record in event.records(kind)
             if record[1] not in recovered or kind not in ("delivered", "undelivered")
         ]

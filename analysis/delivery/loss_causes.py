@@ -1,8 +1,8 @@
 """Infers why an expected delivery did not happen in time. docs/concepts/delivery.md explains the rules.
 
 Causes that no protocol could avoid come first. Otherwise the event is followed along its path in the tree at the time
-of publication, up to the first host that has no record of it. Without a tree, the radio lost whatever it could have
-carried. If the records do not decide, the cause is `unknown`.
+of publication, up to the first host that has no record of it. In a flood, the radio lost whatever it could have
+carried; mesh.py covers the other strategies without a tree. If the records do not decide, the cause is `unknown`.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
+from roamcast.analysis.delivery.mesh import MeshTrace
 from roamcast.analysis.delivery.reasons import REASONS
 from roamcast.analysis.stabilization.routing import TableHop
 from roamcast.node.schema import messages
@@ -46,6 +47,7 @@ SLOW_CLIENT = "overflow", "the client read too slowly, and its node had no room 
 TOO_LARGE = "overflow", "the event is too large for a broadcast"
 CLIENT_MOVED = "handoff", "the client moved before the deadline"
 BROKER_KEPT = "handoff", "its broker did not deliver it"
+NOT_DELIVERED = "unknown", "it reached the subscriber's host, and no record says why it was not delivered"
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
@@ -93,7 +95,8 @@ class LossClassifier:
         if cause is None and self._evidence.middleware:
             cause = "unknown", f"{self._evidence.middleware} does not record the paths of events"
         elif cause is None and self._config.treeless:
-            cause = self._in_flood()
+            cause = self._without_tree(host)
+            cause = self._moved(host, remaining, cause) or cause
         elif cause is None:
             cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
             cause = self._moved(host, remaining, cause) or cause
@@ -204,9 +207,9 @@ class LossClassifier:
             return "congestion", f"a node had a backlog: {detail}"
         return None
 
-    # Flooding
+    # Routing without a tree
 
-    def _in_flood(self) -> Cause:
+    def _without_tree(self, host: int) -> Cause:
         source, published = self._event.source, self._event.published
         if self._trace.refused:
             return TOO_LARGE
@@ -214,7 +217,20 @@ class LossClassifier:
             return "overflow", "the publisher's radio had a full queue"
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
             return HOLDER_DOWN
-        return "radio", "no broadcast came through"
+        if not self._evidence.uses_tables:
+            return "radio", "no broadcast came through"
+        broker = min(self._evidence.forest.fragments(host, host, published) - self._devices, default=host)
+        if broker in self._trace.seen:
+            return BROKER_KEPT if broker != host else NOT_DELIVERED
+        return self._mesh.cause(broker)
+
+    @cached_property
+    def _mesh(self) -> MeshTrace:
+        return MeshTrace(self._state, self._event, self._trace.seen.keys())
+
+    @cached_property
+    def _devices(self) -> set[int]:
+        return set(self._state.attachments.devices if self._state.attachments else ())
 
     # Roaming clients
 
@@ -264,7 +280,7 @@ class LossClassifier:
 
     def _on_path(self, host: int, remaining: list[Hop]) -> Cause:
         if not remaining:
-            return "unknown", "it reached the subscriber's host, and no record says why it was not delivered"
+            return NOT_DELIVERED
         near, far, link = remaining[0]
         queued = self._trace.queued.get((near, link))
         dropped, reason = self._trace.dropped.get((near, link), (math.nan, ""))

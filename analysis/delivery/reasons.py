@@ -4,10 +4,11 @@ REASONS = {
     "partitioned": "out of range: no path over space and time led from publisher to subscriber before the deadline",
     "apart": "no radio path that the protocol can use connected the two at publication; delivery needed a host "
     "carrying the event, or a one-way link",
-    "link_broke": "the tree looked intact, but a link on the route broke before or while the event crossed it",
+    "link_broke": "the route looked intact, but one of its links broke before or while the event crossed it",
     "seeking": "the tree was split, and a fragment was looking for a new parent",
     "unmerged": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
+    "not_forwarded": "a strategy without a tree chose not to send the event towards the subscriber",
     "corrupted": "an injected fault had removed its route from a table on the way",
     "congestion": "the channel was overloaded, so queues dropped or delayed the event, or working links timed out",
     "overflow": "a queue on the way was full, or the client read too slowly",

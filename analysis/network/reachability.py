@@ -48,6 +48,11 @@ class ContactGraph:
         rows = self._timeline.rows(at, at)
         return bool(((self._tail[rows] == tail) & (self._head[rows] == head)).any())
 
+    def links_at(self, at: float) -> list[tuple[int, int]]:
+        """Return (tail, head) of the links that are up at `at` (s)."""
+        rows = self._timeline.rows(at, at)
+        return list(zip(self._tail[rows].tolist(), self._head[rows].tolist(), strict=True))
+
     def needs_one_way_link(self, source: int, target: int, at: float) -> bool:
         """Return whether `source` reaches `target` at `at` (s), but over no path of two-way links."""
         rows = self._timeline.rows(at, at)

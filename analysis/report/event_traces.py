@@ -34,6 +34,8 @@ _LOSS_COLUMNS = ["event", "node", "client", "source", "published", "delivered", 
 _RECORD_COLUMNS = {
     "published": ["t", "node"],
     "forwarded": ["t", "node", "from", "to"],
+    "event_sent": ["t", "node", "recipient"],
+    "event_received": ["t", "node", "sender"],
     "delivered": ["t", "node"],
     "undelivered": ["t", "node"],
     "duplicate": ["t", "node", "link"],
@@ -99,6 +101,7 @@ def _sample_events(tables: RunTables, lost: list[dict[str, Any]]) -> tuple[list[
     sizes = Counter(event for (event,) in _read(tables, "delivered", [], candidates))
     for event, links in _read(tables, "forwarded", ["to"], candidates):
         sizes[event] += len(links)
+    sizes.update(event for (event,) in _read(tables, "event_received", [], candidates))
     totals = accumulate(sizes[event] for event in candidates)
     return [event for event, total in zip(candidates, totals, strict=True) if total <= MAX_HOPS], len(all_ids)
 
@@ -115,7 +118,7 @@ def _trace(tables: RunTables, event_ids: Sequence[str], links: pd.DataFrame) -> 
         events[event] = {
             "t": _ticks(start),
             "source": source,
-            "hops": list(chain(*_hops(records, ends, start))),
+            "hops": list(chain(*_hops(records, ends, start), *_mesh_hops(records, start))),
             "deliveries": list(chain(*((_ticks(t - start), node) for t, node in sorted(records["delivered"])))),
         }
     for event, attributes in _read(tables, "published", ["attributes"], event_ids):
@@ -143,6 +146,18 @@ def _hops(records: _Records, ends: dict[str, tuple[int, int]], start: float) -> 
         (_ticks(t - start), sender, receiver, arrivals.get(index, -1))
         for index, (t, sender, receiver, _) in enumerate(departures)
     ]
+
+
+def _mesh_hops(records: _Records, start: float) -> list[tuple[int, int, int, int]]:
+    """Return the hops that brought each host its first copy, under a strategy without a tree."""
+    sent = defaultdict(list)
+    for t, sender, recipient in records["event_sent"]:
+        sent[sender, recipient].append(t)
+    hops = []
+    for arrival, node, sender in records["event_received"]:
+        departure = max((t for t in sent[sender, node] + sent[sender, None] if t <= arrival), default=arrival)
+        hops.append((_ticks(departure - start), sender, node, _ticks(arrival - start)))
+    return sorted(hops)
 
 
 def _arrivals(records: _Records) -> list[tuple[float, int, str | None]]:

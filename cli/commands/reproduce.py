@@ -32,6 +32,10 @@ PAPERS = {  # name -> description, figures
         "layered self-stabilization with colored trees: jaeger-self-managing-thesis, section 4.5",
         "healing, order, delay",
     ),
+    "mesh": (
+        "structure-less and semi-probabilistic routing: cugola-murphy-picco-mobile-environment, section 7.2",
+        "structureless, semi_probabilistic",
+    ),
     "mobile": (
         "the reconciliation protocols on a tree repaired over radio, compared with flooding",
         "hosts, speed, rate, interest",

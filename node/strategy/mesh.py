@@ -14,7 +14,7 @@ from roamcast.node.strategy.event import Event
 from roamcast.node.strategy.subscribers import WILDCARD, Subscribers
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
-from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, id_of, untagged, version_of
+from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, record_fields, untagged, version_of
 
 LATE_AFTER = 1.0  # s; an older event goes only to the clients that were subscribed at its publication
 RECENT_EVENTS = 4096  # remembered individually, or forged events could evict each other's windows and circulate
@@ -72,19 +72,19 @@ class MeshStrategy(BaseStrategy):
     def broadcast_event(self, event: Event, header: Any = None) -> None:
         """Send an event once to all nodes in range. Raises ValueError unless `header` has the declared class."""
         if (envelope := self.__wrap(event, header)) and self.__transport.broadcast(envelope):
-            self._env.record("event_sent", event=str(event.id), recipient=None)
+            self._env.record("event_sent", **record_fields(event.message), recipient=None)
 
     def send_event(self, neighbor: int, event: Event, header: Any = None, retransmit: bool = True) -> None:
         """Send an event to a neighbor, like `send`. Raises ValueError unless `header` has the declared class."""
         if (envelope := self.__wrap(event, header)) and self.__transport.unicast(neighbor, envelope, retransmit):
-            self._env.record("event_sent", event=str(event.id), recipient=neighbor)
+            self._env.record("event_sent", **record_fields(event.message), recipient=neighbor)
 
     # ---- the broker's side
     def publish(self, event: AnyEvent) -> None:
         if self._accept_publication(event):
             self._deliver_locally(event)
             if event.source != self.node:
-                self._env.record("event_received", event=str(id_of(event)), sender=event.source)
+                self._env.record("event_received", **record_fields(event), sender=event.source)
             self.on_event(Event(untagged(event), self.now()), None, None)
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
@@ -126,7 +126,7 @@ class MeshStrategy(BaseStrategy):
             return
         event = Event(message, self.now() - age)
         if self.__recent.add_if_new(version_of(message)) and self._seen.add_if_new(*message[:4], event.published_at):
-            self._env.record("event_received", event=str(event.id), sender=sender)
+            self._env.record("event_received", **record_fields(event.message), sender=sender)
             self._deliver_locally(message, event.published_at if age > LATE_AFTER else None)
             self.on_event(event, sender, header)
         else:

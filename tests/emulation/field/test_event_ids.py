@@ -58,6 +58,8 @@ NAMING = {
     "event_evicted": {"event": EVENT},
     "duplicate": {"event": EVENT, "link": None},
     "forwarded": {"event": EVENT, "from": None, "to": [LINK]},
+    "event_sent": {"event": EVENT, "recipient": None},
+    "event_received": {"event": EVENT, "sender": 1},
     "event_dropped": {"event": EVENT, "link": LINK, "reason": "overflow"},
     "event_rejected": {"event": EVENT, "giver": 1, "reason": "bad_signature"},
     "buffer_dropped": {"device": 2, "event": EVENT, "reason": "age"},

@@ -1,0 +1,54 @@
+"""Messages that a strategy declares as named tuples."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import cbor2
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from roamcast.node.filters import parse
+from roamcast.node.strategy import EventId, Filter, codec
+
+
+class Everything(NamedTuple):
+    number: int
+    weights: dict[int, float]
+    events: list[EventId]
+    filters: tuple[Filter, ...]
+    pair: tuple[str, bytes]
+    flag: bool | None
+
+
+SAMPLE = Everything(-3, {7: 0.5}, (EventId(1, 2, 3),), (parse('x > 1 and y in ["a", "b"]'),), ("é", b"\0"), None)
+SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=2) | st.binary(max_size=2)
+
+
+def test_a_message_arrives_equal_and_immutable():
+    decoded = codec.decode(Everything, codec.encode(SAMPLE._replace(events=[(1, 2, 3)])))
+    assert decoded == SAMPLE and decoded.events[0].sequence == 3
+    with pytest.raises(TypeError):
+        decoded.weights[1] = 1.0
+
+
+@pytest.mark.parametrize(
+    "change", [{"number": 1.5}, {"weights": {1: float("nan")}}, {"pair": ("a",)}, {"filters": ["x"]}]
+)
+def test_a_wrong_field_is_an_error_at_the_sender(change):
+    with pytest.raises(ValueError, match="Everything: found"):
+        codec.encode(SAMPLE._replace(**change))
+
+
+@given(st.integers(0, 5), st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=3), max_leaves=6))
+def test_a_receiver_gets_the_declared_types_or_nothing(index, value):
+    fields = cbor2.loads(codec.encode(SAMPLE))
+    fields[index] = value
+    if (decoded := codec.decode(Everything, cbor2.dumps(fields))) is not None:
+        assert type(decoded.number) is int and codec.decode(Everything, codec.encode(decoded)) == decoded
+
+
+def test_an_unsupported_type_is_named():
+    with pytest.raises(TypeError, match=r"set\[int\]; use int, float"):
+        codec.check(NamedTuple("Bad", [("nodes", set[int])]))

@@ -1,0 +1,27 @@
+"""Loads plug-ins into the running process, for tests of whole brokers."""
+
+from __future__ import annotations
+
+import os
+from contextlib import contextmanager
+from unittest.mock import patch
+
+from roamcast.node import broker
+from roamcast.node.config import implementations
+from roamcast.node.schema import config
+from tests.support.checkout import ROOT
+
+PROPHET = ROOT / "docs/examples/prophet/roamcast_prophet.py"
+
+
+@contextmanager
+def loaded(path):
+    """Make the strategies of a file available to `NodeConfig` and `Broker`."""
+    try:
+        with patch.dict(os.environ, ROAMCAST_PARTS=str(path)):
+            config.keys.cache_clear()
+            with patch.object(broker, "STRATEGIES", implementations("strategy")):
+                yield
+    finally:
+        config.keys.cache_clear()
+        config._users.cache_clear()

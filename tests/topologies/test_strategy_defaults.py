@@ -1,0 +1,37 @@
+"""Choosing a strategy is enough: its overlay follows."""
+
+import pytest
+
+from roamcast import topologies
+from roamcast.node.config import NodeConfig
+from tests.support.checkout import ROOT
+
+CHAIN, ROAMING = ROOT / "topologies/chain-5.toml", ROOT / "topologies/roaming-clients.toml"
+TREES = {"flood": "none", "structureless": "none", "semi_probabilistic": "none", "colored": "colored", "event": "maodv"}
+
+
+@pytest.mark.parametrize(("strategy", "tree"), TREES.items())
+def test_the_tree_follows_even_from_the_scenario_of_another_run(tmp_path, strategy, tree):
+    assert NodeConfig(strategy=strategy).tree == tree
+    for earlier in ("subscription", "flood"):
+        (tmp_path / "run.toml").write_text(topologies.load(CHAIN, {"node.strategy": earlier}).to_toml())
+        assert topologies.load(tmp_path / "run.toml", {"node.strategy": strategy}).node.tree == tree
+
+
+def test_flooding_sends_beacons_for_roaming_clients():
+    assert topologies.load(ROAMING, {"node.strategy": "flood"}).node.flood_beacons
+
+
+@pytest.mark.parametrize(
+    ("node", "error"),
+    [
+        ({"strategy": "semi_probabilistic", "horizon": -1}, r"node.horizon: found -1; .*\b0\b"),
+        ({"strategy": "structureless", "tree": "maodv"}, 'use node.tree = "none"'),
+        ({"strategy": "flood", "flood_beacons": False}, "clients find their brokers by beacons"),
+        ({"parameters": {"horizon": 1}}, "expected node.horizon"),
+    ],
+)
+def test_a_mistake_gets_one_error(node, error):
+    with pytest.raises(topologies.ScenarioError, match=error) as raised:
+        topologies.load(ROAMING, {"node": node})
+    assert len(raised.value.problems) == 1
