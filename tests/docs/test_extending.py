@@ -190,9 +190,9 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
         ),
         (("ctx.endpoint.config", "ctx.config"), "hasty.py", "the node cannot start (AttributeError:"),
         (
-            ('"needs": ["links"]', '"excludes": ["links"]'),
+            ('"needs": ["links"]', '"needs": ["links", "covered"]'),
             "near.py",
-            'node.strategy: found "near" with node.tree = "maodv", which keeps links that nothing would use',
+            'node.strategy: found "near" with node.forwarding = "identity", which hides no pattern',
         ),
         (
             ('"needs": ["tables"]', '"needs": ["covered"]'),

@@ -70,6 +70,8 @@ def test_decimal_literals(text, tmp_path):
 
 SCENARIO = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0]]\n'
 CHOICES = {name: list(key.choices) for name, key in config.keys().items() if key.choices}
+TREELESS = (*config.FLOODING_STRATEGIES, "structureless", "semi_probabilistic")
+DEFAULT_TREES = dict.fromkeys(TREELESS, "none") | {"colored": "colored"}
 
 
 def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
@@ -80,7 +82,7 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
     (folder / "node.toml").write_text(text)
     try:
         node = topologies.load(folder / "x.toml").node
-        beacons = {"flood_beacons": False} if node.tree == "none" and node.strategy != "mpr_flood" else {}
+        beacons = {"flood_beacons": False} if node.strategy in ("flood", "counter_flood", "probabilistic_flood") else {}
         assert NodeConfig(**node.model_dump()) == NodeConfig(**table | beacons)
         problems = []
     except topologies.ScenarioError as error:
@@ -123,7 +125,7 @@ def sound(
     tables = strategy == "subscription"
     exchanges = others.get("make_before_break") == "on" or others.get("optimize", "none") != "none"
     return (
-        (tree == "none") == strategy.endswith("flood")
+        (tree == "none") == (strategy in TREELESS)
         and (tree == "colored") == (strategy == "colored")
         and (strategy != "colored" or bool(others.get("diameter")))
         and (tables or reconcile not in ("notified", "informed", "path"))
@@ -154,7 +156,8 @@ def test_every_pair_is_judged_alike_by_both_files_and_the_node(one, other, tmp_p
     for pair in product(CHOICES[one], CHOICES[other]):
         table = dict(zip((one, other), pair))
         problems, problem = verdicts(table, tmp_path)
-        assert bool(problems) != sound(**config.defaults() | table), table
+        tree = DEFAULT_TREES.get(table.get("strategy"), "maodv")
+        assert bool(problems) != sound(**config.defaults() | {"tree": tree} | table), table
         assert problem == (problems[0] if problems else "")
         if problems:
             with pytest.raises(ValueError, match=re.escape(problems[0].removeprefix("node."))):
@@ -214,4 +217,4 @@ def test_mistakes_in_the_table_are_named(key, change, error):
 
 
 def test_both_tables_have_the_same_keys_in_the_same_order():
-    assert list(Node.model_fields) == list(config.keys()) == list(NodeConfig.__dataclass_fields__)
+    assert list(Node.model_fields) == [*config.keys(), "parameters"] == list(NodeConfig.__dataclass_fields__)

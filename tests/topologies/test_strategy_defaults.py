@@ -15,7 +15,7 @@ def test_the_tree_follows_even_from_the_scenario_of_another_run(tmp_path, strate
     assert NodeConfig(strategy=strategy).tree == tree
     for earlier in ("subscription", "flood"):
         (tmp_path / "run.toml").write_text(topologies.load(CHAIN, {"node.strategy": earlier}).to_toml())
-        assert topologies.load(tmp_path / "run.toml", {"node.strategy": strategy}).node.tree == tree
+        assert topologies.load(tmp_path / "run.toml", {"node.strategy": strategy, "node.diameter": 4}).node.tree == tree
 
 
 def test_flooding_sends_beacons_for_roaming_clients():

@@ -271,7 +271,7 @@ ONE_PROBLEM = [
         'node.strategy: found "subscription" with node.tree = "none", which keeps no links; use node.tree = "maodv"',
     ),
     (
-        {"node": 'strategy = "flood"'},
+        {"node": 'tree = "maodv"\nstrategy = "flood"'},
         'node.strategy: found "flood" with node.tree = "maodv", which keeps links that nothing would use; '
         'use node.tree = "none", or node.strategy = "subscription"',
     ),
@@ -570,10 +570,6 @@ def test_hosts_roam_by_id_and_by_name(tmp_path):
         ("[workload]\nroam = [0, 1, 2]\n", "workload.roam: found all 3 hosts; leave at least one out as a broker"),
         ("[workload]\nroam = [-1]\n", "workload.roam[0]: found -1"),
         ("[workload]\nroam = 2\n", "workload.roam: found 2"),
-        (
-            '[node]\ntree = "none"\nstrategy = "flood"\n[workload]\nroam = [2]\n',
-            'workload.roam: found hosts that roam with node.tree = "none"; use node.tree = "maodv"',
-        ),
         (
             '[hosts]\ncount = 3\n[hosts.2]\nnode = false\ncommand = ["true"]\n[workload]\nroam = [2]\n',
             "workload.roam: found host 2, with hosts.2.node = false; leave it out",

@@ -34,7 +34,14 @@ def history(strategy, seed):
     """Check a random history of links, restarts, subscriptions and events. Return the number of remote deliveries."""
     draw = random.Random(seed)
     world = RadioWorld(
-        HOSTS, seed, draw.choice([0, 0.2]), strategy=strategy, lease=4.0, refresh=1.0, hop_delay_max=0.05
+        HOSTS,
+        seed,
+        draw.choice([0, 0.2]),
+        strategy=strategy,
+        lease=4.0,
+        refresh=1.0,
+        hop_delay_max=0.05,
+        diameter=HOSTS,
     )
     wanted, delivered = defaultdict(set), Counter()
 
