@@ -58,6 +58,11 @@ def _crs_values(crs: object) -> list[object]:
     return [value for key, value in crs.items() if key != "type" or str(value).lower() not in _CRS_TYPES]
 
 
+def origin_from(latitude: float, longitude: float, x: float, y: float) -> Origin:
+    """Return the origin from which a point in degrees lies `x` m east and `y` m north, for up to a few km."""
+    return Origin(*Origin(latitude, longitude).to_degrees(-np.array([[x, y]]))[0].tolist())
+
+
 def origin_of(latitude: np.ndarray, longitude: np.ndarray) -> Origin:
     """Return the median of points in degrees, also across the 180th meridian, rounded for use in a scenario."""
     east = (longitude - longitude[0] + 180) % 360 - 180

@@ -97,23 +97,31 @@ def radio_range(run: Run) -> float | None:
 
 def background(run: Run, box: list[int]) -> tuple[dict[str, Any], list[str]]:
     """Return the footprints and the graticule around `box` (left, bottom, right, top), and notes on omitted data."""
-    corners = np.reshape(box, (2, 2)) / LENGTH_SCALE
-    # The canvas may be wider than the box.
-    view = corners.mean(axis=0) + np.array([[-1.25], [1.25]]) * np.ptp(corners, axis=0).max()
-    data: dict[str, Any] = {"footprints": [], "osm": False, "graticule": [], "origin": None}
+    data: dict[str, Any] = {"footprints": [], "osm": False}
     notes = []
     recorded = run.manifest.get("origin")
     origin = Origin(recorded["latitude"], recorded["longitude"]) if recorded else None
     if obstacles := run.scenario.get("radio", {}).get("obstacles"):
         origin = Origin(*obstacles["origin"]) if obstacles.get("origin") else origin
         try:
-            data |= _footprints(run, obstacles, origin, view)
+            data |= _footprints(run, obstacles, origin, _view(box))
         except (OSError, mobility.TraceError) as error:
             notes.append(f"the map shows no footprints: {error}")
-    if origin is not None:
-        data["origin"] = f"{_format_degrees(origin.latitude, 'NS', 5)}, {_format_degrees(origin.longitude, 'EW', 5)}"
-        data["graticule"] = list(_graticule(origin, view))
-    return data, notes
+    return data | coordinates(origin, box), notes
+
+
+def coordinates(origin: Origin | None, box: list[int]) -> dict[str, Any]:
+    """Return the map's `origin` as text, and its `graticule` around `box`."""
+    if origin is None:
+        return {"origin": None, "graticule": []}
+    text = f"{_format_degrees(origin.latitude, 'NS', 5)}, {_format_degrees(origin.longitude, 'EW', 5)}"
+    return {"origin": text, "graticule": list(_graticule(origin, _view(box)))}
+
+
+def _view(box: list[int]) -> np.ndarray:
+    """Return two corners (m) of the area that may be visible, because the canvas can be wider than the box."""
+    corners = np.reshape(box, (2, 2)) / LENGTH_SCALE
+    return np.asarray(corners.mean(axis=0) + np.array([[-1.25], [1.25]]) * np.ptp(corners, axis=0).max())
 
 
 def read_trajectories(run: Run) -> tuple[Sequence[mobility.Trajectory], str]:

@@ -1,10 +1,13 @@
-"""A local web server for a folder of runs. It serves the list of runs and their reports, and no other file."""
+"""A local web server for a list of runs, their reports and live maps. It serves no other file."""
 
 from __future__ import annotations
 
+import json
 import shlex
 import sys
+from collections.abc import Mapping
 from datetime import UTC, datetime
+from functools import lru_cache
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
@@ -15,6 +18,8 @@ from urllib.parse import quote, unquote, urlsplit
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.warehouse import run_tables
+from roamcast.analysis.live.run import follow_run, is_running
+from roamcast.analysis.live.snapshot import LiveMap
 from roamcast.analysis.report.page import render_page
 
 HOST = "127.0.0.1"
@@ -26,6 +31,8 @@ _HEADERS = {
     "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     "Cache-Control": "no-store",
 }
+_LIVE_PAGE, _LIVE_DATA = "live", "live.json"
+_LIVE_HEADERS = {"Content-Security-Policy": _HEADERS["Content-Security-Policy"] + "; connect-src 'self'"}
 
 
 class RunEntry(NamedTuple):
@@ -39,24 +46,22 @@ class RunEntry(NamedTuple):
     seed: str = ""
     started: str = ""  # UTC
     ratio: float | None = None
-    link: str = ""  # to the report, if there is one
+    link: str = ""  # to the live map or the report, if there is one
     command: str = ""  # writes the report, if there is none
+    is_live: bool = False
 
 
 class ReportServer(ThreadingTCPServer):
-    """Listens on loopback; port 0 selects a free port. Raises AnalysisError.
+    """Serves a folder of runs, a run in progress or a live map on loopback. Raises AnalysisError.
 
-    HTTPServer is not the base class, because it makes a DNS query when it starts.
+    Port 0 selects a free port. HTTPServer is not the base class, because it makes a DNS query when it starts.
     """
 
     allow_reuse_address = True
     daemon_threads = True
 
-    def __init__(self, folder: Path, port: int) -> None:
-        if not folder.is_dir():
-            raise AnalysisError(f"{folder}: no such folder; give the one that contains your runs")
-        if (folder / "scenario.toml").is_file():
-            raise AnalysisError(f"{folder}: is a single run; give its parent folder, {folder.absolute().parent}")
+    def __init__(self, content: Path | LiveMap, port: int) -> None:
+        self.content = _open(content) if isinstance(content, Path) else content
         try:
             super().__init__((HOST, port), _Handler)
         except OSError as error:
@@ -64,7 +69,7 @@ class ReportServer(ThreadingTCPServer):
                 f"{HOST}:{port}: cannot listen there ({error.strerror}); give another with --port, or 0 for any free "
                 "port"
             ) from None
-        self.folder, self.port = folder, int(self.server_address[1])
+        self.port = int(self.server_address[1])
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         if not isinstance(sys.exception(), ConnectionError):
@@ -76,10 +81,32 @@ class _Handler(BaseHTTPRequestHandler):
     timeout = 10.0  # s
 
     def do_GET(self) -> None:
-        folder, path = self.server.folder, unquote(urlsplit(self.path).path)
+        content, path = self.server.content, unquote(urlsplit(self.path).path)
         # The Host header reveals DNS rebinding. Its port may differ from ours, as through an SSH tunnel.
         if self.headers.get("Host", "").partition(":")[0] not in (HOST, "localhost"):
             self.send_error(HTTPStatus.FORBIDDEN, explain=f"Use http://{HOST}:{self.server.port}/")
+            return
+        try:
+            if isinstance(content, Path):
+                self._serve_folder(content, path)
+            else:
+                self._serve_live(content, path[1:] or _LIVE_PAGE)
+        except (AnalysisError, FileNotFoundError) as error:  # the run was deleted
+            self.send_error(HTTPStatus.NOT_FOUND, explain=str(error))
+
+    def _serve_live(self, live: LiveMap, page: str) -> None:
+        if page == _LIVE_DATA:
+            self._send(json.dumps(live.data()).encode(), {"Content-Type": "application/json"})
+        elif page == _LIVE_PAGE:
+            html = render_page("live.html", title=live.title, data=live.data(), listed=live is not self.server.content)
+            self._send(html.encode(errors="replace"), _LIVE_HEADERS)
+        else:
+            self.send_error(HTTPStatus.NOT_FOUND, explain="The live map is at /")
+
+    def _serve_folder(self, folder: Path, path: str) -> None:
+        run, _, page = path[1:].rpartition("/")
+        if page in (_LIVE_PAGE, _LIVE_DATA) and run in find_runs(folder):
+            self._serve_live(_live_map(folder / run, (folder / run / "scenario.toml").stat().st_mtime_ns), page)
         elif path == "/":
             self._send(render_page("runs.html", folder=str(folder), runs=list_runs(folder)).encode(errors="replace"))
         elif path in {f"/{name}/{_REPORT}" for name in find_runs(folder)} and _is_servable(folder / path[1:], folder):
@@ -89,9 +116,9 @@ class _Handler(BaseHTTPRequestHandler):
 
     do_HEAD = do_GET
 
-    def _send(self, body: bytes) -> None:
+    def _send(self, body: bytes, headers: Mapping[str, str] = {}) -> None:
         self.send_response(HTTPStatus.OK)
-        for name, value in (_HEADERS | {"Content-Length": str(len(body))}).items():
+        for name, value in {**_HEADERS, **headers, "Content-Length": str(len(body))}.items():
             self.send_header(name, value)
         self.end_headers()
         if self.command == "GET":
@@ -99,6 +126,23 @@ class _Handler(BaseHTTPRequestHandler):
 
     def log_message(self, format: str, *args: Any) -> None:
         """Keep requests out of the terminal."""
+
+
+def _open(folder: Path) -> Path | LiveMap:
+    """Return a folder of runs, or the live map of a single run in progress."""
+    if not folder.is_dir():
+        raise AnalysisError(f"{folder}: no such folder; give the one that contains your runs")
+    if not (folder / "scenario.toml").is_file():
+        return folder
+    if not is_running(read(folder)):
+        raise AnalysisError(f"{folder}: is a single run; give its parent folder, {folder.absolute().parent}")
+    return follow_run(folder)
+
+
+@lru_cache(maxsize=8)
+def _live_map(path: Path, created: int) -> LiveMap:
+    """Keep a run's map between requests. `created` tells it from an earlier run at the same path."""
+    return follow_run(path)
 
 
 def find_runs(folder: Path) -> list[str]:
@@ -127,6 +171,9 @@ def _read_entry(folder: Path, name: str) -> RunEntry:
         date = f"{datetime.fromisoformat(started).astimezone(UTC):%Y-%m-%d %H:%M}" if started else ""
     except (AnalysisError, OSError, ValueError) as error:
         return RunEntry(name, str(error))
+    if is_running(run):
+        link = quote(f"/{name}/{_LIVE_PAGE}")
+        return RunEntry(name, "running", True, run.name, run.world, str(run.seed), date, link=link, is_live=True)
     has_report = _is_servable(path / _REPORT, folder)
     if marker is None:
         state, ratio = "its analysis is out of date; analyse it again" if has_report else "not analysed", None

@@ -15,7 +15,7 @@ from roamcast import mobility
 from roamcast.emulation.field.history import History, by_node
 from roamcast.emulation.field.lint import abbreviate
 from roamcast.mobility import Movement, TraceError, Trajectory
-from roamcast.mobility.geo import Origin, origin_of
+from roamcast.mobility.geo import Origin, origin_from, origin_of
 from roamcast.node.types import NodeId
 
 _ABSENT = Trajectory(np.zeros(1), np.zeros((1, 2)), np.empty((0, 2)))
@@ -67,8 +67,7 @@ def _recorded_origin(histories: Sequence[History]) -> Origin | None:
     """Return the nodes' setting `origin`, from a record that has both degrees and meters."""
     for fix in (record for history in histories for record in history.records("position")):
         if all(fix.get(name) is not None for name in ("x", "y", "latitude", "longitude")):
-            here = Origin(fix["latitude"], fix["longitude"])
-            return Origin(*here.to_degrees(-np.array([[fix["x"], fix["y"]]]))[0].tolist())
+            return origin_from(fix["latitude"], fix["longitude"], fix["x"], fix["y"])
     return None
 
 

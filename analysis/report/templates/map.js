@@ -105,10 +105,9 @@
       return p && [x0 + zoom * (p[0] - left), height - footer - y0 - zoom * (p[1] - bottom)];
     });
     const isVisible = ([i, j]) => pixels[i] && pixels[j];
-    const radio = linksAt(data.radio, t).filter(isVisible);
-    const tree = linksAt(data.tree, t).filter(isVisible);
-    const partition = components(radio);
-    const fragment = components(tree);
+    const links = [linksAt(data.radio, t), linksAt(data.tree, t)];
+    const [radio, tree] = links.map((edges) => edges.filter(isVisible));
+    const [partition, fragment] = links.map(components); // a host without a position still connects others
     const { leader, seeking } = treeStateAt(t);
     const color = fragmentColors(fragment, leader);
     const line = (edges) => {
@@ -122,7 +121,7 @@
     ctx.lineCap = ctx.lineJoin = "round";
     ctx.strokeStyle = theme.rule;
     ctx.lineWidth = 1;
-    ctx.strokeRect(x0, y0, zoom * (right - left), zoom * (top - bottom));
+    if (!data.schematic) ctx.strokeRect(x0, y0, zoom * (right - left), zoom * (top - bottom));
     if ($("show-parts").checked) {
       const parts = new Map();
       radio.forEach((edge) => {
@@ -153,7 +152,7 @@
     }
     drawRoute(ctx, pixels);
     if ($("show-events").checked) drawEvents(ctx, pixels);
-    drawScale(ctx, zoom * 10, Math.max(margin, x0), height - 12, width - 2 * Math.max(margin, x0));
+    if (!data.schematic) drawScale(ctx, zoom * 10, Math.max(margin, x0), height - 12, width - 2 * Math.max(margin, x0));
     const size = Math.max(4, Math.min(8, 60 / Math.sqrt(hosts)));
     ctx.font = "600 11px system-ui, sans-serif";
     ctx.textAlign = "center";
@@ -334,7 +333,7 @@
   }
 
   // All hops in order of departure. A publication or a delivery is a hop with near === far.
-  const moves = [];
+  const moves = (player.moves = []);
   Object.entries(data.events).forEach(([event, { t, source, hops, deliveries }]) => {
     const add = (from, until, near, far, arrived) =>
       moves.push({ from: from / 100, until: until / 100, near, far, arrived, event });

@@ -4,35 +4,20 @@ from __future__ import annotations
 
 import io
 import json
-import shutil
 import time
 from xml.etree import ElementTree
 
 import pandas as pd
 import pytest
-from selenium import webdriver
-from selenium.webdriver.chrome.options import Options
-from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from roamcast.analysis.driver import analyse_run
+from tests.analysis.support.browser import chromium
 from tests.analysis.support.rundirs import network
 
 pytestmark = pytest.mark.extended
-
-FLAGS = [
-    "--headless=new",
-    "--no-sandbox",
-    "--disable-gpu",
-    "--disable-quic",
-    "--no-first-run",
-    "--disable-background-networking",
-    "--disable-component-update",
-    "--disable-sync",
-    "--disable-dev-shm-usage",
-]
 
 
 @pytest.fixture(scope="module")
@@ -51,13 +36,7 @@ def downloads(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def browser(report, downloads, tmp_path_factory):
-    options = Options()
-    options.add_experimental_option("prefs", {"download.default_directory": str(downloads)})
-    options.binary_location = shutil.which("chromium") or shutil.which("google-chrome") or ""
-    for flag in [*FLAGS, f"--user-data-dir={tmp_path_factory.mktemp('profile')}", "--window-size=1280,1000"]:
-        options.add_argument(flag)
-    options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
-    driver = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver")))
+    driver = chromium(tmp_path_factory.mktemp("profile"), downloads)
     driver.get(report.as_uri())
     yield driver
     driver.quit()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis import analyse
+from roamcast.analysis import load
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.field.collect import collect
@@ -54,7 +54,7 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     assert {row.payload for row in replay.logged_publications()} == {40}
     replayed = simulate(replay, tmp_path / "replay")
     assert replayed["expected"] == walk["expected"] and replayed["ratio"] == pytest.approx(walk["ratio"], abs=0.03)
-    comparison = analyse([path, tmp_path / "replay"]).compare()
+    comparison = load([path, tmp_path / "replay"]).compare()
     assert list(comparison.comparisons[0].settings) == ["run.world"] and "observed bound" in str(comparison)
 
     flood = {"node.strategy": "flood", "node.tree": "none"}

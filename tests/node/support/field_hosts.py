@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -67,8 +68,15 @@ def own_port() -> int:
 @pytest.fixture(scope="module")
 def hosts():
     """Names of three namespaces whose interfaces `radio` share one broadcast domain: 10.77.0.1 to .3."""
+    with bridged(3) as names:
+        yield names
+
+
+@contextmanager
+def bridged(count: int):
+    """Yield the names of `count` namespaces, as `hosts` does."""
     tag = f"roamcast-{os.getpid()}"
-    names = [f"{tag}-{i}" for i in range(4)]  # the first holds the bridge
+    names = [f"{tag}-{i}" for i in range(count + 1)]  # the first holds the bridge
     if subprocess.run(["ip", "netns", "add", tag], check=False, capture_output=True).returncode:
         pytest.skip("this system has no network namespaces to give")
     subprocess.run(["ip", "netns", "delete", tag], check=True)
