@@ -142,9 +142,13 @@ def _deploy(args: Arguments, session: Session) -> None:
 
 
 def _start(args: Arguments, session: Session) -> None:
+    from roamcast.emulation import runner
     from roamcast.emulation.fleet import bundle, operations
 
     bundle.prepare_keys(session.fleet, create=False)
+    for diagnostic in runner.warnings(session.fleet.scenario):
+        if session.fleet.desk or diagnostic.key.startswith(("workload", "node", "run")):
+            warn(diagnostic)
     info("starting...")
     started = operations.start(session)
     _print_outcomes(started.outcomes)

@@ -21,6 +21,10 @@ MAX_WORKERS = 3  # one more than two cores, because real-time tests mostly wait
 DEBIAN_PACKAGES = {
     "chromedriver": "chromium-driver",
     "ip": "iproute2",
+    "systemctl": "systemd",
+    "sshd": "openssh-server",
+    "mosquitto_pub": "mosquitto-clients",
+    "gpsfake": "gpsd-clients",
     "qemu-aarch64": "qemu-user",
 }  # where the name differs from the program's
 EXTENDED_PROGRAMS = (
@@ -30,6 +34,12 @@ EXTENDED_PROGRAMS = (
     "ip",
     "babeld",
     "mosquitto",
+    "gpsd",
+    "gpsfake",
+    "mosquitto_pub",
+    "sshd",
+    "sudo",
+    "systemctl",
     "iperf3",
     "openssl",
     "qemu-aarch64",

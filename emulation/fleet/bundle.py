@@ -32,6 +32,7 @@ Group=netdev
 StateDirectory=roamcast
 ProtectSystem=strict
 ProtectHome=yes
+PrivateTmp=yes
 NoNewPrivileges=yes
 
 [Install]

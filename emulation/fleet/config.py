@@ -14,6 +14,7 @@ from roamcast.emulation.field.collect import MAX_NODE_ID
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.host import settings
 from roamcast.node.host.schedule import ContactSchedule
+from roamcast.node.mqtt.topics import is_pattern
 from roamcast.topologies import Scenario, ScenarioError, inheritance, loader
 from roamcast.topologies.errors import from_validation
 from roamcast.topologies.schema.base import AsTuple, Section
@@ -139,13 +140,17 @@ def _device(path: Path, file: _FleetFile, table: _DeviceTable, node_file: dict[s
         settings.parse(path, node_file)
     except settings.SettingsError as error:
         raise ScenarioError([str(error)]) from None
+    topics = table.mqtt if "mqtt" in table.model_fields_set else file.mqtt
+    for topic in topics:
+        if not is_pattern(topic):
+            raise ScenarioError.at(path, "mqtt", repr(topic), "give topic filters such as sensors/+/temp or sensors/#")
     options = {
         "-l": None if "@" in table.host else table.user or file.user,
         "-p": table.ssh_port or file.ssh_port,
         "-F": file.ssh_config and path.parent / Path(file.ssh_config).expanduser(),
     }
     words = tuple(word for flag, value in options.items() if value for word in (flag, str(value)))
-    return Device(table.id, table.host, words, table.mqtt if "mqtt" in table.model_fields_set else file.mqtt, node_file)
+    return Device(table.id, table.host, words, topics, node_file)
 
 
 def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
@@ -161,6 +166,8 @@ def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
     scenario = loader.extend(path, layers, values)
     if scenario.workload.roam:
         raise ScenarioError.at(path, "workload.roam", "roaming clients", "a fleet runs only brokers; leave it out")
+    if "middleware" in given:
+        raise ScenarioError.at(path, "middleware", "this table", "a fleet runs Roamcast's own nodes; leave it out")
     return scenario
 
 

@@ -61,9 +61,9 @@ def start(session: Session) -> Started:
     states = session.each(lambda connection: _prepare(fleet, connection))
     ongoing = _ongoing_run(states)
     run = ongoing["id"] if ongoing else f"{datetime.now():%Y%m%d-%H%M%S}"
-    waiting = [
-        device for device, state in states.items() if not (ongoing and state["run"] and state["run"]["id"] == run)
-    ]
+    members = [device for device, state in states.items() if ongoing and state["run"] and state["run"]["id"] == run]
+    answers = session.each(lambda connection: connection.call(agent.node_status), members)
+    waiting = [device for device in states if not answers.get(device)]
 
     def start_node(connection: Connection) -> float:
         return float(connection.call(agent.start_node, run, list(bundle.units(connection.device))))

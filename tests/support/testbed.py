@@ -46,7 +46,7 @@ FILES = {
     "pam.d/other": "".join(f"{kind} required pam_unix.so nodelay\n" for kind in ("auth", "account", "password"))
     + "session required pam_permit.so\n",
     "ssh/sshd_config": "HostKey /etc/ssh/host_key\nAuthorizedKeysFile /etc/ssh/authorized_keys\n",
-    "systemd/journald.conf": "[Journal]\nStorage=persistent\nReadKMsg=no\nAudit=\n",
+    "systemd/journald.conf": "[Journal]\nReadKMsg=no\nAudit=\n",
     "systemd/system/sysinit.target": "[Unit]\nWants=systemd-journald.service\n",
     "systemd/system/multi-user.target": "[Unit]\nWants=sysinit.target ssh.service\nAllowIsolate=yes\n",
     **{
@@ -78,9 +78,9 @@ def own_cgroup() -> Path | None:
 
 
 def walk_position(device: int, t: float) -> tuple[float, float]:
-    """Return a position (m) on a walk of 90 s: the group spreads into a line, splits in two, and gathers again."""
-    spacing = np.interp(t, [5, 20, 65, 80], [5, 45, 45, 5])
-    gap = np.interp(t, [40, 45, 58, 63], [0, 110, 110, 0]) if device >= 5 else 0
+    """Return a position (m) on a walk of 80 s: the group spreads into a line, splits in two, and gathers again."""
+    spacing = np.interp(t, [5, 20, 70, 80], [5, 45, 45, 5])
+    gap = np.interp(t, [32, 37, 67, 72], [0, 110, 110, 0]) if device >= 5 else 0
     return float(device * spacing + gap), 15.0 * (device % 2)
 
 
@@ -109,6 +109,7 @@ class Device:
             (self.root / "etc" / name).write_text(text)
         for unit in ("systemd-journald.service", "systemd-journald.socket", "systemd-journald-dev-log.socket"):
             shutil.copy(f"/lib/systemd/system/{unit}", self.root / "etc/systemd/system")
+        shutil.copy("/etc/ld.so.cache", self.root / "etc")
         self.new_host_key()
 
     def new_host_key(self) -> None:

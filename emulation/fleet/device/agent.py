@@ -172,8 +172,9 @@ def set_start_time(run: dict[str, Any], schedule: dict[str, Any] | None) -> None
     run.update(start=run["monotonic"] + time.time() - time.monotonic(), boot=boot_id())
     if schedule:
         _write(SCHEDULE, json.dumps({"start": run["start"], **schedule}).encode())
-    for path in (RUN_FILE, CURRENT_RUN / RUN_FILE.name):
-        _write(path, json.dumps(run).encode())
+    _write(RUN_FILE, json.dumps(run).encode())
+    if not (copy := CURRENT_RUN / RUN_FILE.name).exists():  # `collect` needs the node's first start
+        _write(copy, RUN_FILE.read_bytes())
 
 
 def stop() -> bool:
@@ -251,8 +252,12 @@ def _enabled_units() -> list[str]:
 
 
 def _has_failed(unit: str) -> bool:
-    text = _query("systemctl", "show", "--property=SubState,Job", unit)
-    return "auto-restart" in text or bool(re.search("=(failed|dead)", text) and not re.search(r"Job=\d", text))
+    text = _query("systemctl", "show", "--property=SubState,Job,NRestarts,ExecMainStartTimestampMonotonic", unit)
+    values = dict(line.split("=", 1) for line in text.splitlines())
+    uptime = time.monotonic() - int(values["ExecMainStartTimestampMonotonic"]) / 1e6
+    if values["SubState"] == "auto-restart" or int(values["NRestarts"]) > 1 and uptime < 5:  # it keeps crashing
+        return True
+    return values["SubState"] in ("failed", "dead") and not values["Job"]
 
 
 def _last_message(unit: str) -> str:

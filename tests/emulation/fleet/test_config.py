@@ -32,6 +32,7 @@ def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
     [
         ("user =", "usr =", 'did you mean "user"'),
         ("id = 3,", "", r"devices\[3\].id"),
+        ("user =", 'mqtt = ["#/a"]\nuser =', "mqtt: found '#/a'"),
         ("channel = 1", "", "radio.channel: not found"),
         ("user =", "disk = 0\nuser =", "disk: found 0"),
         ("[run]", "hosts.count = 7\n[run]", "roam-7.local: found the id 7"),

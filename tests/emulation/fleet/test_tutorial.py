@@ -72,7 +72,8 @@ def test_from_fresh_devices_to_an_analysed_walk(tmp_path, monkeypatch, container
         print(result.stdout)
         assert result.returncode == 0, result.stderr
     walked, replayed = (delivery(tmp_path / "runs" / name) for name in ("walk", "replay"))
-    assert 0.6 < walked < 0.97  # the split must cost events, or any replay would agree
+    print(walked, replayed)
+    assert 0.6 < walked < 0.93  # the split must cost events, or any replay would agree
     assert replayed == pytest.approx(walked, abs=0.03)
 
 
@@ -87,11 +88,12 @@ def walk(bed: testbed.Bed) -> None:
     first, last, victim = bed.devices[0], bed.devices[7], bed.devices[POWER_CUT]
     last.shell("mosquitto_sub -v -t 'sensors/+' > /tmp/received 2>&1 &")
     bed.begin_walk()
-    until(30)  # the two ends of the line are four hops apart
+    until(26)  # the two ends of the line are four hops apart
     first.shell("mosquitto_pub -t sensors/door -m wide-open")
-    until(36)
+    until(40)
+    assert (last.root / "tmp/received").read_text()
     victim.power_off()
-    until(48)
+    until(50)
     victim.power_on()
     victim.start_gps(bed.elapsed())
     until(85)
