@@ -6,7 +6,9 @@ theme:
   highlightjs: false  # it would be loaded from the internet
   navigation_depth: 2
 extra_css: [style.css]
-exclude_docs: _hooks/
+exclude_docs: |
+  _hooks/
+  examples/
 hooks: [docs/_hooks/reference.py]
 validation:
   omitted_files: warn
@@ -15,6 +17,7 @@ validation:
 markdown_extensions:
   - admonition
   - pymdownx.highlight: {noclasses: true}
+  - pymdownx.snippets: {base_path: !relative $docs_dir, check_paths: true}
   - pymdownx.superfences
   - toc: {permalink: true}
 plugins:
@@ -33,6 +36,7 @@ nav:
       - tutorials/trace-to-figure.md
       - tutorials/field-test.md
       - tutorials/churn.md
+      - tutorials/prophet.md
   - How-to guides:
       - how-to/scenarios.md
       - how-to/traces.md
@@ -58,6 +62,7 @@ nav:
       - concepts/radio.md
       - concepts/mobility.md
       - concepts/protocols.md
+      - concepts/mesh.md
       - concepts/congestion.md
       - concepts/recovery.md
       - concepts/roaming.md
@@ -76,6 +81,7 @@ nav:
       - results/planned.md
       - results/self-optimizing.md
       - results/mobile.md
+      - results/mesh.md
       - results/protocols.md
       - results/busy-channel.md
       - results/exchange.md
@@ -100,6 +106,7 @@ nav:
       - reference/tables.md
       - reference/records.md
       - reference/api.md
+      - reference/strategies.md
       - reference/control-protocol.md
       - reference/glossary.md
       - reference/papers.md

@@ -60,7 +60,7 @@ def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
     )
     needs_base = {"tables", "exchangeable"}.intersection(keys()[key].choices[plugin.name].supplies)
     if needs_base and not issubclass(cls, SubscriptionForwarding):
-        yield f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionForwarding'
+        yield f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionStrategy'
     for name, required in inspect.getmembers(interface):
         if name.startswith("_") or not inspect.isfunction(required):
             continue

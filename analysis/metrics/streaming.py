@@ -25,7 +25,7 @@ from roamcast.analysis.metrics import aggregate, overhead
 from roamcast.analysis.metrics.facts import Cost, Repairs, Safety, Sent
 from roamcast.analysis.metrics.registry import compute_metrics
 from roamcast.analysis.network import roaming, tree
-from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals
+from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals, iter_rows
 from roamcast.analysis.network.timeline import round_time
 from roamcast.analysis.network.uptime import measure_churn, total_uptime
 from roamcast.analysis.quality.checks import check_measurement
@@ -83,6 +83,10 @@ class MetricsCollector:
         added_p95         95th percentile of the time (s) from the physical bound to the delivery
         """
         return dict(self._metrics)
+
+    def sent(self) -> dict[str, int]:
+        """Return the number of transmitted messages by type."""
+        return dict(iter_rows(overhead.by_type(self._sums()), "type", "messages"))
 
     def diagnostics(self) -> list[Diagnostic]:
         """Return the warnings and notes about the metrics."""

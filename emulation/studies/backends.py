@@ -128,6 +128,7 @@ def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic]
 
     `numbers` holds the metrics (None for NaN), `records` the counts by kind, `involved` the number of brokers per
     link lost after the warm-up, `cpu` the time in s, and `diagnostics` the warnings (`notes` as text).
+    `sent` counts the messages by type.
     """
     start = time.process_time()
     collector = MetricsCollector(scenario)
@@ -139,6 +140,7 @@ def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic]
     return {
         "numbers": numbers,
         "records": dict(sorted(collector.counts.items())),
+        "sent": collector.sent(),
         "link_messages": numbers["messages"],
         "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
         "cpu": round(time.process_time() - start, 3),

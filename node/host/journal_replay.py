@@ -178,7 +178,7 @@ class _Incarnation:
         if header["journal"] != FORMAT:
             raise JournalError(f"journal format {header['journal']}, this version reads {FORMAT}")
         version, digest = header["version"], header.get("code")
-        if unknown := header["config"].keys() - defaults().keys():
+        if unknown := header["config"].keys() - {*defaults(), "parameters"}:
             raise JournalError(f"written by version {version}, whose config has {min(unknown)!r}; use that version")
         if digest != code_digest():
             current = f"this is {__version__}, {code_digest()}"

@@ -15,6 +15,7 @@ from roamcast.node.strategy.subscribers import WILDCARD, Subscribers
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, record_fields, untagged, version_of
+from roamcast.node.wire.options import options_of
 
 LATE_AFTER = 1.0  # s; an older event goes only to the clients that were subscribed at its publication
 RECENT_EVENTS = 4096  # remembered individually, or forged events could evict each other's windows and circulate
@@ -36,11 +37,11 @@ class MeshStrategy(BaseStrategy):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
-        assert ctx.transport is not None
+        assert ctx.transport is not None and ctx.store is not None
         if self.header is not None:
             codec.check(self.header)
         self.subscribers = Subscribers(ctx.endpoint.limiter)
-        self.__transport = ctx.transport
+        self.__transport, self.__store = ctx.transport, ctx.store
         self.__recent: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
         self.__change_pending = False
         self._register_handler(wire.StrategyEvent, self.__received)
@@ -78,6 +79,28 @@ class MeshStrategy(BaseStrategy):
         """Send an event to a neighbor, like `send`. Raises ValueError unless `header` has the declared class."""
         if (envelope := self.__wrap(event, header)) and self.__transport.unicast(neighbor, envelope, retransmit):
             self._env.record("event_sent", **record_fields(event.message), recipient=neighbor)
+
+    def store_event(self, event: Event, lifetime: float | None = None) -> bool:
+        """Put an event into the node's store, and return False if it has expired or does not fit.
+
+        An event without a lifetime of its own stays until `lifetime` seconds after its publication, by default
+        `carry_lifetime`. The store evicts events beyond `cache_bytes`.
+        """
+        return self.__store.add(event.message, event.published_at, event.hop_count == 0, lifetime) is not None
+
+    def stored_event(self, event_id: tuple[int, int, int]) -> Event | None:
+        """Return a stored event, or None."""
+        entry = self.__store.get(event_id)
+        return None if entry is None else Event(untagged(entry.event), entry.published_at)
+
+    def stored_events(self) -> list[Event]:
+        """Return all stored events, in the order of their arrival."""
+        return [Event(untagged(entry.event), entry.published_at) for entry in self.__store]
+
+    def discard_event(self, event_id: tuple[int, int, int]) -> None:
+        """Remove an event from the store, unless it is a retained value."""
+        if (entry := self.__store.get(event_id)) and not options_of(entry.event).retain:
+            self.__store.remove(event_id)
 
     # ---- the broker's side
     def publish(self, event: AnyEvent) -> None:

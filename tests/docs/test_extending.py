@@ -179,9 +179,9 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
             "near.py: near: Near.next_hops takes (event); expected next_hops(event, in_link)",
         ),
         (
-            ("SubscriptionForwarding)", "TreeStrategy)"),
+            ("SubscriptionStrategy)", "TreeStrategy)"),
             "near.py",
-            'near.py: near: Near supplies "tables", so it must derive from SubscriptionForwarding',
+            'near.py: near: Near supplies "tables", so it must derive from SubscriptionStrategy',
         ),
         (
             ("def abandoned", "def given_up"),
@@ -201,8 +201,8 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
         ),
         (
             (
-                "from roamcast.node.routing.subscription",
-                "from roamcast.node.broker import Broker\nfrom roamcast.node.routing.subscription",
+                "from roamcast.node.strategy",
+                "from roamcast.node.broker import Broker\nfrom roamcast.node.strategy",
             ),
             "near.py",
             "imports a module that itself loads the plugins",
@@ -212,7 +212,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
 def test_a_faulty_plugin_gives_a_one_line_error(folder, change, file, expected):
     if change is not None:
         text = (folder / file).read_text()
-        assert text.count(change[0]) == 1 or "Forwarding" in change[0]
+        assert text.count(change[0]) == 1
         head = "from roamcast.node.routing.tree_strategy import TreeStrategy\n" if "Strategy" in change[1] else ""
         (folder / file).write_text(head + text.replace(change[0], change[1]))
     assert expected in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))

@@ -240,7 +240,7 @@ def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
         ({"tree": "none"}, "strategy"),
         ({"tree": "none", "strategy": "event"}, "strategy"),
         ({"tree": "none", "strategy": "flood", "reconcile": "informed"}, "reconcile"),
-        ({"strategy": "flood"}, "strategy"),
+        ({"tree": "maodv", "strategy": "flood"}, "strategy"),
     ],
 )
 def test_incompatible_components_are_rejected(config, key):
