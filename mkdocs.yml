@@ -41,6 +41,7 @@ nav:
       - how-to/scenarios.md
       - how-to/traces.md
       - how-to/workloads.md
+      - how-to/location.md
       - how-to/obstacles.md
       - how-to/sweeps.md
       - how-to/analysis.md
@@ -80,6 +81,7 @@ nav:
       - results/layered.md
       - results/planned.md
       - results/self-optimizing.md
+      - results/location.md
       - results/mobile.md
       - results/mesh.md
       - results/protocols.md

@@ -32,6 +32,10 @@ PAPERS = {  # name -> description, figures
         "layered self-stabilization with colored trees: jaeger-self-managing-thesis, section 4.5",
         "healing, order, delay",
     ),
+    "location": (
+        "location tables compared with flooded subscriptions: cugola-murphy-picco-mobile-environment, section 7.3",
+        "lifetime, speed",
+    ),
     "mesh": (
         "structure-less and semi-probabilistic routing: cugola-murphy-picco-mobile-environment, section 7.2",
         "structureless, semi_probabilistic",

@@ -29,7 +29,7 @@ def test_commands_and_their_options_exist():
         assert set(re.findall(r" (--[\w-]+)", rest.partition(" -- ")[0])) <= options[name], f"{name}{rest}"
 
 
-@pytest.mark.parametrize("page", SCENARIO_PAGES)
+@pytest.mark.parametrize("page", [*SCENARIO_PAGES, "how-to/location.md"])
 def test_scenario_fragments_load(page, tmp_path):
     (tmp_path / "park-30.toml").write_text((ROOT / "topologies/park-30.toml").read_text())
     assert (fragments := pages.blocks(page, "toml"))

@@ -16,6 +16,8 @@ from selenium.webdriver.common.keys import Keys
 from roamcast.analysis.driver import analyse_run
 from tests.analysis.support.browser import chromium
 from tests.analysis.support.rundirs import network
+from tests.support.command import here
+from tests.support.scenarios import chain, flow
 
 pytestmark = pytest.mark.extended
 
@@ -288,3 +290,20 @@ def test_nothing_is_wider_than_the_window(browser, width):
         for (const one of closed) one.open = false;
         return cut;""")
     assert width < 1400 or cut == []  # no table loses a column
+
+
+def test_the_map_shows_areas_while_they_apply(browser, report, tmp_path):
+    assert not browser.find_elements(By.ID, "show-areas")
+    workload = flow({"area": [-9, -9, 50, 9], "at": 2, "until": 5}, at=10, every=None, radius=120)
+    (tmp_path / "areas.toml").write_text(chain(workload | {"run.duration": 20}).to_toml())
+    assert here("run", "areas.toml", "--out", "run", "--no-analysis", cwd=tmp_path).returncode == 0
+    analyse_run(tmp_path / "run", report=True)
+    browser.get((tmp_path / "run/report.html").as_uri())
+    try:
+        for seconds, shown in ((1, False), (3, True), (8, False), (11, True), (15, False)):
+            move_slider(browser, 100 * seconds)
+            before = picture(browser)
+            browser.find_element(By.ID, "show-areas").click()
+            assert (picture(browser) != before) == shown, seconds
+    finally:
+        browser.get(report.as_uri())

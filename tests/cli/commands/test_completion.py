@@ -71,6 +71,7 @@ def test_choices_files_and_folders_are_offered(offered):
         "dynamic-topology",
         "epidemic",
         "layered",
+        "location",
         "mobile",
         "planned",
         "self-optimizing",

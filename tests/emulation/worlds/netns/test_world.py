@@ -113,6 +113,13 @@ def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
 
 
 @pytest.mark.extended
+def test_nodes_get_their_positions_from_the_movement(tmp_path):
+    workload = "[workload]\nkinds = 1\nsubscriptions = 1\npublish_interval = 0.25\nradius = 120\n"
+    ours = timely(runs.scenario_file(tmp_path, CHAIN + workload), tmp_path / "run")
+    assert {abs(record["node"] - int(record["event"][0])) for record in runs.of_kind(ours, "delivered")} == {0, 1}
+
+
+@pytest.mark.extended
 def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
     ours = runs.run(runs.scenario_file(tmp_path, CHAIN + "[radio]\nloss = 0.2\n"), tmp_path / "run")
     seen = [[frame for _, frame in pcap.read(ours / "captures" / f"{host}.pcap")] for host in range(3)]
