@@ -20,7 +20,7 @@ from roamcast.node.location.geometry import EVERYWHERE, MAX_COORDINATE, Area, Po
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.table import FilterHash
+from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.types import DEVICE_PREFIX, LinkId
 from roamcast.node.wire.events import AnyEvent
 
@@ -44,6 +44,7 @@ class LocationForwarding(SubscriptionForwarding):
         self._announced_boxes: dict[LinkId, Rectangle | None] = {}
         self._cell: Rectangle | None = None
         self._held_cells: dict[Rectangle, float] = {}  # claimed until this time (s), wherever the broker goes
+        self._wanted_since: dict[FilterHash, float] = {}  # s; no subscriber needs earlier events
         self._sweeps = 0
         self.link_handlers[wire.Loc] = self._loc_received
 
@@ -136,7 +137,8 @@ class LocationForwarding(SubscriptionForwarding):
             if _reaches(area, old) == _reaches(area, new):
                 continue
             if self.is_needed(link, subscription.hash):
-                self.on_needed(link, subscription, since)
+                wanted_since = self._wanted_since.get(subscription.hash, -math.inf)
+                self.on_needed(link, subscription, None if since is None else max(since, wanted_since))
             else:
                 self.on_unneeded(link, subscription.hash)
         self.flush()
@@ -149,6 +151,19 @@ class LocationForwarding(SubscriptionForwarding):
             self._backfill.start(link, self.table.filters_of(link).values(), since, was_withheld)
 
     # ---- routing
+    def add_entry(self, hop: Hop, subscription: Filter, since: float | None = None) -> bool:
+        is_new = super().add_entry(hop, subscription, since)
+        if self.table.hops_of(key := subscription.hash):
+            start = self._env.now() if since is None else since
+            self._wanted_since[key] = min(start, self._wanted_since.get(key, start))
+        return is_new
+
+    def remove_entry(self, hop: Hop, key: FilterHash) -> bool:
+        existed = super().remove_entry(hop, key)
+        if not self.table.hops_of(key):
+            self._wanted_since.pop(key, None)
+        return existed
+
     def is_needed(self, link: LinkId, key: FilterHash) -> bool:
         return super().is_needed(link, key) and _reaches(area_of(self.table.filter(key)), self.locations.get(link))
 

@@ -26,7 +26,7 @@ from roamcast.emulation.studies.engine import Params, Result
 from roamcast.node.filters import parse
 from roamcast.node.location.attributes import restrict
 
-HOSTS, DURATION = 30, 45.0  # s
+HOSTS, DURATION = 30, 40.0  # s
 SIDE, AREA_SIDE = 600, 150  # m
 KINDS = 4  # of events
 STANDARD: Params = {"speed": 1, "lifetime": 10}  # m/s; s of a subscription
@@ -121,8 +121,8 @@ LOCATION = Evaluation(
     title="Location tables against flooded subscriptions",
     section="the study",
     panels=(
-        *_panels("lifetime", ("lifetime", (10, 30, 300)), "lifetime of a subscription (s), at 1 m/s"),
-        *_panels("speed", ("speed", (1, 3, 10)), "speed (m/s), with subscriptions of 10 s"),
+        *_panels("lifetime", ("lifetime", (10, 300)), "lifetime of a subscription (s), at 1 m/s"),
+        *_panels("speed", ("speed", (1, 10)), "speed (m/s), with subscriptions of 10 s"),
     ),
     quantities=Quantities(lambda name, result: SCALAR[name](result), tuple(SCALAR), SAVINGS),
     claims=CLAIMS,
