@@ -157,13 +157,13 @@ def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
     layers = loader.read_layers(path)
     given = inheritance.merge_layers(layers)
     values: dict[str, Any] = {"node.secret": "emulated", "node.encryption": file.encryption}
-    if isinstance(node := given.get("node", {}), dict) and "flood_beacons" not in node:
-        values["node.flood_beacons"] = True  # real nodes observe their contacts by beacons
     if "mobility" not in given and not file.desk:  # the walkers supply the movement
         values["mobility"] = {"model": "random_waypoint", "area": [10, 10], "speed": [1, 1]}
         if "hosts" not in given:
             values["hosts.count"] = max(len(file.devices), 1 + max(device.id for device in file.devices))
     scenario = loader.extend(path, layers, values)
+    if not scenario.node.flood_beacons and "flood_beacons" not in given.get("node", {}):
+        scenario = loader.extend(path, layers, values | {"node.flood_beacons": True})  # beacons reveal the contacts
     if scenario.workload.roam:
         raise ScenarioError.at(path, "workload.roam", "roaming clients", "a fleet runs only brokers; leave it out")
     if "middleware" in given:

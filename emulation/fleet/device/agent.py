@@ -35,6 +35,7 @@ RUNS = Path("/var/lib/roamcast/runs")
 CURRENT_RUN = Path("/var/lib/roamcast/current")  # links to a run
 CONTROL = Path("/run/roamcast/control.sock")
 UNITS = Path("/etc/systemd/system")
+ENABLED = UNITS / "multi-user.target.wants"
 RUN_ID, RUN_FILES = re.compile(r"\d{8}-\d{6}"), re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|run\.json")
 USER, GROUP = "roamcast", "netdev"
 MIN_FREE = 20e6  # bytes that a run needs at least
@@ -76,7 +77,7 @@ def state() -> dict[str, Any]:
         result["run"] = json.loads(RUN_FILE.read_text())
     with suppress(FileNotFoundError, ValueError):
         result["time"] = json.loads((CURRENT_RUN / "progress.json").read_text())["time"]
-    result["enabled"] = (UNITS / "multi-user.target.wants/roamcast.service").is_symlink()
+    result["enabled"] = (ENABLED / "roamcast.service").is_symlink()
     return result
 
 
@@ -155,7 +156,7 @@ def start_node(run: str, units: list[str]) -> float:
     _write(RUNS / run / SCENARIO.name, SCENARIO.read_bytes())
     _link(CURRENT_RUN, RUNS / run)
     _run("systemctl", "enable", *units)
-    _sync(UNITS / "multi-user.target.wants")
+    _sync(ENABLED)
     _run("systemctl", "start", "--no-block", *units)
     deadline = time.monotonic() + START_TIMEOUT
     while (status := node_status()) is None:
@@ -182,7 +183,7 @@ def stop() -> bool:
     if units := _enabled_units():
         _run("systemctl", "stop", *units)
         _run("systemctl", "disable", "--no-reload", *units)
-        _sync(UNITS / "multi-user.target.wants")
+        _sync(ENABLED if ENABLED.exists() else UNITS)
     return bool(units)
 
 
@@ -247,7 +248,7 @@ def boot_id() -> str:
 
 
 def _enabled_units() -> list[str]:
-    links = UNITS.glob("multi-user.target.wants/roamcast*.service")
+    links = ENABLED.glob("roamcast*.service")
     return sorted((link.name for link in links), key=len)  # the node comes first
 
 

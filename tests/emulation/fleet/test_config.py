@@ -49,3 +49,7 @@ def test_errors(tmp_path, old, new, message):
 def test_a_repeated_host_is_left_out(tmp_path):
     fleet = load(tmp_path, "roam-7", "roam-6")
     assert len(fleet.devices) == 6 and len(fleet.conflicts) == 1 and "the same host" in fleet.conflicts[0]
+
+
+def test_flooding_keeps_its_beacons(tmp_path):
+    assert load(tmp_path, "[run]", 'node = {strategy = "flood", tree = "none"}\n[run]').scenario.node.flood_beacons

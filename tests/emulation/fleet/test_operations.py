@@ -118,7 +118,7 @@ def test_the_monitor_reconnects_and_a_stopped_device_stays_stopped(bed):
     assert fleet(bed, "start").returncode == 0
     with status.Monitor(config.load(bed.folder / "fleet.toml")) as monitor:
         testbed.wait_for(lambda: all(item.node and item.node["counters"]["delivered"] for item in monitor.latest()))
-        fleet(bed, "stop")
+        assert fleet(bed, "stop").returncode == 0
         bed.devices[1].power_off()
         testbed.wait_for(lambda: "unreachable" in str(monitor.latest()[1].error))
         bed.devices[1].power_on()
@@ -137,7 +137,7 @@ def test_a_signed_desk_replay_and_an_interrupted_collection(bed):
         assert (result := fleet(bed, "start")).returncode == 0, result.stderr
         time.sleep(21)
         assert fleet(bed, "status").stdout.count("finished") == 2
-        fleet(bed, "stop")
+        assert fleet(bed, "stop").returncode == 0
     result = fleet(bed, "collect", "--no-analysis", "--out", "desk")
     print(result.stdout)
     assert result.returncode == 0 and "kept in step" in result.stdout, result.stderr
