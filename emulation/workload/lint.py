@@ -14,7 +14,7 @@ from roamcast.mobility import Trajectory
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.filters import parse, why_unsatisfiable
-from roamcast.node.location.attributes import X, Y
+from roamcast.node.location.attributes import X, Y, destination_of
 from roamcast.node.location.geometry import Rectangle
 from roamcast.node.routing.flooding import MAX_EVENT_BYTES, rebroadcast_rate
 from roamcast.node.schema.config import FLOODING_STRATEGIES
@@ -54,6 +54,10 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         paths = scenario.movement().trajectories
         events = [_with_position(event, paths[event.host]) for event in events]
         yield from _check_destinations(scenario, paths)
+    elif addressed := next((event for event in events if destination_of(event.attributes)), None):
+        message = "events for an area reach nobody, because the nodes have no positions"
+        hint = "set workload.positions = true, with a movement that has positions"
+        yield Diagnostic("unmeasured-events", addressed.source, message, hint)
     yield from _check_sizes(scenario, events)
     yield from _check_simultaneous(scenario, events)
     yield from _check_flooding_rate(scenario, events)

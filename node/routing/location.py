@@ -130,7 +130,6 @@ class LocationForwarding(SubscriptionForwarding):
             return
         self.locations[link] = new
         self._announce_boxes()
-        # No broker knows how long LOC took to get here, so backfill covers as much as after a merge.
         since = self._merged_since(link)
         for subscription in self.table.distinct():
             area = area_of(subscription)
@@ -147,8 +146,11 @@ class LocationForwarding(SubscriptionForwarding):
             destination = destination_of(event.attributes)
             return _reaches(destination, new) and not _reaches(destination, old)
 
-        if self._backfill is not None and since is not None and bounding_box([old, new]) != old:
-            self._backfill.start(link, self.table.filters_of(link).values(), since, was_withheld)
+        # No SUB tells how long the newly covered brokers were away, so this takes the whole window.
+        if self._backfill is not None and bounding_box([old, new]) != old:
+            self._backfill.start(
+                link, self.table.filters_of(link).values(), self._env.now() - self._window, was_withheld
+            )
 
     # ---- routing
     def add_entry(self, hop: Hop, subscription: Filter, since: float | None = None) -> bool:

@@ -43,6 +43,8 @@ def run(scenario):
         {"node.location_tables": True},
         {"node.location_tables": True, "node.location_margin": 5, "workload.roam": [2]},
         {"node.advertisements": "on"},
+        {"node.strategy": "structureless"},
+        {"node.strategy": "flood", "workload.roam": [2]},
         {"node.signatures": True, "node.secret": "emulated"},
     ],
     ids=str,

@@ -136,7 +136,7 @@ def check_tables(seeds: range) -> None:
             location_margin=choose([1, 10, 50]),
             forwarding=forwarding,
             reconcile=choose(["strawman", "timed", *(["notified"] if forwarding in ("identity", "covering") else [])]),
-            replay_window=choose([0.0, 10.0]),
+            replay_window=choose([0.0, 10.0, 120.0]),
         )
         assert isinstance(history.world.brokers[0].routing, LocationForwarding)
         deliveries += history.run()
@@ -161,6 +161,8 @@ def test_location_tables_in_1000_histories():
         {},
         {"strategy": "flood", "tree": "none"},
         {"strategy": "event"},
+        {"strategy": "semi_probabilistic", "tree": "none", "link_fraction": 1.0},
+        {"carry": "epidemic", "location_tables": True},
         {"strategy": "hierarchical"},
         {"strategy": "leased"},
         {"recovery": "combined", "location_tables": True},

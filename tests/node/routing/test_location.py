@@ -3,23 +3,28 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.filters import Filter
+from roamcast.node.filters import Filter, parse
 from roamcast.node.location.attributes import destination_attributes, restrict
 from roamcast.node.location.geometry import Position
+from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import send_on_link, tree_of
 
 WEST = (-1010, -10, -990, 10)
 
 
-@pytest.fixture
-def world():
+def row(**config):
     """Four brokers in a row, a kilometer apart. Broker 0 is in WEST."""
-    world = tree_of((0, 1), (1, 2), (2, 3), location_tables=True, replay_window=10.0)
+    world = tree_of((0, 1), (1, 2), (2, 3), location_tables=True, **config)
     for host, broker in world.brokers.items():
         broker.attach("app", lambda event: None)
         broker.set_position(Position(1000 * (host - 1), 0))
     world.run(1)
     return world
+
+
+@pytest.fixture
+def world():
+    return row(replay_window=10.0)
 
 
 def holders(world):
@@ -79,3 +84,29 @@ def test_a_forged_box_is_repaired_within_a_minute(world):
     assert holders(world) == [1]
     world.run(55)
     assert holders(world) == [0, 1]
+
+
+@pytest.mark.extended
+def test_areas_are_backfilled_after_a_minute_apart():
+    world = row()
+    world.brokers[3].subscribe("app", restrict(parse("a = 1"), WEST))
+    for broker in world.brokers.values():
+        broker.subscribe("app", "a = 2")
+    world.run(10)
+    world.unlink(1, 2)
+    world.run(15)
+    world.brokers[0].publish("app", {"a": 1})
+    world.brokers[3].publish("app", {"a": 2, **destination_attributes(WEST)})
+    world.run(45)
+    world.link(1, 2)
+    world.run(10)
+    assert sorted(hosts_with(world, "delivered")) == [0, 3]
+
+
+def test_a_retained_event_reaches_only_later_subscribers_in_its_area(world):
+    world.brokers[3].publish("app", destination_attributes(WEST), options=EventOptions(retain="key"))
+    world.run(15)
+    for broker in world.brokers.values():
+        broker.subscribe("app", "*")
+    world.run(5)
+    assert hosts_with(world, "delivered") == [0]
