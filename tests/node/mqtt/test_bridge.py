@@ -28,7 +28,7 @@ QUIET = 2.0  # s in which a duplicate would show; longer than the bridge's SYNC_
 # Host 0 reaches host 4 through host 1, and then through 2 or 3. Those two do not hear each other.
 DIAMOND = f"""
 [run]
-duration = 300
+duration = 600
 world = "netns"
 {netns.LIMITS}
 [radio]
@@ -38,6 +38,10 @@ positions = [[0, 60], [100, 60], [180, 0], [180, 120], [260, 60]]
 [node]
 hello_interval = 0.3
 leader_interval = 0.6
+[[workload.publish]]  # in place of the default workload, whose subscriptions would pass for those of the bridges
+hosts = [0]
+at = 599
+event = {{ kind = "unused" }}
 """
 
 
@@ -218,7 +222,8 @@ def test_messages_cross_three_hops_exactly_once_also_across_a_repair(tmp_path):
         return json.loads(here("status", "--run", run, "--host", host, "--json", cwd=tmp_path).stdout)
 
     def links(host: int) -> list[int]:
-        return [queue["neighbor"] for queue in status(host)["queues"] if queue["filters"]]
+        with Client(run / f"control/{host}.sock") as client:
+            return [queue["neighbor"] for queue in client.status()["queues"] if queue["filters"]]
 
     a, b = (Site(tmp_path, run / f"control/{host}.sock", *ROAMCAST, "exec", run, host, "--") for host in (0, 4))
     with netns.running(runs.scenario_file(tmp_path, DIAMOND), run), contextlib.closing(a), contextlib.closing(b):
@@ -244,6 +249,7 @@ def test_messages_cross_three_hops_exactly_once_also_across_a_repair(tmp_path):
             [*ROAMCAST, "exec", run, str(relay), "--", "ip", "link", "set", "wlan0", "down"], env=ENVIRONMENT
         ):
             until(lambda: send() and links(4) == [5 - relay])
+        until(lambda: send() and len(b.received()) > 40)
         until(lambda: len(b.received()) >= len(expected))
         picture = random.Random(1).randbytes(128 * 1024).hex()
         b.publish("walk/picture", "-s", text=picture)
@@ -251,6 +257,7 @@ def test_messages_cross_three_hops_exactly_once_also_across_a_repair(tmp_path):
         until(lambda: len(a.received()) >= len(expected))
         time.sleep(QUIET)
         assert sorted(a.received()) == sorted(b.received()) == sorted(expected)
-    arrivals = [record for record in runs.of_kind(run, "delivered") if record["node"] == 4 and record["hops"]]
+    bridged = [record for record in runs.of_kind(run, "delivered") if record["client"].startswith("local-")]
+    arrivals = [record for record in bridged if not record["event"].startswith(f"{record['node']}.")]
     assert {record["hops"] for record in arrivals} == {3}
     assert any(record["recovered"] for record in arrivals), "no message was under way during the repair"
