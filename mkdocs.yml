@@ -41,6 +41,7 @@ nav:
       - how-to/scenarios.md
       - how-to/traces.md
       - how-to/workloads.md
+      - how-to/partitions.md
       - how-to/location.md
       - how-to/obstacles.md
       - how-to/sweeps.md

@@ -184,7 +184,7 @@ class Driver:
         if broker is not None:
             if self._positions:
                 self._positions[host].update(broker)
-            options = () if event.options == NO_OPTIONS else (event.options,)  # other middleware takes none
+            options = () if event.options == NO_OPTIONS else (event.options,)
             broker.publish(CLIENT, event.attributes, event.payload, *options)
             self.counts.published += 1
 

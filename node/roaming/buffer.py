@@ -14,6 +14,7 @@ from roamcast.node import wire
 from roamcast.node.environment import Runtime
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import BufferedEvent, record_fields, version_of
+from roamcast.node.wire.options import options_of
 
 WINDOW_BYTES = 16384  # sending pauses while this many are unacknowledged
 MAX_EVENT_BYTES = wire.MAX_MESSAGE - 1024  # the rest is for the enclosing message
@@ -25,12 +26,13 @@ DropCallback = Callable[[list["Entry"], str], object]  # receives the dropped en
 class Entry:
     """A buffered event. Stored encoded, because decoded attributes can take many times the memory."""
 
-    __slots__ = ("_encoded", "published_at", "end", "late", "serial", "since", "version")
+    __slots__ = ("_encoded", "published_at", "end", "late", "lifetime", "serial", "since", "version")
 
     def __init__(self, buffered: BufferedEvent, since: float = 0.0, late: bool = False) -> None:
         self._encoded = wire.encode_message(buffered.event)
         self.version = version_of(buffered.event)
         self.published_at = buffered.published_at
+        self.lifetime = options_of(buffered.event).lifetime  # s
         self.since = since  # s, when it entered the buffer
         self.late = late  # later events of its publisher may have been delivered already
         self.serial = 0  # of its transmission; 0 until it is sent
@@ -82,6 +84,14 @@ class Buffer:
         if self._sent == len(self._entries) or self.bytes_in_flight >= WINDOW_BYTES:
             return None
         return self._entries[self._sent]
+
+    def drop_if_outlived(self, now: float, time_scale: float) -> bool:
+        """Drop the entry from `next` and return True, if its event's own lifetime has ended."""
+        entry = self._entries[self._sent]
+        age = now - (entry.since if entry.published_at is None else entry.published_at)
+        if outlived := entry.lifetime is not None and age * time_scale > entry.lifetime:
+            self._drop_oldest("age")
+        return outlived
 
     def sent(self, serial: int, end: int) -> None:
         """Mark the entry from `next` as in flight."""

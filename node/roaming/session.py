@@ -66,6 +66,7 @@ class Session:
         self.digest_check = DigestCheck()
         self.registered: set[bytes] = set()  # hashes of the filters received since ATTACH
         dropped = partial(record_dropped, self._env, device)
+        self._time_scale = config.time_scale
         self.buffer = Buffer(config.client_buffer, config.client_age, dropped)
         self._serial = 0  # of the event sent last
         self._recent: SeenSet[EventVersion] = SeenSet(MAX_RECENT)
@@ -107,6 +108,8 @@ class Session:
         if self.link is None or not self.is_served:
             return
         while (entry := self.buffer.next()) is not None and self.link is not None:
+            if self.buffer.drop_if_outlived(self._env.now(), self._time_scale):
+                continue
             self._serial += 1
             event = entry.buffered.to_message(self._env.now())
             self._channels.send([self.link], wire.HandOut(self._serial, entry.late, event))

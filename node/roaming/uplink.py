@@ -40,6 +40,7 @@ class Uplink:
         self._delivery = delivery
         self._table = SubscriptionTable()
         self._seen = SeenEvents(self._env.now, config.signatures)
+        self._time_scale = config.time_scale
         self._outbox = Buffer(config.client_buffer, config.client_age, self._record_dropped)
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False
@@ -189,6 +190,8 @@ class Uplink:
 
     def _send_publications(self) -> None:
         while self._link is not None and self._serving and (entry := self._outbox.next()) is not None:
+            if self._outbox.drop_if_outlived(self._env.now(), self._time_scale):
+                continue
             self._channels.send([self._link], wire.Publish(entry.event))
             self._outbox.sent(1, self._channels.sent_position(self._link))
 

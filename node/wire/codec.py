@@ -21,7 +21,8 @@ from roamcast.node.wire import fastcodec
 from roamcast.node.wire.messages import CLASSES, Event, Message, TaggedEvent
 
 __all__ = [
-    "EVENTS", "MAX_EVENT", "MAX_FILTER_STEPS", "MAX_MESSAGE", "MAX_STEPS", "REASONS", "AnyEvent", "Malformed",
+    "EVENTS", "MAX_EVENT", "MAX_FILTER_MESSAGE", "MAX_FILTER_STEPS", "MAX_MESSAGE", "MAX_STEPS", "REASONS",
+    "AnyEvent", "Malformed",
     "TooLong", "decode_message", "encode_hop_message", "encode_message", "encoded_size", "event_bytes", "filter_steps",
 ]  # fmt: skip
 

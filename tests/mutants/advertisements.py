@@ -29,8 +29,8 @@ MUTANTS = [
     Mutant(
         "no backfill",
         ADVERTISEMENTS,
-        "self._env.now() - self._window if",
-        "self._env.now() if",
+        "self._merged_since(link)",
+        "self._env.now()",
         "the first events are lost",
     ),
     Mutant(

@@ -44,11 +44,14 @@ _FILES = {  # file -> (fault, old text, new text)
         ("the lost buffer is unbounded", "BoundedDict(MAX_LOSSES)", "BoundedDict(2**32)"),
     ],
     "cache": [
-        ("events never expire", "while self._entries and", "while False and"),
-        ("local events are evicted first", "self._transit or self._local", "self._local or self._transit"),
-        ("transit events evict local ones", "if not local and not self._transit:", "if False:"),
-        ("removal frees no bytes", "self.bytes -= entry.size", "pass"),
         ("a scan skips an event", "serial > scanned", "serial > scanned + 1"),
+    ],
+    "../store": [
+        ("events never expire", "entry.pool is not None and entry.expires_at >= self._now()", "entry.pool is not None"),
+        ("local events are evicted first", "pool = self._transit\n", "pool = self._local\n"),
+        ("transit events evict local ones", " or target is self._transit", ""),
+        ("the store has no byte limit", "while self.bytes + size > self.max_bytes:", "while False:"),
+        ("removal frees no bytes", "self.bytes -= entry.size", "pass"),
     ],
     "push": [
         ("outstanding requests are repeated", "now - loss.requested_at >= timeout", "True"),

@@ -138,7 +138,7 @@ _BY_FILE = {
         ),
         (
             "a repair requests the whole window",
-            "min(REPAIR_WINDOW, self._window) if link in self._repairs else self._window",
+            "min(REPAIR_WINDOW, self._window) if link in self._repairs else self._merge_window",
             "self._window",
         ),
         (
@@ -153,11 +153,10 @@ _BY_FILE = {
         ),
     ],
     "routing/backfill": [
-        ("the cache has no byte limit", "self._bytes > capacity.BACKFILL_BYTES or ", ""),
-        ("the cache has no age limit", " or self._events[0].arrived_at < now - self._window", ""),
+        ("the cache has no age limit", "now - published_at + self._window", "math.inf"),
         ("events cross a link again", " and link not in entry.links", ""),
-        ("a second SUB repeats the backfill", "entry.links.add(link)", "pass"),
-        ("evicted events keep waiting", "oldest.cached = False", "pass"),
+        ("a second SUB repeats the backfill", "entry.links = (*(entry.links or ()), link)", "pass"),
+        ("evicted events keep waiting", " if self._recent.store.holds(entry)", ""),
         ("a batch has no event limit", "len(batch) < MAX_OFFERED_EVENTS", "True"),
         ("a batch has no byte limit", "size > MAX_OFFERED_BYTES", "False"),
         (

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis.driver import analyse_run
 from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.node import schema
 from tests.support.runs import LIBRARY, of_kind, run
@@ -40,10 +41,17 @@ def test_round2_case_05_a_bus_carries_the_mail(carry, count):
 
 
 @pytest.mark.extended
-def test_the_bound_respects_lifetimes():
+@pytest.mark.parametrize("overrides", [{"workload.roam": [2]}, {"node.tree": "fixed"}], ids=str)
+def test_roaming_clients_and_fixed_networks_also_bridge_a_minute(overrides):
+    assert delivered("away.toml", overrides) == (13, 13)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("overrides", [{}, {"workload.roam": [2]}], ids=str)
+def test_the_bound_respects_lifetimes(overrides):
     chat = {"hosts": [0], "at": 12, "every": 5, "until": 75, "lifetime": 32, "event": {"kind": "chat"}}
-    numbers = measure("away.toml", {"workload.publish": [chat]})
-    assert (numbers["delivered"], numbers["expected"], numbers["ratio_to_bound"]) == (7, 13, 1)
+    numbers = measure("away.toml", {"workload.publish": [chat]} | overrides)
+    assert (numbers["deliveries"], numbers["expected"], numbers["ratio_to_bound"]) == (7, 13, 1)
 
 
 @pytest.mark.extended
@@ -51,8 +59,9 @@ def test_epidemic_carrying_nearly_reaches_the_bound_in_a_sparse_network():
     assert measure(LIBRARY / "envelope/sparse.toml", {"node.carry": "epidemic"})["ratio_to_bound"] >= 0.95
 
 
-def test_round2_case_06_a_late_subscriber_gets_the_retained_value():
-    overrides = {"workload.publish": [VALVE]}
+@pytest.mark.parametrize("tree", ["maodv", "fixed"])
+def test_round2_case_06_a_late_subscriber_gets_the_retained_value(tree):
+    overrides = {"workload.publish": [VALVE], "node.tree": tree}
     numbers = measure("late.toml", overrides)
     assert numbers["delivered"] == numbers["expected"] == 1 and numbers["latency_median"] < 1
     assert not codes(topologies.load(CASES / "late.toml", overrides))
@@ -100,3 +109,17 @@ def test_a_burst_of_the_largest_payloads_survives_a_repair(relay, rate):
         "faults": [{"at": 10 + 6e6 / rate, "host": relay, "action": "crash"}],
     }
     assert delivered("big.toml", overrides) == (3, 3)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("case", "overrides", "reasons"),
+    [
+        ("ferry", {"node.carry": "epidemic", "node.cache_bytes": 900}, {None: 4, "overflow": 6}),
+        ("ferry", {"node.carry": "spray_and_wait", "node.spray_copies": 1}, {"apart": 10}),
+        ("late", {"workload.publish": [VALVE | {"at": 1, "lifetime": 50}]}, {None: 1}),
+    ],
+)
+def test_the_analysis_explains_stored_events(tmp_path, case, overrides, reasons):
+    result = analyse_run(run(CASES / f"{case}.toml", tmp_path / "run", **overrides))
+    assert Counter(result.tables.read("outcomes")["reason"].to_pylist()) == reasons

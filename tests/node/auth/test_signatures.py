@@ -151,6 +151,7 @@ def test_every_field_but_the_hop_count_is_signed():
         "published": (8.5, "bad_signature"),
         "attributes": ({"n": 1.0}, "bad_signature"),
         "payload": (b"", "bad_signature"),
+        "options": (b"\x81\x01", "bad_signature"),
         "signature": (b"", "unsigned"),
     }
     assert {*changes, "hop_count"} == set(genuine._fields)
@@ -172,7 +173,7 @@ def test_every_field_but_the_hop_count_is_signed():
 )
 @pytest.mark.parametrize("on", [False, True])
 def test_altered_unsigned_fields_do_not_suppress_an_event(config, send, on):
-    group = Group(on, **config)
+    group = Group(on, replay_window=10, **config)
     group.run(group.config.replay_window)
     send(group, group.next_event())
     group.run(1)
@@ -295,6 +296,13 @@ def test_an_unsigned_event_has_no_field_for_a_signature_and_one_encoding():
         datagram = wire.encode(Peer(1, 1), 1, [wire.Flood(message)])
         assert datagram == head + cbor2.dumps([[50, sent]]) and wire.decode(datagram).messages[0].event == message
         assert wire.decode_message(cbor2.dumps(sent)) == message
-    for wrong in ([*items, b""], [*items, None], [*items, b"s", b"s"], [*items, bytes(67)], items[:-1]):
+    for wrong in (
+        [*items, b""],
+        [*items, None],
+        [*items, b"s", b""],
+        [*items, b"s", b"o", b"x"],
+        [*items, bytes(67)],
+        items[:-1],
+    ):
         with pytest.raises(wire.Malformed):
             wire.decode(head + cbor2.dumps([[50, wrong]]))

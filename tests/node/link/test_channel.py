@@ -192,7 +192,7 @@ def test_receiver_delivers_once_in_order_and_buffers_at_most_a_window(sequences)
 def test_reassembly_is_bounded():
     end = channel()
     fragment = wire.Fragment(((1, 7, 0),), False, b"x" * MAX_SEGMENT_BYTES)
-    with pytest.raises(wire.Malformed, match="65536"):
+    with pytest.raises(wire.Malformed, match=str(wire.MAX_MESSAGE)):
         for _ in range(1000):
             assert end.reassemble(fragment) is None
 

@@ -144,7 +144,7 @@ def test_oversize_field_raises():
     air = Air()
     a, _, link = pair(air)
     with pytest.raises(ValueError, match="at most"):
-        a.links.send([link], event(0, b"x" * 70000))
+        a.links.send([link], event(0, b"x" * 270000))
 
 
 @settings(max_examples=examples(60), deadline=None)
@@ -487,7 +487,7 @@ def test_large_messages_to_many_neighbors_stay_below_the_datagram_bound():
     air.run(20.0)
     for link, other in zip(links, others):
         assert numbers(other, link) == list(range(5))
-    assert any(to is None and type(m) is wire.Fragment for _, to, m in datagrams_with(a, wire.Fragment))
+    assert any(to is None and type(m) is wire.EventFragment for _, to, m in datagrams_with(a, wire.EventFragment))
 
 
 def test_broadcast_choice_counts_airtime_bystanders_and_losses():

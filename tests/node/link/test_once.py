@@ -93,7 +93,7 @@ def test_fragmented_event_uses_the_channel():
     world.brokers[0].publish("c", {"x": 1}, bytes(5000))
     world.run(3.0)
     assert [len(event.payload) for event in world.got[2]] == [5000]
-    assert not carried(world, wire.Once) and carried(world, wire.Fragment)
+    assert not carried(world, wire.Once) and carried(world, wire.EventFragment)
 
 
 def test_once_accepts_only_droppable_messages():

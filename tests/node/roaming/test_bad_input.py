@@ -309,7 +309,7 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
     assert world.drops()["bad_route"] == 6
     assert not broker.sessions.by_device[5].buffer and broker.sessions.handoffs._active[5].pending
     # more than a holder can have is not taken in for ever
-    for serial in range(0, 400, 50):
+    for serial in range(0, 3 * broker.config.client_buffer // 1000, 50):
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
         part = handed(asked, 1, events=events, serial=serial)._replace(last=False)
         broker.link_message(link, part)

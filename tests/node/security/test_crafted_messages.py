@@ -27,13 +27,13 @@ def largest_message(make) -> wire.Message:
     def padded(length: int) -> wire.Message:
         return make((*[long] * 32, parse(f'a = "{"y" * length}"')))
 
-    return padded(300 + wire.MAX_MESSAGE - len(wire.encode_message(padded(300))))
+    return padded(300 + wire.MAX_FILTER_MESSAGE - len(wire.encode_message(padded(300))))
 
 
 def event_of(size: int) -> wire.Event:
     """An event of so many encoded bytes, whose count of hops takes one byte more on the next link."""
-    event = wire.Event(9, 1, 1, 0.0, 23, {f"a{n}": "x" * 1024 for n in range(32)}, bytes(300))
-    return event._replace(payload=bytes(300 + size - len(wire.encode_message(event))))
+    event = wire.Event(9, 1, 1, 0.0, 23, {f"a{n}": "x" * 1024 for n in range(48)}, bytes(70000))
+    return event._replace(payload=bytes(70000 + size - len(wire.encode_message(event))))
 
 
 def tree_with_subscriber(*edges, **config) -> tuple[RadioWorld, list]:
@@ -68,10 +68,10 @@ def test_oversized_event_fails_only_the_link_of_its_sender():
 
 def test_largest_publishable_event_is_forwarded():
     world, got = tree_with_subscriber((0, 1), (1, 2))
-    attributes, publisher = event_of(40000).attributes, world.brokers[0]
+    attributes, publisher = event_of(200000).attributes, world.brokers[0]
     room = wire.MAX_EVENT - wire.event_bytes(attributes, b"")
     publisher.attach("c", print)
-    with pytest.raises(ClientError, match="found 60001 bytes"):
+    with pytest.raises(ClientError, match="found 290001 bytes"):
         publisher.publish("c", attributes, bytes(room + 1))
     publisher.publish("c", attributes, bytes(room))
     world.run(2)

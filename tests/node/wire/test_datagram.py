@@ -393,11 +393,11 @@ def test_lists_named_tuples_and_whole_seconds_can_be_sent():
 
 
 def test_a_message_too_large_for_fragments():
-    huge = EVENT._replace(payload=bytes(32768), attributes={f"{i:064}": "x" * 1024 for i in range(32)})
-    with pytest.raises(ValueError, match=r"bytes of EVENT; a message has at most 65536"):
+    huge = EVENT._replace(payload=bytes(262144), attributes={f"{i:064}": "x" * 1024 for i in range(48)})
+    with pytest.raises(ValueError, match=r"bytes of EVENT; a message has at most 307200"):
         wire.encode_message(huge)
     with pytest.raises(wire.Malformed) as found:
-        wire.decode_message(bytes(65537))
+        wire.decode_message(bytes(307201))
     assert found.value.reason == "oversize"
     with pytest.raises(wire.Malformed) as found:
         wire.decode_message(cbor2.dumps([5, 1]))
