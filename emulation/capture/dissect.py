@@ -6,6 +6,7 @@ Importing this module binds the layer `Roamcast` to its UDP port, so that `rdpca
 
 from __future__ import annotations
 
+from contextlib import suppress
 from io import BytesIO
 from pathlib import Path
 from typing import Any
@@ -33,7 +34,7 @@ from scapy.packet import Packet, bind_layers
 from roamcast.node import schema
 from roamcast.node.filters import Filter, FilterError
 from roamcast.node.filters.language import value_text
-from roamcast.node.schema import encryption
+from roamcast.node.schema import canonical, encryption
 from roamcast.topologies.errors import one_line
 
 _HEADER = schema.header()
@@ -105,6 +106,9 @@ class _Value(Field[Any, Any]):
         return s + cbor2.dumps(val)
 
     def i2repr(self, pkt: Packet | None, x: Any) -> str:
+        if self._schema.unit == "CBOR":
+            with suppress(canonical.NotCbor, canonical.NotCanonical):
+                return one_line(str(canonical.loads(x, 2 * _HEADER.max_depth))) if x else "none"
         return f"{format_value(self._schema.type, x)} {self._schema.unit}".rstrip()
 
 

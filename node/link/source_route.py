@@ -18,6 +18,7 @@ from roamcast.node.types import NodeId, Peer, Route, route_index
 
 POLL_INTERVAL = 0.002  # s between checks whether the next fragment may be sent
 MAX_QUEUED_FRAGMENTS = 512  # for all neighbors together
+MAX_PACED_FRAGMENTS = 4096  # likewise for `send_paced`: the largest event, to ten neighbors
 
 
 class SourceRouter:
@@ -39,12 +40,12 @@ class SourceRouter:
         if len(fragments) == 1:
             self._forward(1, fragments[0])
         elif fragments:
-            self._enqueue(fragments)
+            self._enqueue(fragments, MAX_QUEUED_FRAGMENTS)
 
     def send_paced(self, route: Route, message: wire.Message) -> bool:
         """Like `send`, but a short message also waits for its turn. Return whether the message was queued."""
         fragments = self._split(route, message)
-        return bool(fragments) and self._enqueue(fragments)
+        return bool(fragments) and self._enqueue(fragments, MAX_PACED_FRAGMENTS)
 
     def _split(self, route: Route, message: wire.Message) -> list[wire.Routed]:
         try:
@@ -53,10 +54,10 @@ class SourceRouter:
             self._endpoint.dropped("oversize")
             return []
 
-    def _enqueue(self, fragments: list[wire.Routed]) -> bool:
+    def _enqueue(self, fragments: list[wire.Routed], limit: int) -> bool:
         queued = sum(len(remaining) for queue in self._waiting.values() for remaining in queue)
-        if len(fragments) + queued > MAX_QUEUED_FRAGMENTS:
-            self._endpoint.limiter.limit_reached("source_route_queue", MAX_QUEUED_FRAGMENTS)
+        if len(fragments) + queued > limit:
+            self._endpoint.limiter.limit_reached("source_route_queue", limit)
             self._endpoint.dropped("not_relayed")
             return False
         if not self._waiting:

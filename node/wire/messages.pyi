@@ -739,13 +739,13 @@ class Addressed(_Addressed, Message):
 
 class _StrategyControl(NamedTuple):
     kind: str  # the name of the message's class
-    data: bytes  # its fields, as a CBOR array
+    data: bytes  # CBOR: its fields, as an array
 
 class StrategyControl(_StrategyControl, Message):
     """A message that a strategy defines for itself, in structure-less and semi-probabilistic routing and in plug-ins."""
 
 class _StrategyEvent(NamedTuple):
-    header: bytes  # the strategy's own fields, as a CBOR array; empty if it has none
+    header: bytes  # CBOR: the strategy's own fields, as an array; empty if it has none
     age: int  # ms: approximate time since publication
     event: Message  # EVENT
 

@@ -30,7 +30,7 @@ def combinations():
     """Yield the valid combinations in which every choice has an effect. Most are in the slow tier."""
     for values in product(*CHOICES.values()):
         chosen = {key: value for key, value in zip(CHOICES, values) if value != config.defaults()[key]}
-        settings = NodeConfig(**chosen)
+        settings = NodeConfig(tree="maodv", **chosen)
         if any(settings.conflicts()) or any(
             chosen.keys() & set(keys) for keys, _ in config.unused_keys(asdict(settings))
         ):

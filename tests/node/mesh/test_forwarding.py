@@ -91,6 +91,14 @@ def test_routes_follow_the_subscriber_and_end_with_it(end):
     assert publish(world) == ([], [])
 
 
+@pytest.mark.extended
+def test_the_largest_payload_reaches_several_neighbors():
+    world = network(SEMI, [(1, 0, 2)], [1, 2])
+    publish(world, bytes(256 << 10))
+    world.run(2)
+    assert len(world.of_kind("delivered")) == 2
+
+
 def test_filters_that_exceed_a_datagram_spread():
     world = network(SEMI, [range(3)], link_fraction=0.0)
     for value in range(300):

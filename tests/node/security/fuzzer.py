@@ -42,7 +42,8 @@ BURST = 5  # datagrams at one instant
 DWELL_TIME = 8.0  # s that a device stays in range of one broker
 MAX_GROWTH = 32e6  # bytes that all hosts of a round may gain together
 TIMERS = {"lease": 4.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": BROKERS, "optimize_interval": 2.0}
-TIMERS["flood_probability"] = 1.0  # every event must arrive
+TIMERS["flood_probability"] = TIMERS["link_fraction"] = 1.0  # every event must arrive
+TIMERS["tree"] = "maodv"  # so that settings name any other tree
 # Settings that make another one valid.
 COMPANIONS = ({}, {"strategy": "colored"}, {"strategy": "flood"}, {"strategy": "leased"}, {"tree": "none"})
 FILTERS = [parse(text) for text in ("*", "x = 1", "x < 2", "x >= 0", 'x = "a"', "x in [2, 3]", "x != 2 and y > 1e300")]

@@ -56,6 +56,14 @@ def test_round_on_an_encrypted_fixed_network(role, monkeypatch):
     assert not fuzzer.run_round(1, role, 4000, 10.0).violations
 
 
+@pytest.mark.extended
+@pytest.mark.parametrize("strategy", ["structureless", "semi_probabilistic"])
+def test_round_with_devices_and_without_a_tree(strategy, monkeypatch):
+    monkeypatch.setitem(fuzzer.TIMERS, "tree", "none")
+    monkeypatch.setattr(fuzzer, "random_settings", lambda seed, keyed: {"strategy": strategy})
+    assert not fuzzer.run_round(1, "no key", 4000, 10.0).violations
+
+
 def valid_pairs():
     """Yield all valid pairs of settings. The pair that is not marked as slow once crashed."""
     for pair in map(dict, combinations(NON_DEFAULT, 2)):
