@@ -193,6 +193,10 @@ def held_beyond(times: int) -> Table:
     return result
 
 
+def beyond_horizon(times: int) -> Table:
+    return hops(times) | {"node": {"strategy": "semi_probabilistic", "horizon": 2, "link_fraction": 0}}
+
+
 def hops(times: int) -> Table:
     return scenario(times, ROW, (burst(t, t + 1, every=0.04) for t in injection_times(times)), [3, 4])
 
@@ -364,6 +368,7 @@ INJECTIONS = {
     "held back": Injection("stale_route", held_back, "a reconciler held that back"),
     "held beyond": Injection("stale_route", held_beyond, "a reconciler held that back"),
     "hops": Injection("stale_route", hops, "limit of hops", real=False, limit=2),
+    "horizon": Injection("not_forwarded", beyond_horizon, "no host sent it towards the subscriber"),
     "corrupted": Injection("corrupted", corrupted),
     "full channel": Injection("overflow", full_channel, "a queue on the way was full"),
     "full radio": Injection("congestion", full_radio, "the radio's queue was full", real=False),
