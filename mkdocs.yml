@@ -52,6 +52,8 @@ nav:
       - how-to/mininet.md
       - how-to/virtual-time.md
       - how-to/real-radios.md
+      - how-to/gateway.md
+      - how-to/fixed-networks.md
       - how-to/status.md
       - how-to/clients.md
       - how-to/mqtt.md

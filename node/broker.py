@@ -71,11 +71,11 @@ if TYPE_CHECKING:
     from roamcast.node.carry.carrier import Carrier
 
 # The replaceable components, by their names in schema/config.toml.
-TREES: dict[str, Callable[[overlay.Context], Tree]] = implementations("tree")
-STRATEGIES: dict[str, Callable[[Context], Strategy]] = implementations("strategy")
-RECONCILERS: dict[str, Callable[[reconcile.Context[Routing]], Reconciler]] = implementations("reconcile")
-RECOVERIES: dict[str, Callable[[recovery.Context], Recovery]] = implementations("recovery")
-OPTIMIZERS: dict[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
+TREES: Mapping[str, Callable[[overlay.Context], Tree]] = implementations("tree")
+STRATEGIES: Mapping[str, Callable[[Context], Strategy]] = implementations("strategy")
+RECONCILERS: Mapping[str, Callable[[reconcile.Context[Routing]], Reconciler]] = implementations("reconcile")
+RECOVERIES: Mapping[str, Callable[[recovery.Context], Recovery]] = implementations("recovery")
+OPTIMIZERS: Mapping[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
 
 
 class Broker:

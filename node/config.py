@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections import UserDict
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from importlib import import_module
 from typing import Any
@@ -65,13 +66,18 @@ class NodeConfig(Keys):
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
 
 
-def implementations(key: str) -> dict[str, Any]:
+class _Implementations(UserDict[str, Any]):
+    """Classes by name. A value in the form module:class is imported when it is first needed."""
+
+    def __getitem__(self, name: str) -> Any:
+        if isinstance(part := self.data[name], str):
+            module, _, cls = part.partition(":")
+            self.data[name] = getattr(import_module(f"{__package__}.{module.removeprefix('node.')}"), cls)
+        return self.data[name]
+
+
+def implementations(key: str) -> Mapping[str, Any]:
     """Return the class of each choice of a key, by name. Choices without a class are omitted."""
-    found = {}
-    for name, choice in config.keys()[key].choices.items():
-        if choice.plugin is not None:
-            found[name] = choice.plugin.value
-        elif choice.part:
-            module, _, cls = choice.part.partition(":")
-            found[name] = getattr(import_module(f"{__package__}.{module.removeprefix('node.')}"), cls)
-    return found
+    choices = config.keys()[key].choices.values()
+    parts = {choice.name: choice.plugin.value if choice.plugin else choice.part for choice in choices}
+    return _Implementations({name: part for name, part in parts.items() if part})

@@ -11,14 +11,14 @@ from typing import Any
 
 from roamcast.node.auth import signing
 from roamcast.node.broker import Broker
-from roamcast.node.config import NodeConfig
+from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Timer
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema import encryption
-from roamcast.node.schema.config import keys, selected_plugins
+from roamcast.node.schema.config import builtin_keys, keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError
 from roamcast.node.strategy import MeshStrategy, SubscriptionStrategy
 from roamcast.node.types import Address, NodeId
@@ -34,6 +34,8 @@ def check(config: NodeConfig) -> None:
         signing.require_library()
     if config.encryption:
         encryption.require_library()
+    for name in (name for name, key in builtin_keys().items() if key.choices):
+        implementations(name).get(getattr(config, name))  # import it now, before an emulation forks its nodes
     plugins = selected_plugins(asdict(config))
     if not plugins:
         return

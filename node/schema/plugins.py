@@ -15,7 +15,6 @@ import sys
 import sysconfig
 from collections.abc import Iterator
 from functools import cache, lru_cache
-from importlib import metadata
 from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
@@ -78,7 +77,20 @@ def load(kind: PluginKind, files: str) -> tuple[Plugin, ...]:
     return *_installed(group), *(_load_file(path, variable, attribute) for path in paths)
 
 
+def _may_be_installed(group: str) -> bool:
+    """Return False if no package declares the group. This spares a node the megabytes of `importlib.metadata`."""
+    try:
+        files = (file for folder in sys.path for file in Path(folder).glob("*-info/entry_points.txt"))
+        return any(map(os.path.isfile, sys.path)) or any(group.encode() in file.read_bytes() for file in files)
+    except OSError:
+        return True
+
+
 def _installed(group: str) -> Iterator[Plugin]:
+    if not _may_be_installed(group):
+        return
+    from importlib import metadata
+
     for point in sorted(metadata.entry_points(group=group), key=lambda point: point.name):
         source = f"{point.dist.name} {point.dist.version}" if point.dist else point.value
         try:

@@ -313,7 +313,25 @@ def _register(table: schema.MessageSchema) -> None:
         _WITH_FILTERS.add(cls)
     if not specs or cls in _WITH_FILTERS:
         return
-    read, write = fastcodec.reader(cls, table, _INSIDE_READERS), fastcodec.writer(table, _INSIDE_WRITERS)
+
+    # Compile on first use: a node needs few of the message types, and the code for all of them takes megabytes.
+    def read(data: bytes, pos: int, items: int) -> tuple[Any, int]:
+        return _compile(table)[0](data, pos, items)
+
+    def write(out: bytearray, message: Any) -> None:
+        _compile(table)[1](out, message)
+
+    _set_fast_path(table, read, write)
+
+
+def _compile(table: schema.MessageSchema) -> tuple[fastcodec.Reader, fastcodec.Writer]:
+    functions = fastcodec.reader(CLASSES[table.name], table, _INSIDE_READERS), fastcodec.writer(table, _INSIDE_WRITERS)
+    _set_fast_path(table, *functions)
+    return functions
+
+
+def _set_fast_path(table: schema.MessageSchema, read: fastcodec.Reader, write: fastcodec.Writer) -> None:
+    cls, specs = CLASSES[table.name], [field.type for field in table.fields]
     if table.scope == "hop":
         _HOP_READERS[table.code], _HOP_WRITERS[cls] = read, write
     if table.inside and not any(spec.contains("message") for spec in specs):  # the fast path has no depth check

@@ -52,7 +52,8 @@ def arm(tmp_path_factory):
         ]
         subprocess.run([*install, *options, *names], env=variables | more, check=True)
     # Bytecode is portable, and compiling under emulation is slow.
-    subprocess.run([sys.executable, "-m", "compileall", "-qq", "-x", "/(_?tests?|extra|encodings|lib2to3)/", root])
+    skipped = "/(_tests|extra|encodings|lexers|python3.11/test)/"
+    subprocess.run([sys.executable, "-m", "compileall", "-qq", "-x", skipped, root, ROOT / "src/roamcast/node"])
 
     def start(groups: list[str], *arguments: object, **options) -> subprocess.Popen:
         path = os.pathsep.join(map(str, [ROOT / "src", ROOT, *(root / group for group in ("base", *groups))]))

@@ -19,6 +19,8 @@ from tests.bench.performance.bench_field import ROOT, Node, ip
 from tests.node.support.field_hosts import serves, until
 
 COMMAND = "tests/bench/performance/bench_node_memory.py --write"
+HEADER = "| `encryption` | deliveries | resident at the start, MB | at the end | of that, not libraries | target |\n"
+HEADER += "|---|---|---|---|---|---|\n"
 NODES, RATE, TARGET = 3, 10, 45  # events per second; MB
 
 
@@ -38,21 +40,21 @@ def measure(encryption: str, seconds: int) -> str:
             clients.append(stack.enter_context(Client(nodes[-1].control)))
             clients[-1].subscribe("value >= 0")
         time.sleep(5)
-        delivered = 0
+        delivered, idle = 0, max(node.resident() for node in nodes)
         for value in range(RATE * seconds):
             clients[0].publish({"value": value}, bytes(1000))
             time.sleep(1 / RATE)
             delivered += sum(client.receive(1) is not None for client in clients)
-        resident = max(node.resident() for node in nodes)
-    return f"| {encryption} | {delivered:,} of {NODES * RATE * seconds:,} | {resident:.1f} | {TARGET} |\n"
+        end, own = (max(node.resident(field) for node in nodes) for field in ("VmRSS", "RssAnon"))
+    return f"| {encryption} | {delivered:,} of {NODES * RATE * seconds:,} | {idle:.1f} | {end:.1f} | {own:.1f} | {TARGET} |\n"
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=int, default=90)
+    parser.add_argument("--seconds", type=int, default=130)
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    text = f"{measured.stamp(load=False)}\n| `encryption` | deliveries | largest resident set, MB | target |\n|---|---|---|---|\n"
+    text = f"{measured.stamp(load=False)}\n{HEADER}"
     text += "".join(measure(encryption, args.seconds) for encryption in ("false", "true"))
     print(text, end="")
     if args.write:

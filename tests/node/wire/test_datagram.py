@@ -138,7 +138,7 @@ def test_filter_round_trip(f):
         (datagram([5, 1], version=VERSION - 1), "version"),
         (datagram([5, 1], flags=2), "flags"),
         (datagram([5, 1], flags=253), "flags"),
-        (datagram([5, 1], flags=1 | 4), "flags"),
+        (datagram([5, 1], flags=4), "flags"),
         (datagram([5, 1], flags=1 | 2 | 8), "flags"),
         (datagram([5, 1], epoch=0), "epoch"),
         (datagram([5, 1], flags=1), "authenticated"),
