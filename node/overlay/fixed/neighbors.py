@@ -21,7 +21,6 @@ PRIOR_LOSS = 0.05  # of a new link; far less than over radio, so that a crash is
 REQUEST_TIMEOUTS = (0.05, 0.1, 0.15, 0.3)
 
 Request = wire.Ping | wire.AdoptRequest
-_REPLY_TYPES = {wire.Ping: wire.Pong, wire.AdoptRequest: wire.AdoptReply}
 
 
 @dataclass(slots=True)
@@ -98,7 +97,7 @@ class RoutedNeighbors(Neighbors):
 
     def _on_reply(self, sender: Peer, reply: wire.Pong | wire.AdoptReply) -> None:
         pending, now = self._pending.get(reply.request), self._env.now()
-        if pending is not None and type(reply) is _REPLY_TYPES[type(pending.message)]:
+        if pending is not None and isinstance(reply, wire.Pong) == isinstance(pending.message, wire.Ping):
             del self._pending[reply.request]
             self._monitor.sample(now - pending.sent_at, now)  # a lower bound after a retry
             pending.answered(sender.node, reply)

@@ -46,7 +46,8 @@ def measure(encryption: str, seconds: int) -> str:
             time.sleep(1 / RATE)
             delivered += sum(client.receive(1) is not None for client in clients)
         end, own = (max(node.resident(field) for node in nodes) for field in ("VmRSS", "RssAnon"))
-    return f"| {encryption} | {delivered:,} of {NODES * RATE * seconds:,} | {idle:.1f} | {end:.1f} | {own:.1f} | {TARGET} |\n"
+    expected = NODES * RATE * seconds
+    return f"| {encryption} | {delivered:,} of {expected:,} | {idle:.1f} | {end:.1f} | {own:.1f} | {TARGET} |\n"
 
 
 def main() -> None:
