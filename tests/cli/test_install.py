@@ -250,6 +250,8 @@ def test_a_node_lives_there_and_serves_its_programs(installed, tmp_path):
         assert "subscribed" in sub.stderr.readline()
         assert roamcast(installed, "pub", "--control", str(control), "value:=4").returncode == 0
         assert '"value": 4' in sub.stdout.readline()
+        assert "value > 3" in roamcast(installed, "status", "--control", str(control)).stdout
+        assert "pip install '.[mqtt]'" in roamcast(installed, "mqtt").stderr
         sub.kill()
         sub.communicate()
         program = [installed / "python", "-I", Path(__file__).with_name("user_script.py"), control]

@@ -195,7 +195,7 @@ def test_a_client_without_a_node(tmp_path):
 
 
 def test_a_publisher_learns_of_congestion(tmp_path):
-    world = World(2, devices=0)
+    world = World(2, devices=0, channel_queue=1 << 18)
     world.sim.brokers[1].attach("sink", lambda event: None)
     world.sim.brokers[1].subscribe("sink", WANTED)
     world.run(5.0)  # from now on time stands still, so nothing leaves
