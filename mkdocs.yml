@@ -54,6 +54,9 @@ nav:
       - how-to/real-radios.md
       - how-to/gateway.md
       - how-to/fixed-networks.md
+      - how-to/live-map.md
+      - how-to/replay-a-walk.md
+      - how-to/desk-replay.md
       - how-to/status.md
       - how-to/clients.md
       - how-to/mqtt.md

@@ -52,6 +52,9 @@ class Publication(NamedTuple):
     host: int
     event: Attributes
     payload: int = 0  # bytes
+    lifetime: float | None = None  # this and the following are as in [[workload.publish]]
+    retain: bool | str = False
+    clear: bool = False
 
 
 class _JsonRow(Section):
@@ -59,6 +62,9 @@ class _JsonRow(Section):
     host: str | int
     event: dict[str, bool | int | float | str]
     payload: int = Field(0, ge=0, le=MAX_PAYLOAD)
+    lifetime: float | None = None
+    retain: bool | str = False
+    clear: bool = False
 
 
 def read(path: Path, naming: Naming) -> Sequence[Publication]:

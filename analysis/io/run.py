@@ -18,6 +18,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 
 _RECORD_FILE = re.compile(r"(0|[1-9][0-9]*)\.jsonl")
+_OLD_CLOCK_KEYS = {"by": "method", "wrong": "error"}  # in manifests of earlier versions
 
 
 class MeasurementConfig(NamedTuple):
@@ -93,8 +94,8 @@ class Run:
         """Each field host's largest clock error over its incarnations, inf if unknown. Empty in other worlds."""
         errors: dict[int, float] = {}
         for clock in self.manifest.get("clocks", ()) if self.world == "field" else ():
-            is_bounded = clock.get("wrong") is not None and clock.get("by") != "one way"
-            errors[clock["node"]] = max(errors.get(clock["node"], 0.0), clock["wrong"] if is_bounded else math.inf)
+            is_bounded = clock.get("error") is not None and clock.get("method") != "one way"
+            errors[clock["node"]] = max(errors.get(clock["node"], 0.0), clock["error"] if is_bounded else math.inf)
         return errors
 
     @property
@@ -224,7 +225,11 @@ def _read_manifest(path: AnyPath) -> dict[str, Any]:
         manifest = json.loads((path / "manifest.json").read_bytes())
     except (FileNotFoundError, ValueError):
         return {}
-    return manifest | {"fidelity": manifest.get("fidelity") or {}} if isinstance(manifest, dict) else {}
+    if not isinstance(manifest, dict):
+        return {}
+    if clocks := manifest.get("clocks"):
+        manifest["clocks"] = [{_OLD_CLOCK_KEYS.get(key, key): clock[key] for key in clock} for clock in clocks]
+    return manifest | {"fidelity": manifest.get("fidelity") or {}}
 
 
 def _parse(path: AnyPath, scenario: dict[str, Any], manifest: dict[str, Any]) -> Run:

@@ -137,8 +137,8 @@ def collect(
             located = positions.locate(histories, positions.read_tracks(tracks, names, start, duration))
         _write_movement(directory, located, max(names) + 1, duration)
         directory.manifest |= _clock_manifest(start, clocks)
-        left_out = [{"node": node, "epoch": epoch, "why": reason} for (node, epoch), reason in excluded.items()]
-        directory.finish(COMPLETE, duration, nodes=nodes, names=names, left_out=left_out, notes=notes)
+        exclusions = [{"node": node, "epoch": epoch, "reason": reason} for (node, epoch), reason in excluded.items()]
+        directory.finish(COMPLETE, duration, nodes=nodes, names=names, excluded=exclusions, notes=notes)
     except BaseException as error:  # a partial directory would pass for a run
         directory.discard()
         if isinstance(error, mobility.TraceError):
@@ -356,6 +356,7 @@ def _write_replay(
         notes.append(f"this walk cannot be replayed in the simulator: {str(error).splitlines()[0]}")
         return False
     (out / "scenario.toml").write_text(tomli_w.dumps(scenario), encoding="utf-8")
+    notes += replay.check(histories)
     return True
 
 
@@ -389,6 +390,6 @@ def _clock_manifest(start: float | None, clocks: dict[IncarnationId, Clock]) -> 
     entries = []
     for (node, epoch), clock in sorted(clocks.items()):
         error = round(clock.error, 6) if math.isfinite(clock.error) else None
-        entries.append({"node": node, "epoch": epoch, "by": clock.method, "wrong": error})
+        entries.append({"node": node, "epoch": epoch, "method": clock.method, "error": error})
     started = None if start is None else datetime.fromtimestamp(start, UTC).isoformat(timespec="seconds")
     return {"started": started, "epoch": start, "clocks": entries}

@@ -21,6 +21,7 @@ from roamcast.emulation.field.history import History, by_node, union
 from roamcast.emulation.field.logs import Record
 from roamcast.mobility.contacts import CONTACT
 from roamcast.mobility.io.trace import CONTACTS
+from roamcast.node.location.attributes import AREA, RADIUS
 from roamcast.node.types import NodeId
 from roamcast.topologies import loader
 from roamcast.topologies.keys import Tables
@@ -62,6 +63,13 @@ def write_inputs(
     return resolved
 
 
+def check(histories: Sequence[History]) -> Iterator[str]:
+    """Report publications that the replay cannot deliver."""
+    published = (record for history in histories for record in history.records("published"))
+    if count := sum(any(item["name"] in (AREA, RADIUS) for item in record["attributes"]) for record in published):
+        yield f"{count:,} events were sent to an area; they reach nobody in a replay, whose hosts have no positions"
+
+
 def _outages(host: int, incarnations: Sequence[History], duration: float) -> Iterator[Tables]:
     """Yield the [[faults]] that start and stop a host."""
     earliest = 0.0
@@ -89,4 +97,5 @@ def _publication(record: Record, host: str) -> dict[str, Any]:
         attribute["name"]: next((value for value in attribute["value"].values() if value is not None), "")
         for attribute in record["attributes"]
     }
-    return {"time": record["t"], "host": host, "event": event, "payload": record["bytes"]}
+    options = {name: record[name] for name in ("lifetime", "retain", "clear") if record.get(name)}
+    return {"time": record["t"], "host": host, "event": event, "payload": record["bytes"], **options}

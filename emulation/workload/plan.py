@@ -89,7 +89,7 @@ def table_events(
 
 def logged_event(row: Publication) -> Event:
     """Return the event of a row in workload.log."""
-    return Event(row.time, row.event, bytes(row.payload))
+    return Event(row.time, row.event, bytes(row.payload), EventOptions(row.lifetime, row.retain, row.clear))
 
 
 def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:

@@ -10,6 +10,7 @@ from roamcast.node.capacity import CLIENT_ADVERTISEMENTS
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.language import check_attributes
 from roamcast.node.location.attributes import X, Y, destination_attributes, restrict
+from roamcast.node.wire.options import EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.errors import one_line
 from roamcast.topologies.schema.distributions import Choice, Distribution, Scalar, Zipf
@@ -88,11 +89,12 @@ def _check_positions(scenario: Scenario) -> None:
 
 
 def _check_log(scenario: Scenario) -> None:
-    """Raise WorkloadError for the first row of workload.log with an invalid attribute."""
+    """Raise WorkloadError for the first row of workload.log with an invalid attribute or option."""
     for row in scenario.logged_publications():
         try:
             check_attributes(row.event)
-        except FilterError as error:
+            EventOptions(row.lifetime, row.retain, row.clear).check()
+        except (FilterError, ValueError) as error:
             raise WorkloadError(one_line(f"workload.log: {error} (at {row.time:g} s)")) from None
 
 

@@ -47,7 +47,7 @@ def test_case_02_an_isolated_host_with_a_wrong_clock_is_left_out(tmp_path, wall)
     )
     result = collect([logs], tmp_path / "run")
     manifest = json.loads((result.path / "manifest.json").read_text())
-    assert [(entry["node"], entry["epoch"]) for entry in manifest["left_out"]] == [(2, 100)]
+    assert [(entry["node"], entry["epoch"]) for entry in manifest["excluded"]] == [(2, 100)]
     assert manifest["notes"][0].startswith("node 2, epoch 100 is left out: it exchanged no datagram")
     assert result.nodes == manifest["nodes"] == sorted(field_logs.written(result.path)) == [0, 1]
     assert result.duration == pytest.approx(75.0, abs=0.1)

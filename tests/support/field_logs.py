@@ -55,11 +55,11 @@ def node_records(node: int, other: int | None, epoch: int = 100, wall: float = W
     return [*result, record(until + 15, node, "node_stopped", epoch=epoch)]
 
 
-def write(folder: Path, **lives: list[dict | bytes]) -> Path:
+def write(folder: Path, **incarnations: list[dict | bytes]) -> Path:
     """Write each keyword `nN` as the log N.jsonl, and return the folder."""
     folder.mkdir(exist_ok=True)
-    for name, life in lives.items():
-        (folder / f"{name.lstrip('n')}.jsonl").write_bytes(b"".join(with_checksums(life)))
+    for name, incarnation in incarnations.items():
+        (folder / f"{name.lstrip('n')}.jsonl").write_bytes(b"".join(with_checksums(incarnation)))
     return folder
 
 
@@ -88,27 +88,27 @@ def written(run: Path) -> dict[int, list[dict]]:
     }
 
 
-def with_traffic(life: list[dict]) -> list[dict]:
+def with_traffic(incarnation: list[dict]) -> list[dict]:
     """Add a traffic record for each second."""
-    node, end = life[0]["node"], int(life[-1]["t"])
+    node, end = incarnation[0]["node"], int(incarnation[-1]["t"])
     hello = [{"type": "HELLO", "messages": 2, "bytes": 60, "filters": None}]
     extra = [
         record(k + 0.5, node, "traffic", sent=hello, received=hello, dropped=[], datagrams_sent=2, datagrams_received=2)
         for k in range(end)
     ]
-    return sorted([*life, *extra], key=lambda r: r["t"])
+    return sorted([*incarnation, *extra], key=lambda r: r["t"])
 
 
-def with_records(life: list[dict], *more: dict) -> list[dict]:
-    return sorted([*life, *more], key=lambda one: one["t"])
+def with_records(incarnation: list[dict], *more: dict) -> list[dict]:
+    return sorted([*incarnation, *more], key=lambda one: one["t"])
 
 
 def delivery(t: float, event: str, published: float) -> dict:
     return record(t, 0, "delivered", client="a", event=event, hops=1, published=published, recovered=False)
 
 
-def notes(tmp_path, **lives) -> str:
-    return "\n".join(collect([write(tmp_path / "in", **lives)], tmp_path / "run").notes)
+def notes(tmp_path, **incarnations) -> str:
+    return "\n".join(collect([write(tmp_path / "in", **incarnations)], tmp_path / "run").notes)
 
 
 def reporting(node: int, times, kind: str = "HELLO") -> list[dict]:

@@ -54,7 +54,10 @@ def play(scenario: topologies.Scenario, folder) -> None:
 
 
 def test_a_desk_run_is_within_three_points_of_the_simulator(tmp_path, monkeypatch):
-    scenario = walks.scenario(tmp_path, {"run.duration": 60}, walks.PARK + '[node]\nsecret = "only for these tests"')
+    # With this seed, no link breaks within 3 s after another forms. In one minute, such a race can decide 9 points.
+    scenario = walks.scenario(
+        tmp_path, {"run.duration": 60, "run.seed": 4}, walks.PARK + '[node]\nsecret = "only for these tests"'
+    )
     play(scenario, tmp_path)
     monkeypatch.setattr(alignment, "_machine_offsets", lambda network: {})  # real devices share no clock
     result = collect([tmp_path], tmp_path / "desk", scenario=scenario)

@@ -58,8 +58,8 @@ class Device(Host):
         self.process = subprocess.Popen(command, env=names, stderr=subprocess.PIPE, text=True)
 
     def rotated(self) -> bool:
-        """Whether the records were rotated, and the newest piece's name has reached the card."""
-        return any(f'"{piece.name}"' in self.fsyncs.read_text() for piece in rotated_files(self.records)[-1:])
+        """Whether the records were rotated, and the newest segment's name has reached the card."""
+        return any(f'"{segment.name}"' in self.fsyncs.read_text() for segment in rotated_files(self.records)[-1:])
 
     def power_cut(self, card: Path) -> tuple[float, float]:
         """Leave on `card` what was synced. Returns when the power went (unix time), and how long a sync took at
@@ -125,8 +125,8 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
     shared = collect(cards, tmp_path / "one machine", NodeConfig())
     assert sorted(clock.method for clock in shared.clocks.values()) == [MACHINE, REFERENCE]
     assert_aligned(shared, cards)
-    for piece in (cards[0], *rotated_files(cards[0])):  # as if it came from another machine
-        piece.write_bytes(piece.read_bytes().replace(b'"machine":"', b'"machine":"0'))
+    for segment in (cards[0], *rotated_files(cards[0])):  # as if it came from another machine
+        segment.write_bytes(segment.read_bytes().replace(b'"machine":"', b'"machine":"0'))
     result = collect(cards, tmp_path / "walk", NodeConfig())
     assert (
         sorted(clock.method for clock in result.clocks.values()) == [DATAGRAMS, REFERENCE] and result.skipped_lines == 0
@@ -140,19 +140,19 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
 
 def lose_the_last_seconds(records: Path, seconds: float) -> None:
     """As a slower card would have: the other node has deliveries of events whose publication is then on no record."""
-    told = records.read_bytes().splitlines(keepends=True)
-    end = json.loads(told[-1])["t"] - seconds
-    kept = [line for line in told if json.loads(line)["t"] <= end]
-    assert any(b'"kind":"published"' in line for line in told[len(kept) :]) and len(kept) > 100
+    recorded = records.read_bytes().splitlines(keepends=True)
+    end = json.loads(recorded[-1])["t"] - seconds
+    kept = [line for line in recorded if json.loads(line)["t"] <= end]
+    assert any(b'"kind":"published"' in line for line in recorded[len(kept) :]) and len(kept) > 100
     records.write_bytes(b"".join(kept))
 
 
 def assert_only_the_last_second_is_lost(device: Device, card: Path, gone: float, allowed: float) -> None:
-    told = [json.loads(line) for line in lines(device.records)]
+    recorded = [json.loads(line) for line in lines(device.records)]
     kept = [json.loads(line) for line in lines(card / device.records.name)]
-    assert kept == told[: len(kept)] and len(kept) > 100
+    assert kept == recorded[: len(kept)] and len(kept) > 100
     wall = next(r["wall"] - r["t"] for r in kept if r["kind"] == "clock")
-    assert gone - (told[len(kept)]["t"] + wall if len(kept) < len(told) else gone) <= allowed
+    assert gone - (recorded[len(kept)]["t"] + wall if len(kept) < len(recorded) else gone) <= allowed
     assert kept[-1]["t"] + wall > gone - allowed - 1.5  # there is a record of traffic every second
     inputs = [
         json.loads(line)["t"] for line in (card / "journal").read_text().splitlines(True)[1:] if line.endswith("\n")
@@ -167,8 +167,8 @@ def assert_aligned(result, cards: list[Path]) -> None:
         start, clock = (
             next(r for r in map(json.loads, lines(card)) if r["kind"] == kind) for kind in ("node_started", "clock")
         )
-        life = start["node"], start["epoch"]
-        begins[life] = clock["wall"] - clock["t"] - result.clocks[life].offset(clock["t"])
+        incarnation = start["node"], start["epoch"]
+        begins[incarnation] = clock["wall"] - clock["t"] - result.clocks[incarnation].offset(clock["t"])
     error = max(clock.error for clock in result.clocks.values())
     assert max(begins.values()) - min(begins.values()) <= error + 0.005
 

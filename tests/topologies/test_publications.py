@@ -98,3 +98,17 @@ def test_a_log_that_no_node_would_take_is_refused(tmp_path):
 def test_spaces_around_the_colon_of_a_heading_are_ignored(tmp_path, header):
     (path := tmp_path / "log.csv").write_text(f"{header}\n12,0,7\n")
     assert [row.event for row in publications.read(path, Naming(None, 1))] == [{"w": "7"}]
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("{", "line 2 .Invalid JSON"),
+        ('{"time": -1}', "line 2 .time"),
+        ('{"time": 1, "host": 5, "event": {}}', "line 2"),
+    ],
+)
+def test_a_malformed_json_line_is_refused(tmp_path, line, message):
+    (path := tmp_path / "log.jsonl").write_text('{"time": 1, "host": 0, "event": {"time": "noon"}}\n' + line)
+    with pytest.raises(publications.LogError, match=message):
+        publications.read(path, Naming(None, 2))

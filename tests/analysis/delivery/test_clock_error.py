@@ -78,7 +78,7 @@ def outcomes(run):
 def test_latencies_are_withheld_or_accurate(tmp_path):
     collect([write_logs(tmp_path / "cards")], tmp_path / "run", NodeConfig())
     errors = {
-        clock["node"]: clock["wrong"]
+        clock["node"]: clock["error"]
         for clock in json.loads((tmp_path / "run" / "manifest.json").read_text())["clocks"]
     }
     assert errors[1] == 0.0 and 0.015 < errors[0] < 0.025 and 0.015 < errors[2] < 0.025
@@ -108,7 +108,7 @@ def test_latencies_are_withheld_or_accurate(tmp_path):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("unbounded", [{"by": "wall clock", "wrong": None}, {"by": "one way", "wrong": 0.001}])
+@pytest.mark.parametrize("unbounded", [{"method": "wall clock", "error": None}, {"method": "one way", "error": 0.001}])
 def test_an_unbounded_clock_error_withholds_all_latencies_of_its_node(tmp_path, unbounded):
     collect([write_logs(tmp_path / "cards")], tmp_path / "run", NodeConfig())
     path = tmp_path / "run" / "manifest.json"

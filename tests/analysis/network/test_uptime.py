@@ -97,7 +97,7 @@ def test_the_nodes_records_correct_the_worlds_times(tmp_path, how, down, stopped
 def test_hosts_and_notes_of_the_collection_are_kept(tmp_path):
     log = field(2, 50.0)
     log.manifest |= {
-        "left_out": [{"node": 2, "epoch": 100, "why": "x"}],
+        "excluded": [{"node": 2, "epoch": 100, "reason": "x"}],
         "notes": ["node 2, life 100 is left out: x"],
         "nodes": [0, 1, 5],
     }
@@ -118,8 +118,8 @@ def test_a_power_cut_is_detected_at_any_traffic_interval(tmp_path, interval):
 
 def test_clocks_without_an_error_bound_are_named_separately(tmp_path):
     log = field(4, 50.0)
-    log.manifest["clocks"][2] |= {"by": "one way", "wrong": 1.0}
-    log.manifest["clocks"][3] |= {"by": "wall clock", "wrong": None}
+    log.manifest["clocks"][2] |= {"method": "one way", "error": 1.0}
+    log.manifest["clocks"][3] |= {"method": "wall clock", "error": None}
     notes = str(analyse_run(write(log, tmp_path / "run")).notes)
     assert "agree to 2.0 ms" in notes and "2 were aligned by one-way" in notes and "3 could not be aligned" in notes
 

@@ -44,7 +44,7 @@ def test_brief_subscriptions_get_a_note_if_they_would_change_the_ratio(tmp_path,
 )
 def test_links_that_end_with_a_walk_get_a_note(tmp_path, world, lost, noted):
     log = Log(2, 30.0, world=world)
-    log.manifest["clocks"] = [{"node": node, "epoch": 1, "by": "machine", "wrong": 0.0} for node in (0, 1)]
+    log.manifest["clocks"] = [{"node": node, "epoch": 1, "method": "machine", "error": 0.0} for node in (0, 1)]
     log.up(0, 1)
     log.link(0, 1, 1.0, 10.0)
     log.link(0, 1, 11.0, lost, nonce=2)
@@ -78,7 +78,9 @@ def test_a_client_that_left_and_came_back_is_served_only_by_the_deadline(tmp_pat
 
 def test_clock_errors_add_up():
     errors = {0: 0.0, 1: 0.002, 2: 0.003, 3: None}
-    accuracy, unaligned = check_clocks([{"node": node, "by": "neighbors", "wrong": errors[node]} for node in errors])
+    accuracy, unaligned = check_clocks(
+        [{"node": node, "method": "neighbors", "error": errors[node]} for node in errors]
+    )
     assert accuracy.level == "info" and "agree to 5.0 ms" in accuracy.message
     assert unaligned.level == "warning" and "nodes 3 could not be aligned" in unaligned.message
 

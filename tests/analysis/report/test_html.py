@@ -23,8 +23,8 @@ def test_a_field_run_has_no_map_bound_or_partitions(tmp_path):
     log.scenario.pop("mobility")
     log.manifest |= {
         "nodes": list(range(6)),
-        "left_out": [],
-        "clocks": [{"node": i, "by": "neighbors", "wrong": 0.0004} for i in range(6)],
+        "excluded": [],
+        "clocks": [{"node": i, "method": "neighbors", "error": 0.0004} for i in range(6)],
     }
     text = html.render(analyse_run(log.write(tmp_path / "run")))
     playback = playback_data(text)
@@ -111,8 +111,8 @@ def test_field_losses_may_mean_that_hosts_were_out_of_range(tmp_path, world, nod
     if world == "field":
         log.movement, log.lines[-1] = None, []
         log.scenario.pop("mobility")
-        clocks = [{"node": i, "by": "neighbors", "wrong": 0.0004} for i in range(6)]
-        log.manifest |= {"nodes": list(range(6)), "left_out": [], "clocks": clocks}
+        clocks = [{"node": i, "method": "neighbors", "error": 0.0004} for i in range(6)]
+        log.manifest |= {"nodes": list(range(6)), "excluded": [], "clocks": clocks}
     text = html.render(analyse_run(log.write(tmp_path / "run")))
     assert bool(re.search(f"`{reason}`[^<]* may only mean that hosts were out of range", text)) == (world == "field")
     assert world != "field" or "a radio path connected the two" not in text

@@ -153,7 +153,7 @@ def field_run(folder: Path, files: dict[str, bytes], **manifest) -> runs.Run:
     """Write a field run of four hosts that starts at SECOND and lasts 60 s, with these captures."""
     log = Log(4, 60.0, world="field")
     log.up(*range(4))
-    log.manifest |= {"epoch": SECOND, "clocks": [{"node": 0, "by": "reference", "wrong": 0.0}], **manifest}
+    log.manifest |= {"epoch": SECOND, "clocks": [{"node": 0, "method": "reference", "error": 0.0}], **manifest}
     path = log.write(folder / "run")
     (path / "captures").mkdir()
     for name, data in files.items():

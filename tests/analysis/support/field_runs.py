@@ -11,8 +11,8 @@ def field(hosts: int, duration: float, ids: list[int] | None = None) -> Log:
     """Return an empty run as `roamcast collect` writes it: without a world, and with aligned clocks."""
     log = Log(hosts, duration, grace=5.0, world="field")
     log.manifest |= {
-        "clocks": [{"node": node, "epoch": 100, "by": "datagrams", "wrong": 0.001} for node in ids or range(hosts)],
-        "left_out": [],
+        "clocks": [{"node": node, "epoch": 100, "method": "datagrams", "error": 0.001} for node in ids or range(hosts)],
+        "excluded": [],
         "notes": [],
     }
     return log

@@ -62,15 +62,15 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
         '{"t":2.0,"node":0,"kind":"clock"}\n{"t":3.0,"node":0,"kind":"delivered","event":7}\nrubbish\n[[[\n\0\0\0\n'
     )
     (tmp_path / "0.jsonl").write_text(good + damage + '{"t":4.0,"node":0,"kind":"tra')
-    shutil.copy(tmp_path / "0.jsonl", tmp_path / "0.jsonl.bak")  # no piece
+    shutil.copy(tmp_path / "0.jsonl", tmp_path / "0.jsonl.bak")  # no segment
     done = here("collect", tmp_path / "0.jsonl", "--out", tmp_path / "run", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     assert "node 0: 5 lines left out: not a valid record" in done.stdout
     assert "node 0: 1 line left out: truncated" in done.stdout
     manifest = json.loads((tmp_path / "run" / "manifest.json").read_text())
     assert manifest["world"] == "field" and manifest["started"] == "2023-11-14T22:13:18+00:00"
-    assert manifest["clocks"] == [{"node": 0, "epoch": 5, "by": "reference", "wrong": 0.0}]
-    assert manifest["nodes"] == [0] and manifest["left_out"] == []
+    assert manifest["clocks"] == [{"node": 0, "epoch": 5, "method": "reference", "error": 0.0}]
+    assert manifest["nodes"] == [0] and manifest["excluded"] == []
     assert manifest["notes"] == [
         line.strip()
         for line in done.stdout.splitlines()
@@ -136,13 +136,13 @@ def test_the_time_that_a_forged_event_claims_changes_no_time(tmp_path, event, cl
 
 def test_every_number_that_a_program_may_publish_is_kept(tmp_path):
     values = [1e300, -1e300, 2**53, 5e-324, 0.1]
-    life = [
+    incarnation = [
         r | {"attributes": [{"name": "a", "value": {"n": value}}]} if r["kind"] == "published" else r
         for r, value in zip(node_records(0, 1), cycle(values), strict=False)
     ]
-    result = collect([write(tmp_path / "in", n0=life, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
-    told = [r["attributes"][0]["value"]["n"] for r in written(tmp_path / "run")[0] if r["kind"] == "published"]
-    assert result.skipped_lines == 0 and set(told) == set(values)
+    result = collect([write(tmp_path / "in", n0=incarnation, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
+    recorded = [r["attributes"][0]["value"]["n"] for r in written(tmp_path / "run")[0] if r["kind"] == "published"]
+    assert result.skipped_lines == 0 and set(recorded) == set(values)
 
 
 @pytest.mark.extended
@@ -170,9 +170,9 @@ def test_an_unparsable_line_is_left_out_and_changes_no_time(tmp_path, raw):
 @pytest.mark.parametrize("t", [-5000.0, 7200.0, 1e7])
 @pytest.mark.parametrize("place", [0, 1, 40, -1])
 def test_one_time_that_is_wrong_makes_no_incarnation_longer(tmp_path, place, t):
-    life = node_records(0, 1)
-    life[place] |= {"t": t}
-    result = collect([write(tmp_path / "in", n0=life, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
+    incarnation = node_records(0, 1)
+    incarnation[place] |= {"t": t}
+    result = collect([write(tmp_path / "in", n0=incarnation, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
     assert result.duration == pytest.approx(75.0, abs=0.5) and result.skipped_lines in (
         1,
         2,
@@ -181,19 +181,19 @@ def test_one_time_that_is_wrong_makes_no_incarnation_longer(tmp_path, place, t):
 
 
 def test_a_disk_that_was_full_for_hours_makes_no_record_wrong(tmp_path):
-    life = node_records(0, None, until=30)[:-1]
-    life += [record(9000, 0, "records_lost", records=700), record(8999.5, 0, "clock", wall=WALK + 8999.5)]
-    life += [record(9001 + k, 0, "clock", wall=WALK + 9001 + k) for k in range(12)]
-    result = collect([write(tmp_path / "in", n0=life)], tmp_path / "run", NodeConfig())
+    incarnation = node_records(0, None, until=30)[:-1]
+    incarnation += [record(9000, 0, "records_lost", records=700), record(8999.5, 0, "clock", wall=WALK + 8999.5)]
+    incarnation += [record(9001 + k, 0, "clock", wall=WALK + 9001 + k) for k in range(12)]
+    result = collect([write(tmp_path / "in", n0=incarnation)], tmp_path / "run", NodeConfig())
     assert result.duration == 9012.0 and result.notes == ["node 0: 700 of its records could not be written"]
 
 
 def interleaved(apart: float) -> list[dict]:
-    """What two lives of node 2 wrote into one file, the second of which began `apart` s after the first."""
+    """What two incarnations of node 2 wrote into one file, the second of which began `apart` s after the first."""
     both = [
         (r["t"] + shift, r)
-        for shift, life in ((0.0, node_records(2, 0)), (apart, node_records(2, 0, epoch=101)))
-        for r in life
+        for shift, incarnation in ((0.0, node_records(2, 0)), (apart, node_records(2, 0, epoch=101)))
+        for r in incarnation
     ]
     return [r for _, r in sorted(both, key=lambda pair: pair[0])]
 
@@ -259,7 +259,7 @@ def test_a_full_disk_leaves_no_directory(tmp_path):
 
 
 def test_a_log_that_ends_early_is_reported(tmp_path):
-    """By a line, at its end, and where the next life is there, too; what ended in order is not said to be cut."""
+    """A truncated log is reported, even if another incarnation follows. A clean shutdown is not."""
     for rest in (b'{"t":31.0,"node":1,"ki', b""):
         cut = [r for r in node_records(1, 0) if r["t"] <= 30.0]
         result = collect(

@@ -71,8 +71,8 @@ TIMED = [kind for kind in NAMING if kind not in ("replayed", "refused")]
 
 def sifted(folder, *more: dict) -> tuple[list[dict], str]:
     """What stays of these records of node 0, which has no other of EVENT, and the notes."""
-    life = with_records([one for one in node_records(0, 1) if one.get("event") != EVENT], *more)
-    result = collect([write(folder / "in", n0=life, n1=node_records(1, 0))], folder / "run")
+    incarnation = with_records([one for one in node_records(0, 1) if one.get("event") != EVENT], *more)
+    result = collect([write(folder / "in", n0=incarnation, n1=node_records(1, 0))], folder / "run")
     return [one for one in records.read(folder / "run/nodes/0.jsonl") if EVENT in str(one)], "\n".join(result.notes)
 
 
@@ -144,8 +144,8 @@ def on_the_way(folder, claimed) -> tuple[str, list[dict], RunResult]:
         record(40.2, 0, "duplicate", event=event, link=link),
         record(40.3, 0, "event_dropped", event=event, link=link, reason="overflow"),
     ]
-    life = sorted([*(r for r in node_records(0, 1) if r.get("event") != event), *way], key=lambda r: r["t"])
-    output = notes(folder, n0=life, n1=node_records(1, 0))
+    incarnation = sorted([*(r for r in node_records(0, 1) if r.get("event") != event), *way], key=lambda r: r["t"])
+    output = notes(folder, n0=incarnation, n1=node_records(1, 0))
     kept = [one for one in records.read(folder / "run" / "nodes" / "0.jsonl") if one.get("event") == event]
     return output, kept, analyse_run(runs.read(folder / "run"))
 

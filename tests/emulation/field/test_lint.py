@@ -18,15 +18,15 @@ from tests.support.field_logs import WALK, node_records, notes, record, reportin
 
 
 def test_a_shared_id_is_that_which_the_record_names(tmp_path):
-    life = node_records(0, None)
-    life.insert(2, record(0, 0, "identity_conflict", other=7, epochs=[1, 2]))
-    assert "node 7: node 0 found two running nodes with this id" in notes(tmp_path, n0=life)
+    incarnation = node_records(0, None)
+    incarnation.insert(2, record(0, 0, "identity_conflict", other=7, epochs=[1, 2]))
+    assert "node 7: node 0 found two running nodes with this id" in notes(tmp_path, n0=incarnation)
 
 
 def test_all_missing_segments_are_reported(tmp_path):
     (write(tmp_path / "in") / "0.jsonl.1").touch()
-    life = [record(0, 0, "continued", piece=5, carried=0), *node_records(0, None)]
-    assert "segments of 0.jsonl are missing (.2 to .4)" in notes(tmp_path, n0=life)
+    incarnation = [record(0, 0, "continued", piece=5, carried=0), *node_records(0, None)]
+    assert "segments of 0.jsonl are missing (.2 to .4)" in notes(tmp_path, n0=incarnation)
 
 
 @pytest.mark.extended
@@ -39,23 +39,23 @@ def test_captures_count_from_the_very_start_and_the_nodes_version_is_reported(tm
 
 def test_an_incarnation_that_only_an_event_places_is_reported_and_has_no_bound(tmp_path):
     assert "aligned by events alone" in notes(tmp_path, n0=node_records(0, None), n1=node_records(1, 0))
-    assert [clock["wrong"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
+    assert [clock["error"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unproven"])
 def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reason):
-    life = reporting(0, range(1, 30))
-    life[-1]["dropped"] = [{"reason": reason, "datagrams": 7}]
-    notes(tmp_path, n0=life)
+    incarnation = reporting(0, range(1, 30))
+    incarnation[-1]["dropped"] = [{"reason": reason, "datagrams": 7}]
+    notes(tmp_path, n0=incarnation)
     output = "\n".join(analyse_run(runs.read(tmp_path / "run")).notes)
     assert (f"{reason} (7); unless" in output) == (reason not in ("copy", "unproven"))
 
 
 def set_up(node: int, **values) -> list[dict]:
-    life = node_records(node, 1 - node, until=15)
-    told = [{"key": key, "value": value} for key, value in shared_settings(asdict(NodeConfig(**values))).items()]
-    return [life[0], record(0, node, "settings", shared=told), *life[1:]]
+    incarnation = node_records(node, 1 - node, until=15)
+    recorded = [{"key": key, "value": value} for key, value in shared_settings(asdict(NodeConfig(**values))).items()]
+    return [incarnation[0], record(0, node, "settings", shared=recorded), *incarnation[1:]]
 
 
 @pytest.mark.extended
@@ -72,8 +72,8 @@ def set_up(node: int, **values) -> list[dict]:
 )
 def test_settings_that_nodes_do_not_share_are_reported_by_collect_and_the_analysis(tmp_path, first, second, output):
     lines = notes(tmp_path, n0=set_up(0, **first), n1=set_up(1, **second)).splitlines()
-    for told in (lines, analyse_run(runs.read(tmp_path / "run")).notes):
-        assert [output in note for note in told if "the same value" in note] == [True] * bool(output)
+    for recorded in (lines, analyse_run(runs.read(tmp_path / "run")).notes):
+        assert [output in note for note in recorded if "the same value" in note] == [True] * bool(output)
 
 
 @pytest.mark.parametrize("given", ["mst", "ci", "none"])
@@ -88,14 +88,14 @@ def notes_with_config(folder: Path, **files: list[dict | bytes]) -> list[str]:
     return collect([write(folder / "in", **files)], folder / "run", NodeConfig()).notes
 
 
-def with_neighbor(life: list[dict], other: int, epoch: int = 100) -> list[dict]:
+def with_neighbor(incarnation: list[dict], other: int, epoch: int = 100) -> list[dict]:
     """With the records of a two-way neighbor that has published nothing."""
-    node = life[0]["node"]
+    node = incarnation[0]["node"]
     met = [
         record(1.5, node, "neighbor_up", neighbor=other, epoch=epoch),
         record(9.5, node, "datagram_heard", other=other, epoch=epoch, counter=7),
     ]
-    return sorted([*life, *met], key=lambda r: r["t"])
+    return sorted([*incarnation, *met], key=lambda r: r["t"])
 
 
 @pytest.mark.extended
@@ -125,43 +125,43 @@ def test_a_device_that_was_heard_on_another_walk_alone_is_not_missed(tmp_path):
     )
 
 
-def continued(life: list[dict], at: float, piece: int) -> list[dict]:
-    """The last piece of records that were rotated at `at`: it begins with what still stands."""
+def continued(incarnation: list[dict], at: float, segment: int) -> list[dict]:
+    """The last segment of records that were rotated at `at`: it begins with what still stands."""
     return [
-        record(at, life[0]["node"], "continued", piece=piece, carried=3),
-        *life[:3],
-        *(r for r in life if r["t"] >= at),
+        record(at, incarnation[0]["node"], "continued", piece=segment, carried=3),
+        *incarnation[:3],
+        *(r for r in incarnation if r["t"] >= at),
     ]
 
 
 @pytest.mark.parametrize(("piece", "there"), [(2, []), (5, []), (3, [1]), (9_000_000_000_000_000, [1])])
-def test_missing_segments_before_the_current_file_are_reported(tmp_path, piece, there):
-    life = with_traffic(node_records(0, 1))
-    cards = write(tmp_path / "in", n0=continued(life, 30.0, piece), n1=with_traffic(node_records(1, 0)))
+def test_missing_segments_before_the_current_file_are_reported(tmp_path, segment, there):
+    incarnation = with_traffic(node_records(0, 1))
+    cards = write(tmp_path / "in", n0=continued(incarnation, 30.0, segment), n1=with_traffic(node_records(1, 0)))
     for number in there:
-        write(tmp_path / "piece", n0=[r for r in life if r["t"] < 15.0])
+        write(tmp_path / "piece", n0=[r for r in incarnation if r["t"] < 15.0])
         (tmp_path / "piece" / "0.jsonl").rename(cards / f"0.jsonl.{number}")
     result = collect([cards], tmp_path / "run", NodeConfig()).notes
     [note] = result
-    assert note.startswith(f"node 0: segments of 0.jsonl are missing (.{len(there) + 1}") and f".{piece - 1})" in note
+    assert note.startswith(f"node 0: segments of 0.jsonl are missing (.{len(there) + 1}") and f".{segment - 1})" in note
 
 
 @pytest.mark.parametrize(
-    ("jump", "until", "told"),
+    ("jump", "until", "recorded"),
     [(100.0, 30, True), (1.0, 30, True), (-100.0, 30, False), (0.06, 30, False), (100.0, 60, True)],
 )
-def test_a_wall_clock_that_jumps_ahead_without_datagrams_around_it_may_mean_sleep(tmp_path, jump, until, told):
-    life = [r for r in with_traffic(node_records(0, 1)) if r["kind"] != "delivered" or r["t"] <= until]
+def test_a_wall_clock_that_jumps_ahead_without_datagrams_around_it_may_mean_sleep(tmp_path, jump, until, recorded):
+    incarnation = [r for r in with_traffic(node_records(0, 1)) if r["kind"] != "delivered" or r["t"] <= until]
     looks = [record(t, 0, "clock", wall=1_700_000_000.0 + t + (jump if t > 40 else 0.0)) for t in (20.0, 40.0, 50.0)]
     other = [r for r in with_traffic(node_records(1, 0)) if r["kind"] != "delivered" or r["t"] <= until]
-    result = notes_with_config(tmp_path, n0=sorted([*life, *looks], key=lambda r: r["t"]), n1=other)
+    result = notes_with_config(tmp_path, n0=sorted([*incarnation, *looks], key=lambda r: r["t"]), n1=other)
     assert (
         result
         == [
             f"node 0: its wall clock jumped ahead by {jump} s at 50.0 s; if the host slept, "
             "its times are off by as much"
         ]
-        * told
+        * recorded
     )
 
 
@@ -184,8 +184,10 @@ def test_a_copy_that_is_dated_does_not_make_billions_of_missing_segments(tmp_pat
 )
 def test_a_roaming_device_or_its_broker_without_a_file_is_reported(tmp_path, kind, fields):
     left = [record(2.5, 0, "moved_out", broker=7, turn=1, reason="silent", announced=False)] * (kind == "moved_in")
-    life = sorted([*with_traffic(node_records(0, 1)), record(1.5, 0, kind, **fields), *left], key=lambda r: r["t"])
-    both = {"n0": life, "n1": with_traffic(node_records(1, 0))}
+    incarnation = sorted(
+        [*with_traffic(node_records(0, 1)), record(1.5, 0, kind, **fields), *left], key=lambda r: r["t"]
+    )
+    both = {"n0": incarnation, "n1": with_traffic(node_records(1, 0))}
     [note] = notes_with_config(tmp_path / "a", **both)
     assert "heard by node 0, but its records of that time are missing" in note
     if 7 in fields.values():
@@ -207,9 +209,9 @@ def test_the_run_says_whether_the_nodes_had_a_group_key(tmp_path, text, secret):
 
 @pytest.mark.parametrize(("root", "noted"), [(0, True), (2, False)])
 def test_a_walk_without_the_root_of_its_colored_tree_is_noted(tmp_path, root, noted):
-    lives = {f"n{node}": with_traffic(node_records(node, 3 - node)) for node in (1, 2)}
-    for node, life in enumerate(lives.values(), 1):
+    incarnations = {f"n{node}": with_traffic(node_records(node, 3 - node)) for node in (1, 2)}
+    for node, incarnation in enumerate(incarnations.values(), 1):
         shared = [{"key": "tree", "value": "colored"}, {"key": "root", "value": str(root)}]
-        life.insert(1, {"t": 0, "node": node, "kind": "settings", "shared": shared})
+        incarnation.insert(1, {"t": 0, "node": node, "kind": "settings", "shared": shared})
 
-    assert ("node.root was 0, but" in notes(tmp_path, **lives)) == noted
+    assert ("node.root was 0, but" in notes(tmp_path, **incarnations)) == noted

@@ -38,7 +38,7 @@ pytestmark = pytest.mark.usefixtures("quick_disk")
 def write_as_node(
     path: Path, epoch: int = 100, until: int = 12, budget: int | None = None, crash: bool = False
 ) -> None:
-    """Write a life as a node does."""
+    """Write an incarnation as a node does."""
     records = FieldRecordLog(path, 0, budget, None)
     for one in node_records(0, 1, epoch, until=until)[: -1 if crash else None]:
         records.append(one.pop("t"), one.pop("kind"), {key: one[key] for key in one if key != "node"})
@@ -50,7 +50,7 @@ def write_as_node(
 
 
 def checksum_failures(path: Path) -> list[object]:
-    return [one for life in scan(path, 0).incarnations for one in life.checksum_failures]
+    return [one for incarnation in scan(path, 0).incarnations for one in incarnation.checksum_failures]
 
 
 @pytest.mark.extended
@@ -61,8 +61,8 @@ def test_checksums_of_intact_logs_match(tmp_path, budget, crash):
     for epoch in (100, 101, 102):
         write_as_node(path, epoch, until=101, budget=budget, crash=crash)
     assert bool(rotated_files(path)) == (budget is not None) and checksum_failures(path) == []
-    for piece in [*rotated_files(path), path]:
-        piece.write_bytes(piece.read_bytes().replace(b"\n", b"\r\n"))
+    for segment in [*rotated_files(path), path]:
+        segment.write_bytes(segment.read_bytes().replace(b"\n", b"\r\n"))
     assert checksum_failures(path) == []
 
 
@@ -105,15 +105,15 @@ UNROTATED = node_records(0, None, until=20)
 STATE, EARLY, MIDDLE, LATE = UNROTATED[:3], UNROTATED[:8], UNROTATED[8:14], UNROTATED[14:]
 
 
-def head(piece: int, before: list[dict], carried: int = 3) -> dict:
-    return record(before[-1]["t"], 0, "continued", piece=piece, carried=carried)
+def head(segment: int, before: list[dict], carried: int = 3) -> dict:
+    return record(before[-1]["t"], 0, "continued", piece=segment, carried=carried)
 
 
 SEGMENTS = {"1": EARLY, "2": [head(2, EARLY), *STATE, *MIDDLE], "": [head(3, MIDDLE), *STATE, *LATE]}
 
 
-def collected(folder: Path, pieces: dict[str, list]) -> tuple[str, list[dict]]:
-    for number, lines in sorted(pieces.items(), reverse=True):
+def collected(folder: Path, segments: dict[str, list]) -> tuple[str, list[dict]]:
+    for number, lines in sorted(segments.items(), reverse=True):
         file = write(folder / "in", n0=lines) / "0.jsonl"
         file.rename(file.with_name(f"0.jsonl.{number}".rstrip(".")))
     return "\n".join(collect([folder / "in"], folder / "run", NodeConfig()).notes), written(folder / "run")[0]
@@ -200,13 +200,13 @@ def test_two_deliveries_in_one_instant_both_count_and_are_reported(tmp_path, mon
 
 
 def test_equal_lines_of_two_incarnations_are_no_copies(tmp_path):
-    lives = node_records(0, None, until=8) + node_records(0, None, epoch=101, until=8)
-    assert not collect([write(tmp_path / "in", n0=lives)], tmp_path / "run").skipped_lines
+    incarnations = node_records(0, None, until=8) + node_records(0, None, epoch=101, until=8)
+    assert not collect([write(tmp_path / "in", n0=incarnations)], tmp_path / "run").skipped_lines
 
 
 def test_a_second_incarnation_with_the_same_epoch_is_no_copy(tmp_path):
-    lives = node_records(0, None, until=8) + node_records(0, None, wall=WALK + 100, until=8)
-    result = collect([write(tmp_path / "in", n0=lives, n1=node_records(1, None))], tmp_path / "run")
+    incarnations = node_records(0, None, until=8) + node_records(0, None, wall=WALK + 100, until=8)
+    result = collect([write(tmp_path / "in", n0=incarnations, n1=node_records(1, None))], tmp_path / "run")
     assert result.excluded == {(0, 100): "the node started twice with this epoch"}
 
 

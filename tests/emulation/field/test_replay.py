@@ -9,6 +9,7 @@ from roamcast.analysis import load
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.field.collect import collect
+from roamcast.emulation.workload.plan import all_events
 from roamcast.node.config import NodeConfig
 from tests.support import walks
 from tests.support.field_logs import HASH, WANTED, node_records, record, with_records, write
@@ -29,6 +30,7 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
         record(9, 3, "unsubscribed", **other),
     )
     second = with_records(node_records(17, 3, until=40)[:-1], record(1, 17, "contact_up", other=3))
+    second[3] |= {"bytes": 7, "lifetime": 60.0, "retain": "door"}
     logs = write(tmp_path / "logs", n3=first, n17=second)
     assert collect([logs], tmp_path / "walk", NodeConfig(root=17), names={3: "ann"}).replayable
 
@@ -38,6 +40,8 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
     assert [(fault.host, fault.action, round(fault.at)) for fault in scenario.faults] == [(1, "crash", 40)]
     assert [(table.hosts, round(table.until)) for table in scenario.workload.subscribe] == [((0,), 75), ((1,), 40)]
     assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
+    event = next(event for _, host, event in all_events(scenario) if host == 1)
+    assert (len(event.payload), event.options.lifetime, event.options.retain) == (7, 60, "door")
 
 
 @pytest.mark.extended

@@ -2,15 +2,17 @@
 
 import json
 import shutil
+import signal
 import time
 from contextlib import contextmanager
+from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
 from roamcast.emulation.fleet import config, ssh, status
 from roamcast.emulation.fleet.device import agent
 from tests.support import testbed
-from tests.support.command import here
+from tests.support.command import ENVIRONMENT, here, start
 
 pytestmark = [pytest.mark.extended, pytest.mark.needs(*testbed.PROGRAMS)]
 FAULTY = "roam-1.local (id 1)"
@@ -112,6 +114,25 @@ def test_the_units_are_valid_and_the_doctor_runs_on_a_device(bed):
         assert fleet(bed, "deploy").returncode == 0
     assert bed.devices[0].shell(f"systemd-analyze verify {agent.UNITS}/roamcast*.service 2>&1") == ""
     assert "ok       address: 10.77.0.10" in testbed.run("ssh", "roam-0.local", "roamcast doctor")
+
+
+def test_serve_shows_the_fleet(bed, monkeypatch):
+    assert fleet(bed, "start").returncode == 0
+    monkeypatch.setitem(ENVIRONMENT, "PATH", bed.environment["PATH"])
+    server = start("serve", "fleet.toml", "--port", 0, cwd=bed.folder)
+    try:
+        url = server.stdout.readline().split()[4]
+
+        def is_complete() -> bool:
+            with build_opener(ProxyHandler({})).open(f"{url}live.json") as response:
+                data = json.load(response)
+            return data["radio"][:2] == data["tree"][:2] == [0, 1] and all(host["delivered"] for host in data["hosts"])
+
+        testbed.wait_for(is_complete)
+    finally:
+        server.send_signal(signal.SIGINT)
+        errors = server.communicate(timeout=60)[1]
+    assert (server.returncode, errors) == (0, "")
 
 
 def test_the_monitor_reconnects_and_a_stopped_device_stays_stopped(bed):

@@ -21,7 +21,7 @@ def test_two_clocks_that_drift_apart_are_brought_together():
     field = Field({(0, 5): (0.0, 1.0), (1, 9): (300.0, 1 + 40e-6)}, until=3600)  # 130 ms apart at the end
     field.talk((0, 5), (1, 9))
     field.talk((1, 9), (0, 5))
-    clocks = align(field.lives).clocks
+    clocks = align(field.incarnations).clocks
     assert clocks[0, 5].method == REFERENCE and clocks[1, 9].method == DATAGRAMS
     assert max(field.errors(clocks).values()) < min(0.02, clocks[1, 9].error + 0.005)
 
@@ -38,7 +38,7 @@ def test_over_several_hops_and_incarnations_the_most_accurate_path_is_taken():
     ):
         field.talk(a, b, jitter=jitter)
         field.talk(b, a, jitter=jitter)
-    clocks = align(field.lives).clocks
+    clocks = align(field.incarnations).clocks
     assert all(clock.method in (REFERENCE, DATAGRAMS) for clock in clocks.values())
     assert max(field.errors(clocks).values()) < 0.01  # and not by the way that is 500 ms unsure
 
@@ -47,8 +47,8 @@ def test_one_way_and_isolated_nodes_are_aligned():
     field = Field({(0, 1): (0.0, 1.0), (1, 1): (100.0, 1.0), (2, 1): (200.0, 1.0)}, until=1000)
     field.talk((0, 1), (1, 1), delay=0.003)
     for name, (start, _) in field.clocks.items():
-        field.lives[name].wall_offsets = [1_700_000_000 + start + (0.7 if name == (2, 1) else 0.0)]
-    clocks = align(field.lives).clocks
+        field.incarnations[name].wall_offsets = [1_700_000_000 + start + (0.7 if name == (2, 1) else 0.0)]
+    clocks = align(field.incarnations).clocks
     assert [clocks[name].method for name in sorted(clocks)] == [REFERENCE, ONE_WAY, WALL]
     errors = field.errors(clocks)
     assert errors[1, 1] < 0.02 and errors[2, 1] == pytest.approx(0.7, abs=0.02)
@@ -59,16 +59,16 @@ def test_events_align_where_no_datagram_was_recorded():
     field = Field({(0, 1): (0.0, 1.0), (1, 1): (7.0, 1.0)}, until=600)
     for k in range(20):
         for a, b in (((0, 1), (1, 1)), ((1, 1), (0, 1))):
-            field.lives[b].deliveries[a].append(
+            field.incarnations[b].deliveries[a].append(
                 (field.local_time(a, 10.0 + 25 * k), field.local_time(b, 10.004 + 25 * k))
             )
-    clocks = align(field.lives).clocks
+    clocks = align(field.incarnations).clocks
     assert clocks[1, 1].method == DATAGRAMS and max(field.errors(clocks).values()) < 0.005
 
 
 @given(
     st.dictionaries(
-        st.integers(0, 9).map(lambda node: (node, 1 + node % 3)),  # no node lives twice at once
+        st.integers(0, 9).map(lambda node: (node, 1 + node % 3)),  # no node incarnations twice at once
         st.tuples(st.floats(0, 500), st.floats(-5e-5, 5e-5)),
         min_size=1,
         max_size=6,
@@ -78,14 +78,14 @@ def test_events_align_where_no_datagram_was_recorded():
 def test_time_zero_is_the_first_start_and_no_clock_is_further_off_than_it_says(result, seed):
     field = Field({name: (start, 1 + drift) for name, (start, drift) in result.items()}, until=1000, seed=seed)
     for name, (start, _) in field.clocks.items():
-        field.lives[name].wall_offsets = [WALL_CLOCK + start]
+        field.incarnations[name].wall_offsets = [WALL_CLOCK + start]
     for a in field.clocks:
         for b in field.clocks:
             if a[0] != b[0] and field.rng.random() < 0.6:
                 field.talk(a, b, every=15.0)
-    clocks = align(field.lives).clocks
-    assert clocks.keys() == field.lives.keys()
-    firsts = [clocks[name].run_time(life.first) for name, life in field.lives.items()]
+    clocks = align(field.incarnations).clocks
+    assert clocks.keys() == field.incarnations.keys()
+    firsts = [clocks[name].run_time(incarnation.first) for name, incarnation in field.incarnations.items()]
     assert min(firsts) == pytest.approx(0.0, abs=1e-6)
     errors = field.errors(clocks)
     for name, clock in clocks.items():
@@ -101,7 +101,7 @@ def test_hosts_that_meet_and_part_agree_as_well_as_they_say_while_they_are_in_to
     for a, b, start in meetings:
         for one, other in ((a, b), (b, a)):
             field.talk(one, other, delay=0.001, jitter=0.0005, span=(start, start + 600))
-    clocks = align(field.lives).clocks
+    clocks = align(field.incarnations).clocks
     for a, b, start in meetings:
         for t in range(int(start) + 90, int(start) + 510, 20):
             apart = clocks[a].run_time(field.local_time(a, t)) - clocks[b].run_time(field.local_time(b, t))
@@ -113,8 +113,8 @@ def test_hosts_that_meet_and_part_agree_as_well_as_they_say_while_they_are_in_to
 def test_no_delay_is_further_off_than_its_two_clocks_say(seeds):
     bounds = []
     for seed in seeds:
-        lives, events = random_walk(seed)
-        clocks = align(lives).clocks
+        incarnations, events = random_walk(seed)
+        clocks = align(incarnations).clocks
         for a, b, published, came, delay in events:
             if {a, b} <= clocks.keys() and {clocks[a].method, clocks[b].method} <= {REFERENCE, DATAGRAMS}:
                 bounds.append(clocks[a].error + clocks[b].error)
@@ -126,9 +126,11 @@ def test_an_event_that_comes_long_after_the_last_meeting_widens_the_bound():
     field = Field({(0, 1): (0.0, 1 + 30e-6), (1, 1): (0.0, 1.0)}, until=3600)
     for a, b in (((0, 1), (1, 1)), ((1, 1), (0, 1))):
         field.talk(a, b, jitter=0.001, span=(0, 100))
-    assert align(field.lives).clocks[1, 1].error < 0.005
-    field.lives[1, 1].deliveries[0, 1].append((field.local_time((0, 1), 3500), field.local_time((1, 1), 3500.005)))
-    clocks = align(field.lives).clocks
+    assert align(field.incarnations).clocks[1, 1].error < 0.005
+    field.incarnations[1, 1].deliveries[0, 1].append(
+        (field.local_time((0, 1), 3500), field.local_time((1, 1), 3500.005))
+    )
+    clocks = align(field.incarnations).clocks
     assert 0.09 < field.errors(clocks)[1, 1] < clocks[1, 1].error
 
 
@@ -137,7 +139,7 @@ def test_a_clock_that_is_slewed_gets_a_bound_that_holds(seed):
     field = Field({(0, 1): (0.0, 1 + 5e-4), (1, 1): (0.0, 1.0)}, until=600, seed=seed)
     for a, b in permutations(field.clocks):
         field.talk(a, b, every=16.0, jitter=0.001)
-    clocks = align(field.lives).clocks
+    clocks = align(field.incarnations).clocks
     assert field.errors(clocks)[1, 1] < clocks[1, 1].error
 
 
@@ -145,13 +147,13 @@ def test_bounds_from_two_meetings_allow_for_the_drift_between_them():
     field = Field({(0, 1): (0.0, 1 + 2e-6), (1, 1): (0.0, 1.0)}, until=3600)
     field.talk((1, 1), (0, 1), delay=0.003, jitter=1e-5, span=(3000, 3030))
     field.talk((0, 1), (1, 1), delay=0.003, jitter=1e-5, span=(0, 30))
-    assert align(field.lives).clocks[1, 1].error > 0.1
+    assert align(field.incarnations).clocks[1, 1].error > 0.1
 
 
 def test_an_incarnation_that_heard_an_earlier_incarnation_with_the_same_epoch_is_not_of_the_walk():
-    lives = two_node_walk().lives
-    lives[0, 7] = Observations(first=0.0, last=590.0, heard={(1, 1): list(lives[0, 1].heard[1, 1])})
-    assert align(lives).excluded.keys() == {(0, 7)}
+    incarnations = two_node_walk().incarnations
+    incarnations[0, 7] = Observations(first=0.0, last=590.0, heard={(1, 1): list(incarnations[0, 1].heard[1, 1])})
+    assert align(incarnations).excluded.keys() == {(0, 7)}
 
 
 def test_empty_input_gives_no_clocks():
@@ -172,7 +174,7 @@ def two_node_walk(seed: int = 1, until: float = 600.0, both: bool = True) -> Fie
 
 def corrupt_sample(field: Field, receiver, sender, error: float, share: float = 0.5) -> Field:
     """One record of what `hearer` heard of `sender` is `wrong` s off."""
-    heard = field.lives[receiver].heard[sender]
+    heard = field.incarnations[receiver].heard[sender]
     at = int(len(heard) * share)
     counter, t = heard[at]
     heard[at] = counter, t + error
@@ -182,9 +184,9 @@ def corrupt_sample(field: Field, receiver, sender, error: float, share: float = 
 @pytest.mark.parametrize("error", [-1e6, -3600.0, -30.0, -1.0, -0.2, 0.2, 30.0, 1e6])
 @pytest.mark.parametrize("who", [0, 1])
 def test_one_record_that_is_wrong_moves_no_clock(error, who):
-    sound = align(two_node_walk().lives).clocks
+    sound = align(two_node_walk().incarnations).clocks
     receiver, sender = ((0, 1), (1, 1))[:: 1 if who else -1]
-    result = align(corrupt_sample(two_node_walk(), receiver, sender, error).lives)
+    result = align(corrupt_sample(two_node_walk(), receiver, sender, error).incarnations)
     for name, clock in sound.items():
         assert all(abs(clock.run_time(t) - result.clocks[name].run_time(t)) < 0.02 for t in range(0, 600, 10))
     if -1000 < error < 0:  # what comes too late contradicts nothing, nor what was heard at a time without others
@@ -194,8 +196,8 @@ def test_one_record_that_is_wrong_moves_no_clock(error, who):
 
 @pytest.mark.parametrize("error", [-1e6, -30.0, -5.0])
 def test_a_one_way_outlier_moves_no_clock(error):
-    sound = align(two_node_walk(both=False).lives).clocks
-    result = align(corrupt_sample(two_node_walk(both=False), (1, 1), (0, 1), error).lives)
+    sound = align(two_node_walk(both=False).incarnations).clocks
+    result = align(corrupt_sample(two_node_walk(both=False), (1, 1), (0, 1), error).incarnations)
     assert result.clocks[1, 1].method == ONE_WAY and result.outliers[(0, 1), (1, 1)][0] == 1
     assert result.clocks[1, 1].run_time(300.0) == pytest.approx(sound[1, 1].run_time(300.0), abs=0.02)
 
@@ -204,7 +206,7 @@ def test_several_that_are_wrong_are_thrown_out_as_long_as_most_are_right():
     field = two_node_walk(until=1800.0)
     for share in (0.1, 0.3, 0.31, 0.6, 0.9):
         corrupt_sample(field, (1, 1), (0, 1), -30.0, share)
-    result = align(field.lives)
+    result = align(field.incarnations)
     assert result.outliers[(0, 1), (1, 1)][0] == 5 and max(field.errors(result.clocks).values()) < 0.03
 
 
@@ -212,19 +214,19 @@ def test_clocks_that_drift_for_days_agree_with_themselves():
     field = Field({(0, 1): (0.0, 1.0), (1, 1): (0.0, 1 + 80e-6)}, until=2 * 86400.0)  # 14 s apart at the end
     for a, b in (((0, 1), (1, 1)), ((1, 1), (0, 1))):
         field.talk(a, b, every=30.0)
-    result = align(field.lives)
+    result = align(field.incarnations)
     assert result.outliers == {} and max(field.errors(result.clocks).values()) < 0.05
 
 
-# ---- lives that heard nobody
+# ---- incarnations that heard nobody
 
 
 def with_isolated_node(wall: float | None, until: float = 600.0, first: float = 0.0) -> dict:
-    """The walk by right wall clocks, and a life of node 2 that exchanged nothing with it, by this wall clock."""
-    lives = two_node_walk(until=until).lives
-    lives[0, 1].wall_offsets, lives[1, 1].wall_offsets = [WALL_CLOCK] * 2, [WALL_CLOCK + 5.0] * 2
-    lives[2, 7] = Observations(first=first, last=until, wall_offsets=[] if wall is None else [wall] * 2)
-    return lives
+    """Return a walk with correct wall clocks, and an isolated incarnation of node 2 with this wall clock."""
+    incarnations = two_node_walk(until=until).incarnations
+    incarnations[0, 1].wall_offsets, incarnations[1, 1].wall_offsets = [WALL_CLOCK] * 2, [WALL_CLOCK + 5.0] * 2
+    incarnations[2, 7] = Observations(first=first, last=until, wall_offsets=[] if wall is None else [wall] * 2)
+    return incarnations
 
 
 @pytest.mark.parametrize(
@@ -241,10 +243,11 @@ def with_isolated_node(wall: float | None, until: float = 600.0, first: float = 
 )
 @pytest.mark.parametrize("until", [75.0, 600.0])
 def test_an_isolated_node_with_an_implausible_clock_is_left_out(wall, says, until):
-    lives = with_isolated_node(wall, until)
-    result = align(lives)
+    incarnations = with_isolated_node(wall, until)
+    result = align(incarnations)
     assert (
-        result.clocks.keys() == {(0, 1), (1, 1)} and result.clocks == align({n: lives[n] for n in result.clocks}).clocks
+        result.clocks.keys() == {(0, 1), (1, 1)}
+        and result.clocks == align({n: incarnations[n] for n in result.clocks}).clocks
     )
     if until == 600.0:
         assert result.excluded.keys() == {(2, 7)}
@@ -255,9 +258,9 @@ def test_an_isolated_node_with_an_implausible_clock_is_left_out(wall, says, unti
 
 
 def test_an_isolated_node_is_excluded_even_if_it_ran_longest():
-    lives = with_isolated_node(12.0)
-    lives[2, 7].last = 90_000.0
-    assert align(lives).excluded.keys() == {(2, 7)}
+    incarnations = with_isolated_node(12.0)
+    incarnations[2, 7].last = 90_000.0
+    assert align(incarnations).excluded.keys() == {(2, 7)}
 
 
 def test_an_isolated_node_is_placed_by_a_clock_that_puts_it_into_the_walk():
@@ -286,26 +289,26 @@ def test_a_clock_that_stood_still_confirms_no_other_that_did():
 
 
 def test_one_look_at_the_wall_clock_that_is_wrong_changes_no_time():
-    lives = with_isolated_node(WALL_CLOCK + 60.0)
+    incarnations = with_isolated_node(WALL_CLOCK + 60.0)
     for place in range(4):
         wall_offsets = [WALL_CLOCK + 60.0] * 3
         wall_offsets.insert(place, 1.9e9)
-        lives[2, 7].wall_offsets = wall_offsets
-        assert align(lives).clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.02)
+        incarnations[2, 7].wall_offsets = wall_offsets
+        assert align(incarnations).clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.02)
 
 
 def test_a_clock_that_was_set_is_taken_as_it_was_set():
-    lives = with_isolated_node(None)
-    lives[2, 7].wall_offsets = [12.0, 12.0, WALL_CLOCK + 60.0, WALL_CLOCK + 60.1]
-    assert align(lives).clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.2)
+    incarnations = with_isolated_node(None)
+    incarnations[2, 7].wall_offsets = [12.0, 12.0, WALL_CLOCK + 60.0, WALL_CLOCK + 60.1]
+    assert align(incarnations).clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.2)
 
 
 def test_no_wall_clock_puts_an_incarnation_where_another_of_its_node_is():
-    """The second life of node 0 heard nobody, and began with the clock as it stood when the first did."""
-    lives = with_isolated_node(None)
-    del lives[2, 7]
-    lives[0, 2] = Observations(first=0.0, last=50.0, wall_offsets=[WALL_CLOCK + 10.0] * 2)
-    result = align(lives)
+    """The second incarnation of node 0 heard nobody, and began with the clock as it stood when the first did."""
+    incarnations = with_isolated_node(None)
+    del incarnations[2, 7]
+    incarnations[0, 2] = Observations(first=0.0, last=50.0, wall_offsets=[WALL_CLOCK + 10.0] * 2)
+    result = align(incarnations)
     assert result.clocks.keys() == {(0, 1), (1, 1)}
     assert result.excluded == {
         (0, 2): "it exchanged no datagram with the others, and by its wall clock node 0 would run twice at once"
@@ -315,14 +318,14 @@ def test_no_wall_clock_puts_an_incarnation_where_another_of_its_node_is():
 def on_one_machine(field: Field, *names) -> None:
     for name in names:
         start, rate = field.clocks[name]
-        field.lives[name].machine, field.lives[name].zero = "one", 5000.0 + start * rate
+        field.incarnations[name].machine, field.incarnations[name].zero = "one", 5000.0 + start * rate
 
 
 def test_nodes_on_one_machine_share_its_clock_whatever_they_heard():
     field = Field({(node, 1): (3.7 * node, 1.0) for node in range(4)}, until=60)
     field.talk((0, 1), (1, 1))
-    on_one_machine(field, *field.lives)
-    clocks = align(field.lives).clocks
+    on_one_machine(field, *field.incarnations)
+    clocks = align(field.incarnations).clocks
     assert sorted((clock.method, clock.error) for clock in clocks.values()) == [(MACHINE, 0)] * 3 + [(REFERENCE, 0)]
     assert max(field.errors(clocks).values()) < 1e-9
 
@@ -332,7 +335,7 @@ def test_nodes_on_a_second_machine_drift_together():
     field.talk((0, 1), (1, 1))
     field.talk((1, 1), (0, 1))
     on_one_machine(field, (1, 1), (2, 1))
-    clocks = align(field.lives).clocks
+    clocks = align(field.incarnations).clocks
     assert clocks[2, 1].method == DATAGRAMS and max(field.errors(clocks).values()) < 0.02
 
 
@@ -340,16 +343,16 @@ def test_a_shared_clock_that_the_datagrams_contradict_is_ignored():
     field = Field({(0, 1): (0.0, 1.0), (1, 1): (3.0, 1.0)}, until=300)
     field.talk((0, 1), (1, 1))
     field.talk((1, 1), (0, 1))
-    on_one_machine(field, *field.lives)
-    field.lives[1, 1].zero += 2.0
-    assert align(field.lives).clocks[1, 1].method == DATAGRAMS
+    on_one_machine(field, *field.incarnations)
+    field.incarnations[1, 1].zero += 2.0
+    assert align(field.incarnations).clocks[1, 1].method == DATAGRAMS
 
 
 def test_two_walks_on_one_machine_stay_apart():
-    lives = {
+    incarnations = {
         (node, day): Observations(0.0, 60.0, machine="one", zero=86400.0 * day) for node in (0, 1) for day in (1, 2)
     }
-    assert [walk.members for walk in align(lives).walks] == [[(0, 1), (1, 1)], [(0, 2), (1, 2)]]
+    assert [walk.members for walk in align(incarnations).walks] == [[(0, 1), (1, 1)], [(0, 2), (1, 2)]]
 
 
 def test_a_slow_event_alone_in_its_minute_does_not_move_a_clock_that_earlier_minutes_place():
@@ -357,10 +360,10 @@ def test_a_slow_event_alone_in_its_minute_does_not_move_a_clock_that_earlier_min
     field = Field({a: (0.0, 1.0), b: (5.0, 1 + 20e-6)}, until=300)
     field.talk(a, b, jitter=0.001, span=(0, 170))
     field.talk(b, a, jitter=0.001, span=(0, 230))
-    field.lives[b].deliveries[a].append(
+    field.incarnations[b].deliveries[a].append(
         (field.local_time(a, 209.0), field.local_time(b, 209.6))
     )  # it waited for a repair
-    clocks = align(field.lives).clocks
+    clocks = align(field.incarnations).clocks
     assert max(field.errors(clocks).values()) < 0.01 and clocks[b].error < 0.02
 
 
@@ -372,17 +375,17 @@ def test_a_meeting_that_only_a_replayed_event_bounds_does_not_override_an_earlie
     for one, other in ((a, c), (c, a)):
         field.talk(one, other, jitter=0.001, span=(0, 150))
     field.talk(c, b, jitter=0.001, span=(400, 415))
-    field.lives[c].deliveries[b].append((field.local_time(b, 395.0), field.local_time(c, 399.4)))
-    clocks = align(field.lives).clocks
+    field.incarnations[c].deliveries[b].append((field.local_time(b, 395.0), field.local_time(c, 399.4)))
+    clocks = align(field.incarnations).clocks
     assert max(field.errors(clocks).values()) < 0.02 and clocks[c].error < 0.05
 
 
 def replay(field: Field, a, b, published: float, late: float) -> None:
-    field.lives[b].deliveries[a].append((field.local_time(a, published), field.local_time(b, published + late)))
+    field.incarnations[b].deliveries[a].append((field.local_time(a, published), field.local_time(b, published + late)))
 
 
-def notes(lives) -> list[str]:
-    return list(lint.check_clocks(align(lives), Suspensions(lives, {})))
+def notes(incarnations) -> list[str]:
+    return list(lint.check_clocks(align(incarnations), Suspensions(incarnations, {})))
 
 
 @pytest.mark.parametrize("meetings", [[], [(0, 100), (500, 900)]])
@@ -394,18 +397,18 @@ def test_an_event_that_is_replayed_late_moves_no_clock(meetings, a, b):
     field.talk(a, b, span=(100, 170))
     field.talk(b, a, span=(250, 550))
     replay(field, a, b, 310, 195)
-    assert max(field.errors(align(field.lives).clocks).values()) < 0.05 and not notes(field.lives)
+    assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05 and not notes(field.incarnations)
 
 
 def test_a_listener_is_placed_by_datagrams_rather_than_by_a_late_event():
     field = field_of(A, B, C)
     meet(field, A, B)
     replay(field, A, C, 100, 300)
-    [note] = notes(field.lives)
+    [note] = notes(field.incarnations)
     assert note.startswith("node 2, epoch 1: aligned by events alone")
     field.talk(B, C, span=(400, 900))
-    clocks = align(field.lives).clocks
-    assert field.errors(clocks)[C] < 0.05 and not notes(field.lives)
+    clocks = align(field.incarnations).clocks
+    assert field.errors(clocks)[C] < 0.05 and not notes(field.incarnations)
     assert clocks[C].method == ONE_WAY and math.isnan(clocks[C].error), "nothing bounds its error"
 
 
@@ -416,25 +419,25 @@ def test_a_clock_that_jumps_between_two_meetings_is_reported(talk, step):
     talk(field, A, B, span=(0, 200))
     field.clocks[B] = 5.0 + step, 1.0
     talk(field, A, B, span=(500, 900))
-    [note] = notes(field.lives)
+    [note] = notes(field.incarnations)
     assert re.search(r"nodes 0 and 1: .* 40\.\d+ s", note)
 
 
 def test_a_host_that_stalls_and_then_reads_its_datagrams_has_a_consistent_clock():
     field = field_of(A, B)
     meet(field, A, B)
-    heard = field.lives[B].heard[A]
+    heard = field.incarnations[B].heard[A]
     heard[:] = [(counter, 500.0 if 300 < t < 500 else t) for counter, t in heard]
-    assert max(field.errors(align(field.lives).clocks).values()) < 0.05 and not notes(field.lives)
+    assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05 and not notes(field.incarnations)
 
 
 def test_all_who_met_are_left_out_if_their_wall_clock_is_disproved():
     field = field_of(A, B, C, (0, 2), (3, 2))
     for a, b in ((A, B), (B, C), ((0, 2), (3, 2))):
         meet(field, a, b)
-    for life in field.lives.values():
-        life.wall_offsets = [WALL_CLOCK] * 2
-    excluded = align(field.lives).excluded
+    for incarnation in field.incarnations.values():
+        incarnation.wall_offsets = [WALL_CLOCK] * 2
+    excluded = align(field.incarnations).excluded
     assert excluded.keys() == {(0, 2), (3, 2)} and "node 0 would run twice" in excluded[3, 2]
 
 

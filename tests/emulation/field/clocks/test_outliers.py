@@ -14,23 +14,27 @@ from tests.support.clocks import A, B, C, Field, field_of, meet, random_walk
 def forge(field: Field, a, b, late, span=(0, math.inf), times: int = 1, instead: bool = False) -> None:
     """`b` hears the counters that `a` sends within `span`, each `late()` s after that. `instead` of the true ones."""
     start, rate = field.clocks[a]
-    sent = {counter: at for counter, t in field.lives[a].sent.items() if span[0] <= (at := t / rate + start) < span[1]}
-    heard = [one for one in field.lives[b].heard[a] if not (instead and one[0] in sent)]
+    sent = {
+        counter: at
+        for counter, t in field.incarnations[a].sent.items()
+        if span[0] <= (at := t / rate + start) < span[1]
+    }
+    heard = [one for one in field.incarnations[b].heard[a] if not (instead and one[0] in sent)]
     heard += [(n, field.local_time(b, at + late() + k / 1000)) for n, at in sent.items() for k in range(times)]
-    field.lives[b].heard[a] = sorted(heard, key=lambda one: one[1])
+    field.incarnations[b].heard[a] = sorted(heard, key=lambda one: one[1])
 
 
 def unheard(field: Field, *names, span=(0, math.inf)) -> None:
     """They send, and nobody is near."""
     for name in names:
-        sent = field.lives[name].sent
+        sent = field.incarnations[name].sent
         for t in range(max(span[0], 20), min(span[1], 900), 10):
             sent[len(sent) + 1] = field.local_time(name, t)
 
 
 def worst(field: Field) -> float:
     """The largest error (s), after a check that the bounds cover it and that a large one is in doubt."""
-    result = align(field.lives)
+    result = align(field.incarnations)
     errors = field.errors(result.clocks)
     for name, clock in result.clocks.items():
         assert errors[name] < 0.05 or result.conflicts and not errors[name] > clock.error, (
@@ -65,7 +69,7 @@ def test_guesses_in_place_of_the_true_datagrams_lose_against_those_that_agree():
     field.talk(A, B, every=3.0)
     field.talk(B, A, every=20.0)
     forge(field, A, B, lambda: -field.rng.uniform(5, 60), instead=True)
-    assert worst(field) < 0.05 and align(field.lives).conflicts.keys() == {(A, B)}
+    assert worst(field) < 0.05 and align(field.incarnations).conflicts.keys() == {(A, B)}
 
 
 @pytest.mark.parametrize("shift", [0.3, 20.0])
@@ -77,7 +81,7 @@ def test_a_forged_meeting_that_is_consistent_in_itself_widens_the_bound(shift, s
     forge(field, A, B, lambda: -shift, span)
     forge(field, B, A, lambda: shift, span)
     worst(field)
-    result = align(field.lives)
+    result = align(field.incarnations)
     assert result.conflicts[A, B] >= shift and not result.clocks[B].error < shift
 
 
@@ -116,8 +120,8 @@ def test_whatever_is_forged_beside_a_true_meeting_the_bounds_hold(seed):
 def test_one_wrong_record_among_many_true_ones_costs_no_accuracy():
     field = field_of(A, B)
     meet(field, A, B)
-    field.lives[B].heard[A].append((40, field.lives[B].heard[A][39][1] - 30))
-    result = align(field.lives)
+    field.incarnations[B].heard[A].append((40, field.incarnations[B].heard[A][39][1] - 30))
+    result = align(field.incarnations)
     assert not result.conflicts and result.clocks[B].method == DATAGRAMS and result.clocks[B].error < 0.05
 
 

@@ -35,7 +35,7 @@ def walk(
 ) -> CollectResult:
     """Node 0 publishes, and node 1 gets that if they are `near`, directly or over node 2. `set_by`: s that a wall
     clock is ahead."""
-    lives: dict[int, list[dict]] = {node: [] for node in range(len(rates))}
+    incarnations: dict[int, list[dict]] = {node: [] for node in range(len(rates))}
 
     def own(node: int, t: float) -> float:
         return rates[node] * (t - sum(end - begin for begin, end in asleep.get(node, ()) if t >= end))
@@ -45,23 +45,23 @@ def walk(
 
     def add(node: int, t: float, kind: str, **fields: object) -> None:
         if awake(t, node):
-            lives[node].append(record(own(node, t), node, kind, **fields))
+            incarnations[node].append(record(own(node, t), node, kind, **fields))
 
-    for node in lives:
+    for node in incarnations:
         add(node, 0, "node_started", epoch=1, version="1")
         for t in range(0, until, 30):
             add(node, t, "clock", wall=WALK + t + set_by(node, t))
             add(node, t + 2, "datagram_sent", counter=t)
-            for other in lives:
+            for other in incarnations:
                 if other != node and awake(t, node) and near(min(node, other), max(node, other), t):
                     add(other, t + 2.001, "datagram_heard", other=node, epoch=1, counter=t)
         add(node, until, "node_stopped", epoch=1)
     for t in range(7, until, 30):
         event = {"client": "a", "event": f"0.1.{t}"}
         add(0, t, "published", **event, bytes=0, attributes=[])
-        if awake(t, 0) and (near(0, 1, t) or len(lives) > 2 and near(0, 2, t) and near(1, 2, t)):
+        if awake(t, 0) and (near(0, 1, t) or len(incarnations) > 2 and near(0, 2, t) and near(1, 2, t)):
             add(1, t + DELAY, "delivered", **event, hops=1, published=own(0, t), recovered=False)
-    files = {f"n{node}": sorted(life, key=lambda one: one["t"]) for node, life in lives.items()}
+    files = {f"n{node}": sorted(incarnation, key=lambda one: one["t"]) for node, incarnation in incarnations.items()}
     return collect([write(tmp_path / "in", **files)], tmp_path / "run", NodeConfig())
 
 
@@ -156,8 +156,8 @@ def test_a_clock_that_is_set_from_1970_after_a_publication_is_no_sleep(tmp_path)
 
 @pytest.mark.parametrize(("uptime", "doubted"), [(20.0, False), (3600.0, True)])
 def test_a_jump_in_the_first_minute_is_reported_long_after_booting(uptime, doubted):
-    life = Observations(wall_offsets=[WALK, WALK + 500], machine="a", zero=uptime)
-    assert bool(Suspensions({(0, 1): life}, {(0, 1): [Jump(40, 500)]}).undecided) == doubted
+    incarnation = Observations(wall_offsets=[WALK, WALK + 500], machine="a", zero=uptime)
+    assert bool(Suspensions({(0, 1): incarnation}, {(0, 1): [Jump(40, 500)]}).undecided) == doubted
 
 
 def test_hosts_that_sleep_equally_long_do_not_vouch_for_each_other(tmp_path):
@@ -176,8 +176,8 @@ def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, a
 
 @pytest.mark.extended
 def test_every_incarnation_has_its_clock_in_the_manifest(tmp_path):
-    """The analysis takes a node's worst life, so one that is missing would flatter its bound."""
-    lives = [
+    """The analysis takes a node's worst incarnation, so one that is missing would flatter its bound."""
+    incarnations = [
         record(t, 0, kind, **fields)
         for k in range(1, 71)
         for t, kind, fields in (
@@ -187,7 +187,7 @@ def test_every_incarnation_has_its_clock_in_the_manifest(tmp_path):
         )
     ]
     result = collect(
-        [write(tmp_path / "in", n0=lives, n1=node_records(1, None, until=800))], tmp_path / "run", NodeConfig()
+        [write(tmp_path / "in", n0=incarnations, n1=node_records(1, None, until=800))], tmp_path / "run", NodeConfig()
     )
     assert len(json.loads((result.path / "manifest.json").read_text())["clocks"]) == len(result.clocks) == 71
 
@@ -199,12 +199,14 @@ def test_records_that_are_added_to_a_collected_walk_are_reported(tmp_path):
 
 
 def test_each_walk_of_a_thinned_segment_knows_what_it_lost(tmp_path):
-    def life(node: int, epoch: int, day: int) -> list[dict]:
+    def incarnation(node: int, epoch: int, day: int) -> list[dict]:
         *before, stop = node_records(node, 1 - node, epoch, WALK + 86400 * day, until=20)
         cheap = record(30, node, "duplicate", event=f"{1 - node}.{epoch}.1", link=None)
         return [*before, *[cheap] * (day + 2), stop]
 
-    cards = write(tmp_path / "in", **{f"n{node}": life(node, 900, 0) + life(node, 7, 1) for node in (0, 1)})
+    cards = write(
+        tmp_path / "in", **{f"n{node}": incarnation(node, 900, 0) + incarnation(node, 7, 1) for node in (0, 1)}
+    )
     list(compact(cards / "0.jsonl"))
     for number, lost in ((1, [2]), (2, [3])):
         result = collect([cards], tmp_path / f"run{number}", NodeConfig(), number)
@@ -214,7 +216,7 @@ def test_each_walk_of_a_thinned_segment_knows_what_it_lost(tmp_path):
 def test_a_thinned_segment_is_not_taken_for_a_cut_one(tmp_path):
     *before, stop = node_records(0, None, until=20)
     cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None)])
-    piece = (cards / "0.jsonl").rename(cards / "0.jsonl.1")
+    segment = (cards / "0.jsonl").rename(cards / "0.jsonl.1")
     write(cards, n0=[record(30, 0, "continued", piece=2, carried=1), before[0], stop])
-    list(compact(piece))
+    list(compact(segment))
     assert collect([cards], tmp_path / "run", NodeConfig()).notes == []
