@@ -48,6 +48,7 @@ def write_inputs(
     tables["mobility"] = {"trace": CONTACTS, "format": "contacts", "time_zero": "file"}
     tables["radio"] = {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}
     tables["node"]["root"] = hosts.get(tables["node"]["root"], 0)
+    tables["node"]["seeds"] = ""  # addresses in the real network
     tables["faults"] = [fault for host, own in incarnations.items() for fault in _outages(host, own, duration)]
     subscriptions = [table for host, own in incarnations.items() for table in _subscriptions(host, own)]
     tables["workload"] = {"kinds": 0, "subscribe": subscriptions}
