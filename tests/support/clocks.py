@@ -16,7 +16,7 @@ class Field:
 
     def __init__(self, clocks: dict[tuple[int, int], tuple[float, float]], until: float, seed: int = 1) -> None:
         self.clocks, self.until, self.rng = clocks, until, random.Random(seed)
-        self.lives = {
+        self.incarnations = {
             name: Observations(first=0.0, last=(until - start) * rate) for name, (start, rate) in clocks.items()
         }
 
@@ -26,7 +26,7 @@ class Field:
 
     def talk(self, a, b, every: float = 10.0, delay: float = 0.002, jitter: float = 0.02, span=(0, math.inf)) -> None:
         """What `a` sends within `span` is heard by `b`, late by at least `delay`."""
-        sender, receiver = self.lives[a], self.lives[b]
+        sender, receiver = self.incarnations[a], self.incarnations[b]
         time = max(self.clocks[a][0], self.clocks[b][0], span[0])
         while time < min(self.until, span[1]):
             counter = len(sender.sent) + 1
@@ -35,7 +35,7 @@ class Field:
             time += self.rng.uniform(0.5, 1.5) * every
 
     def errors(self, clocks) -> dict:
-        """How far each aligned clock is off the reference at most, at any time of its life."""
+        """How far each aligned clock is off the reference at most, at any time of its uptime."""
         reference = next(name for name, clock in clocks.items() if clock.method == REFERENCE)
         result = {}
         for name, clock in clocks.items():
@@ -61,7 +61,7 @@ def random_walk(seed: int) -> tuple[dict, list]:
         start, rate, warming = crystals[name]
         return start + t * (1 + rate) + warming * t * t / until
 
-    lives = {name: Observations(first=local_time(name, 0), last=local_time(name, until)) for name in names}
+    incarnations = {name: Observations(first=local_time(name, 0), last=local_time(name, until)) for name in names}
     starts = {pair: [rng.uniform(-200, until) for _ in range(rng.randint(1, 3))] for pair in combinations(names, 2)}
     meetings = {pair: [(t, t + rng.uniform(20, 500)) for t in times] for pair, times in starts.items()}
     least, loss, events = {name: rng.uniform(1e-4, 2e-3) for name in names}, rng.uniform(0, 0.5), []
@@ -71,18 +71,18 @@ def random_walk(seed: int) -> tuple[dict, list]:
 
     for a in names:
         for counter, t in enumerate(range(rng.randrange(32), until, 32)):
-            lives[a].sent[counter] = local_time(a, t)
+            incarnations[a].sent[counter] = local_time(a, t)
             for b in near(a, t):
                 if rng.random() > loss:
-                    lives[b].heard[a].append((counter, local_time(b, t + least[a] + rng.expovariate(2000))))
+                    incarnations[b].heard[a].append((counter, local_time(b, t + least[a] + rng.expovariate(2000))))
     for t in sorted(rng.uniform(0, until) for _ in range(rng.choice((20, 200)))):
         way, delay = [rng.choice(names)], 0.0
         while onward := [b for b in near(way[-1], t) if b not in way]:
             delay += least[way[-1]] + rng.expovariate(500)
             way.append(rng.choice(onward))
             events.append((way[0], way[-1], local_time(way[0], t), local_time(way[-1], t + delay), delay))
-            lives[way[-1]].deliveries[way[0]].append(events[-1][2:4])
-    return lives, events
+            incarnations[way[-1]].deliveries[way[0]].append(events[-1][2:4])
+    return incarnations, events
 
 
 A, B, C = (0, 1), (1, 1), (2, 1)

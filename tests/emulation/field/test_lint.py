@@ -134,13 +134,13 @@ def continued(incarnation: list[dict], at: float, segment: int) -> list[dict]:
     ]
 
 
-@pytest.mark.parametrize(("piece", "there"), [(2, []), (5, []), (3, [1]), (9_000_000_000_000_000, [1])])
+@pytest.mark.parametrize(("segment", "there"), [(2, []), (5, []), (3, [1]), (9_000_000_000_000_000, [1])])
 def test_missing_segments_before_the_current_file_are_reported(tmp_path, segment, there):
     incarnation = with_traffic(node_records(0, 1))
     cards = write(tmp_path / "in", n0=continued(incarnation, 30.0, segment), n1=with_traffic(node_records(1, 0)))
     for number in there:
-        write(tmp_path / "piece", n0=[r for r in incarnation if r["t"] < 15.0])
-        (tmp_path / "piece" / "0.jsonl").rename(cards / f"0.jsonl.{number}")
+        write(tmp_path / "segment", n0=[r for r in incarnation if r["t"] < 15.0])
+        (tmp_path / "segment" / "0.jsonl").rename(cards / f"0.jsonl.{number}")
     result = collect([cards], tmp_path / "run", NodeConfig()).notes
     [note] = result
     assert note.startswith(f"node 0: segments of 0.jsonl are missing (.{len(there) + 1}") and f".{segment - 1})" in note
