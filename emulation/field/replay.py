@@ -53,10 +53,11 @@ def write_inputs(
     subscriptions = [table for host, own in incarnations.items() for table in _subscriptions(host, own)]
     tables["workload"] = {"kinds": 0, "subscribe": subscriptions}
     published = [record for history in histories for record in history.records("published")]
+    retained = {record["event"]: record for history in histories for record in history.records("retained")}
     if published:
         with (folder / PUBLICATIONS).open("w", encoding="utf-8") as file:
             for record in sorted(published, key=lambda record: record["t"]):
-                print(json.dumps(_publication(record, names[record["node"]])), file=file)
+                print(json.dumps(_publication(record, names[record["node"]], retained.get(record["event"]))), file=file)
         tables["workload"]["log"] = PUBLICATIONS
 
     resolved = tomllib.loads(loader.build(tables, folder / "scenario.toml").to_toml(CONTACTS, PUBLICATIONS))
@@ -92,11 +93,12 @@ def _subscriptions(host: int, incarnations: Sequence[History]) -> Iterator[Table
         yield from ({"hosts": [host], "filter": text, "at": at, "until": until} for at, until in union(spans))
 
 
-def _publication(record: Record, host: str) -> dict[str, Any]:
+def _publication(record: Record, host: str, retained: Record | None) -> dict[str, Any]:
     """Return a line of workload.log. A scenario has no binary attributes, so those become hexadecimal text."""
     event = {
         attribute["name"]: next((value for value in attribute["value"].values() if value is not None), "")
         for attribute in record["attributes"]
     }
-    options = {name: record[name] for name in ("lifetime", "retain", "clear") if record.get(name)}
+    options = {"lifetime": record["lifetime"]} if record.get("lifetime") else {}
+    options |= {"retain": retained["key"], "clear": retained["clear"]} if retained else {}
     return {"time": record["t"], "host": host, "event": event, "payload": record["bytes"], **options}

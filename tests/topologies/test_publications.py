@@ -36,7 +36,7 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
         (2.5, 0, {"kind": "door", "door": "07", "wet": False}),
     ]
     assert scenario.workload.kinds == 0 and plan.describe(scenario) == "3 publications"
-    assert [(time, event) for _, _, (time, event, _) in plan.all_events(scenario)] == [
+    assert [(time, event) for _, _, (time, event, *_) in plan.all_events(scenario)] == [
         (time, event) for time, _, event in wanted
     ]
     path = runner.run(scenario, tmp_path / "run")

@@ -78,7 +78,7 @@ def sifted(folder, *more: dict) -> tuple[list[dict], str]:
 
 def test_every_kind_that_names_an_event_is_tried():
     naming = {kind for kind, of in schema.records().items() if "event" in of.fields}
-    own = {"published", "publication_dropped", "limit_reached"}  # a node writes them only for its own events
+    own = {"published", "publication_dropped", "limit_reached", "retained"}  # only for a node's own events
     assert naming == {*TIMED, "delivered", "falsely_delivered", *own}
 
 

@@ -30,7 +30,6 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
         record(9, 3, "unsubscribed", **other),
     )
     second = with_records(node_records(17, 3, until=40)[:-1], record(1, 17, "contact_up", other=3))
-    second[3] |= {"bytes": 7, "lifetime": 60.0, "retain": "door"}
     logs = write(tmp_path / "logs", n3=first, n17=second)
     assert collect([logs], tmp_path / "walk", NodeConfig(root=17), names={3: "ann"}).replayable
 
@@ -40,8 +39,17 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
     assert [(fault.host, fault.action, round(fault.at)) for fault in scenario.faults] == [(1, "crash", 40)]
     assert [(table.hosts, round(table.until)) for table in scenario.workload.subscribe] == [((0,), 75), ((1,), 40)]
     assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
-    event = next(event for _, host, event in all_events(scenario) if host == 1)
-    assert (len(event.payload), event.options.lifetime, event.options.retain) == (7, 60, "door")
+
+
+def test_publications_keep_their_attributes_sizes_and_options(tmp_path):
+    text = walks.PARK + 'lifetime = 60\nretain = "door"'
+    walk = walks.scenario(tmp_path, {"run.duration": 12, "hosts.count": 2, "radio.range": 600}, text)
+    path = collect([walks.write_logs(walk, tmp_path / "logs")], tmp_path / "walk").path
+    planned, replayed = (
+        {(host, round(e.time, 6)): (e.attributes, len(e.payload), e.options) for _, host, e in all_events(scenario)}
+        for scenario in (walk, topologies.load(path / "scenario.toml"))
+    )
+    assert len(planned) == 12 and replayed == planned
 
 
 @pytest.mark.extended
