@@ -104,7 +104,7 @@ def test_the_node_needs_only_cbor2_and_trio():
             allowed |= {"trio"}
         if relative(path) == "node/mqtt/connection.py":
             allowed |= {"paho"}  # an optional extra
-        if relative(path) == "node/auth/signing.py":
+        if relative(path) in ("node/auth/signing.py", "node/schema/encryption.py"):
             allowed |= {"cryptography"}  # an optional extra
         for line, name in imports(parsed(path)):
             if name.partition(".")[0] not in allowed:

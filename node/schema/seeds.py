@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable
 from ipaddress import IPv4Address
 
@@ -23,7 +24,7 @@ def parse(text: str, default_port: int) -> list[bytes]:
         try:
             addresses.append(pack(host, int(port) if colon else default_port))
         except (ValueError, OverflowError):
-            raise ValueError(repr(seed)) from None
+            raise ValueError(json.dumps(seed)) from None
     if len(addresses) > MAX_SEEDS:
         raise ValueError(f"{len(addresses)} addresses")
     return list(dict.fromkeys(addresses))

@@ -89,10 +89,10 @@ def test_wireshark_shows_the_header(folder):
 @pytest.mark.extended
 def test_the_analysis_decrypts_only_with_the_key(spark, folder):
     result = here("frames", "private", cwd=folder)
-    assert "ENCRYPTED" in result.stdout and "--keys" in result.stdout, result.stderr
-    assert "EVENT" not in result.stdout and "disagree" not in result.stdout
+    assert "ENCRYPTED" in result.stdout and "--keys" in result.stderr, result.stderr
+    assert "EVENT" not in result.stdout and "Frames against records: none" in result.stdout
     result = here("ingest", "private", "--keys", "right.keys", cwd=folder)
-    assert result.returncode == 0 and "warning" not in result.stdout, result.stderr
+    assert result.returncode == 0 and "disagree" not in result.stderr, result.stderr
     rows = pq.read_table(folder / "private/tables/frames", columns=["messages"])["messages"].to_pylist()
     assert any("alice" in message["fields"] for row in rows for message in row)
     assert_no_key(content(folder / "private"))

@@ -36,7 +36,8 @@ def test_an_unknown_choice_is_refused(tmp_path, key):
     if key == "secret":
         assert read(tmp_path / "node.toml").config.secret == "nonsense"
         return
-    with pytest.raises(SettingsError, match=f'node.{key}: found "nonsense"; it takes .* or '):
+    expected = "IPv4 addresses" if key == "seeds" else " or "
+    with pytest.raises(SettingsError, match=f'node.{key}: found "nonsense"; it takes .*{expected}'):
         read(tmp_path / "node.toml")
 
 
