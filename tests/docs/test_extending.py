@@ -124,7 +124,8 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
             "sha256": hashlib.sha256(text).hexdigest(),
         }
     lines = [json.loads(line) for text in records(run).values() for line in text.splitlines()]
-    assert max(line["hops"] for line in lines if line["kind"] == "delivered") == 3  # near: three links and no more
+    routed = [line for line in lines if line["kind"] == "delivered" and not line["recovered"]]  # backfill has no limit
+    assert max(line["hops"] for line in routed) == 3
     other = roamcast(folder, "run", "near.toml", "--set", "node.reconcile=timed", "--no-analysis", "--out", "other")
     assert other.returncode == 0 and records(folder / "other") != records(run)  # hasty has an effect
     # a changed plug-in is refused, and the archived copy works
