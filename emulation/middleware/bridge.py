@@ -79,7 +79,7 @@ class Bridge:
                 self.record("unsubscribed", client=client, hash=subscription.hash.hex())
                 self._update_topics()
 
-    def publish(self, client: str, attributes: Mapping[str, Value], payload: bytes, options: object = None) -> None:
+    def publish(self, client: str, attributes: Mapping[str, Value], payload: bytes) -> None:
         self._sequence += 1
         event = str(EventId(self._host, self._epoch, self._sequence))
         topic = topic_of(attributes.get(self._attribute, ""))

@@ -48,11 +48,9 @@ class Axis(NamedTuple):
 AXES = (
     Axis("Speed", "m/s", {"1": {"mobility.speed": [0.5, 1.5]}, "5": {}, "20": {"mobility.speed": [10, 30]}}),
     Axis(
-        "Density", "hosts/km²", {"25": {"mobility.area": [900, 900]}, "100": {}, "220": {"mobility.area": [300, 300]}}
+        "Density", "hosts/km²", {"25": {"mobility.area": [800, 800]}, "100": {}, "220": {"mobility.area": [270, 270]}}
     ),
-    Axis(
-        "Load", "events/s", {"1": {"workload.publish_interval": 20}, "4": {}, "16": {"workload.publish_interval": 1.25}}
-    ),
+    Axis("Load", "events/s", {"1": {"workload.publish_interval": 16}, "4": {}, "16": {"workload.publish_interval": 1}}),
     Axis(
         "Churn",
         "crashes/min per host",

@@ -39,7 +39,7 @@ def render(data: Data, folder: Path) -> str:
             f"A cell names each alternative whose mean is better than ours, by {100 * MIN_DELIVERY_GAP:g} points of "
             f"delivery or by {100 * MIN_SAVING:g} % otherwise. It is **bold** if the 95 % interval of the paired "
             "difference excludes zero, without correction for the many comparisons. † marks one that delivers less, "
-            "which also lowers latency and airtime.",
+            "which can itself lower latency and airtime.",
         ]
     if "roamcast" in systems:
         blocks += _losses(systems, "roamcast", SCENARIOS, "Against MQTT and Zenoh, Roamcast")
@@ -142,6 +142,8 @@ def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name
             axes.hlines(bound, x - 0.35, x + 0.35, color="0.65", label="physical bound", zorder=1)
         elif form == "seconds" and all_means:  # an interval may reach below zero
             axes.set(yscale="log", ylim=(min(all_means) / 3, max(all_means) * 4))
+            axes.yaxis.set_major_formatter("{x:g}")
+            axes.yaxis.set_minor_formatter("")
         else:
             axes.set_ylim(bottom=0)
         axes.set(xticks=x, xticklabels=list(points), xlabel=unit, ylabel=f"{label} ({symbol})")
