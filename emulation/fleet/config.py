@@ -10,7 +10,7 @@ from pydantic import Field, ValidationError
 
 from roamcast.emulation import runner
 from roamcast.emulation.field import desk
-from roamcast.emulation.field.collect import MAX_NODE_ID
+from roamcast.emulation.field.logs import MAX_NODE_ID
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.host import settings
 from roamcast.node.host.schedule import ContactSchedule
