@@ -83,7 +83,8 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
     try:
         node = topologies.load(folder / "x.toml").node
         beacons = {"flood_beacons": False} if node.strategy in ("flood", "counter_flood", "probabilistic_flood") else {}
-        assert NodeConfig(**node.model_dump()) == NodeConfig(**table | beacons)
+        seeds = {"seeds": "10.0.0.1"} if node.tree == "fixed" else {}
+        assert NodeConfig(**node.model_dump()) == NodeConfig(**table | beacons | seeds)
         problems = []
     except topologies.ScenarioError as error:
         problems = [problem.removeprefix(f"{folder}/x.toml: ") for problem in error.problems]
@@ -135,6 +136,7 @@ def sound(
         and (tables or recovery == "none")
         and (advertisements == "off" or tables or strategy == "wrapped")
         and (advertisements == "off" or recovery == "none" and reconcile not in ("informed", "path"))
+        and (not exchanges or tree != "fixed")
         and (not exchanges or tables and forwarding != "merging" and advertisements == "off")
     )
 

@@ -221,7 +221,7 @@ ONE_PROBLEM = [
         "hosts.command: found []; expected at least 1 of them",
     ),
     ({"tail": "[run.fidelity]\nmedium = 0\n"}, "run.fidelity.medium: found 0; expected above 0"),
-    ({"node": 'tree = "fixed"'}, 'node.tree: found "fixed"; expected "maodv"'),
+    ({"node": 'tree = "oak"'}, 'node.tree: found "oak"; expected "maodv"'),
     (
         {"mobility": 'model = "random_waypont"\narea = [3, 4]'},
         'mobility.model: found "random_waypont"; expected "random_waypoint" or "random_walk" or "random_direction" or '
