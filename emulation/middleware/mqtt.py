@@ -53,7 +53,7 @@ class Mqtt(Adapter):
         self._client = client = Client(CallbackAPIVersion.VERSION2, f"host{host.id}", clean_session=False)
         client.on_socket_open = self._disable_nagle
         client.on_connect = self._resubscribe
-        client.on_message = lambda _client, _userdata, message: host.deliver(message.payload)
+        client.on_message = lambda _client, _userdata, message: host.deliver(bytes(message.payload))
         client.connect_timeout = CONNECT_TIMEOUT
         client.reconnect_delay_set(RECONNECT_DELAY, RECONNECT_DELAY)
         client.connect_async(host.addresses[settings.broker], keepalive=settings.keepalive)
