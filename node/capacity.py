@@ -44,6 +44,7 @@ CLIENT_ADVERTISEMENTS = FilterLimit(256, 4096, 192 << 10)  # distinct filters, i
 CONTROL_HIGH_WATER = 128 << 10  # bytes of control messages in one queue, above which subscription changes wait
 CONTROL_BYTES = 2 << 20  # likewise, above which the link fails
 QUEUED_BYTES = 32 << 20  # in all queues, above which the longest fails; at least 32 times `channel_queue`
+REASSEMBLY_BYTES = 12 << 20  # of incomplete messages on all links, above which a link that adds to them fails
 SEGMENT_OVERHEAD = 200  # bytes that each queued segment adds to that total
 
 # Events. The setting `cache_bytes` limits the event store.

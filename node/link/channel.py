@@ -133,7 +133,7 @@ class Channel:
         # Receiver
         self.next_expected = 0
         self.reorder_buffer: dict[int, AnyFragment] = {}  # encoded, to save memory
-        self._reassembly = bytearray()
+        self.reassembly = bytearray()
         self.unacknowledged = 0  # segments received since our last ACK
         self._unacknowledged_bytes = 0
         self._received_at = 0.0
@@ -150,7 +150,7 @@ class Channel:
             if timer is not None:
                 timer.cancel()
         self.retransmit_timer = self.ack_timer = self.gap_timer = self.idle_timer = None
-        for buffer in (self.backlog, self.queue, self.in_flight, self.lost, self.reorder_buffer, self._reassembly):
+        for buffer in (self.backlog, self.queue, self.in_flight, self.lost, self.reorder_buffer, self.reassembly):
             buffer.clear()
 
     # ---- sender -----------------------------------------------------------------------------
@@ -399,16 +399,16 @@ class Channel:
     def reassemble(self, content: DataMessage) -> wire.Message | None:
         """Return the message that this segment completes, if any. Raises wire.Malformed."""
         if isinstance(content, wire.Data):
-            if self._reassembly:
+            if self.reassembly:
                 raise wire.Malformed("message", "DATA between the fragments of another message")
             return content.message
-        if len(self._reassembly) + len(content.data) > wire.MAX_MESSAGE:
+        if len(self.reassembly) + len(content.data) > wire.MAX_MESSAGE:
             raise wire.Malformed("oversize", f"more than {wire.MAX_MESSAGE} bytes")
-        self._reassembly += content.data
+        self.reassembly += content.data
         if not content.last:
             return None
-        encoded = bytes(self._reassembly)
-        self._reassembly.clear()
+        encoded = bytes(self.reassembly)
+        self.reassembly.clear()
         return wire.decode_message(encoded)
 
     def take_ack(self, now: float) -> wire.Ack:

@@ -452,6 +452,9 @@ class ChannelManager:
             return
         if message is not None:
             channel.owner.link_message(channel.link, message)
+        elif sum([len(other.reassembly) for other in self._links.values()]) > capacity.REASSEMBLY_BYTES:
+            self._endpoint.limiter.limit_reached("reassembly_bytes", capacity.REASSEMBLY_BYTES, f"link {channel.link}")
+            self._fail(channel, "overflow")
 
     # ---- timers -----------------------------------------------------------------------------
     def _set_retransmit_timer(self, channel: Channel) -> None:

@@ -18,7 +18,7 @@ from roamcast.node.wire.options import options_of
 
 WINDOW_BYTES = 16384  # sending pauses while this many are unacknowledged
 MAX_EVENT_BYTES = wire.MAX_MESSAGE - 1024  # the rest is for the enclosing message
-MIN_ENTRY_BYTES = 64  # a smaller event counts as this many, so that the byte limit also bounds the entries
+MIN_ENTRY_BYTES = 128  # a smaller event counts as this many, so that the byte limit also bounds the entries
 
 DropCallback = Callable[[list["Entry"], str], object]  # receives the dropped entries and the reason: bytes or age
 

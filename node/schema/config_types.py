@@ -98,7 +98,7 @@ class Keys:
     associativity_metric: str = "intersection"  # the metric that a broker tries to raise
     associativity_drop: str = "weakest"  # which link a new one replaces
     max_devices: int = 64  # roaming clients for which a broker holds a session; a new one replaces the one that has been away longest, or is refused if all are attached
-    client_buffer: int = 327680  # bytes: size of the event buffer for each roaming client, in which an event counts as at least 64 bytes; the oldest events are dropped first
+    client_buffer: int = 294912  # bytes: size of the event buffer for each roaming client, in which an event counts as at least 128 bytes; the oldest events are dropped first
     client_age: float = 120.0  # s: how long a broker keeps a roaming client's events, and its session while it is away
     handoff_wait: float = 2.0  # s: how long a new broker waits for previous brokers to hand over a roaming client's events
     roam_margin: float = 0.3  # how much better a roaming client must hear another broker before it moves, as a share of beacons

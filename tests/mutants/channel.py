@@ -32,9 +32,9 @@ MUTANTS = listed(
             ("duplicates are buffered", "0 < ahead < MAX_WINDOW", "ahead < MAX_WINDOW"),
             ("nothing is buffered", "0 < ahead < MAX_WINDOW", "False"),
             ("no ACK threshold", "self.unacknowledged >= ACK_THRESHOLD or ", ""),
-            ("reassembly is unbounded", "len(self._reassembly) + len(content.data) > wire.MAX_MESSAGE", "False"),
-            ("the reassembly buffer is not cleared", "self._reassembly.clear()", "pass"),
-            ("DATA between fragments is accepted", "if self._reassembly:", "if False:"),
+            ("reassembly is unbounded", "len(self.reassembly) + len(content.data) > wire.MAX_MESSAGE", "False"),
+            ("the reassembly buffer is not cleared", "self.reassembly.clear()", "pass"),
+            ("DATA between fragments is accepted", "if self.reassembly:", "if False:"),
             ("the next segment gets a SACK bit", "if sequence > self.next_expected:", "if True:"),
         ],
         "link/channels": [

@@ -19,7 +19,7 @@ from roamcast.node.link.channel import MAX_WINDOW
 from roamcast.node.link.segment import MAX_SEGMENT_BYTES
 from roamcast.node.routing.table import batches
 from roamcast.node.types import LinkId, Peer
-from tests.node.support.radio_world import RadioWorld
+from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of
 
 AVAILABLE = 384 << 20  # bytes; the rest of 512 MB is for the operating system
 
@@ -36,6 +36,14 @@ def test_a_quota_counts_entries_values_and_bytes_also_in_its_parent():
     assert first.exceeded_by(small) == ("filters", 2)
     second.clear()
     assert first.exceeded_by(small) is None
+
+
+def test_incomplete_messages_have_a_common_limit(monkeypatch):
+    monkeypatch.setattr(capacity, "REASSEMBLY_BYTES", 4096)
+    world = tree_of((0, 1))
+    send_on_link(world, 0, 1, wire.Event(0, 1, 1, 0.0, 0, {}, bytes(8192)))
+    world.run(0.5)
+    assert [record["reason"] for record in world.of_kind("link_lost", 1)] == ["overflow"]
 
 
 class FullBroker:
@@ -97,7 +105,8 @@ class FullBroker:
                 session.deliver(self.event(), None)
 
     def fill_channels(self):
-        channels, pieces = self.broker.links, wire.MAX_MESSAGE // MAX_SEGMENT_BYTES
+        channels, pieces = self.broker.links, capacity.REASSEMBLY_BYTES // MAX_SEGMENT_BYTES
+        pieces //= len(self.links + self.device_links)
         for link in self.links + self.device_links:
             for sequence in (*range(pieces), *range(pieces + 1, pieces + MAX_WINDOW)):
                 fragment = wire.Fragment(((0, link.link_token, sequence),), False, bytes(MAX_SEGMENT_BYTES))

@@ -190,7 +190,7 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
     assert one(world, "session_away")["reason"] == "channel"
     dropped = {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")}
     assert len(dropped) + len(session.buffer) == 100
-    world.run(80.0)
+    world.run(world.sim.brokers[0].config.client_age + 20.0)
     assert not world.sim.brokers[0].sessions.by_device
 
 

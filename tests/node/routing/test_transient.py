@@ -14,7 +14,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.broker import RECONCILERS
 from roamcast.node.filters import parse
-from roamcast.node.routing import strategy
+from roamcast.node.routing import tree_strategy
 from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.wire.events import id_of
@@ -26,7 +26,7 @@ KINDS = "abc"
 FLUSHES = ("broadcast", "piggyback", "path")
 FILTERS = {kind: parse(f'kind = "{kind}"') for kind in KINDS}
 # Each event adds steps at which more are published, and timers wait for them all. Backfill covers only what its cache
-# holds (capacity.BACKFILL_BYTES), which is about 1,280 of these events.
+# holds (`cache_bytes`), which is about 10,000 of these events.
 MAX_EVENTS = 1000
 
 
@@ -238,7 +238,7 @@ def test_the_oracle_detects_missing_entries(fault, expected):
     ("of", "name", "instead", "expected"),
     [
         (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
-        (strategy, "age_of", lambda published_at, now: 0, "of before it subscribed"),  # no age
+        (tree_strategy, "age_of", lambda published_at, now: 0, "of before it subscribed"),  # no age
         (RecentEvents, "missed", lambda *_: [], "is owed by"),
     ],
 )
