@@ -10,7 +10,7 @@ HOOK = runpy.run_path(str(pages.DOCS / "_hooks/reference.py"))
 
 
 def test_every_generator_is_used_once_and_produces_text():
-    text = "".join(page.read_text(encoding="utf-8") for page in (pages.DOCS / "reference").rglob("*.md"))
+    text = "".join(page.read_text(encoding="utf-8") for page in pages.DOCS.rglob("*.md"))
     assert sorted(HOOK["MARKER"].findall(text)) == sorted(HOOK["GENERATORS"])
     expanded = HOOK["on_page_markdown"](text)
     for expected in ("| `duration` | required |", "| `hello_interval` | `0.5` |", "### roamcast trace inspect"):
