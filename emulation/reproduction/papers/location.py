@@ -20,8 +20,8 @@ from roamcast.emulation.reproduction.evaluation import (
     Style,
     Sweep,
 )
-from roamcast.emulation.reproduction.points import Point, Tables
-from roamcast.emulation.reproduction.verdicts import ascending, curve, format_point, holds, worst
+from roamcast.emulation.reproduction.points import Tables
+from roamcast.emulation.reproduction.verdicts import curve, format_point, holds, worst
 from roamcast.emulation.studies.engine import Params, Result
 from roamcast.node.filters import parse
 from roamcast.node.location.attributes import restrict
@@ -91,12 +91,13 @@ def _panels(figure: str, sweep: Sweep, xlabel: str) -> tuple[Panel, ...]:
 
 
 def saves(panel: str, unit: str) -> Check:
-    """Return a check that the tables save something at every point of a panel."""
+    """Return a check that the tables save something at every point of a panel, beyond its 95 % interval."""
 
     def check(tables: Tables) -> Finding:
         points = curve(tables, panel, TABLES.name)
         measured = ", ".join(f"{format_point(point, 0)} % at {x} {unit}" for x, point in points)
-        return f"saved: {measured}", worst(*(ascending([Point(0, 0, 0, 1), point]) for _, point in points))
+        verdicts = ("agrees" if point.low > 0 else "differs" if point.high < 0 else "unsure" for _, point in points)
+        return f"saved: {measured}", worst(*verdicts)
 
     return check
 
@@ -104,12 +105,12 @@ def saves(panel: str, unit: str) -> Check:
 def same_delivery(tables: Tables) -> Finding:
     points = curve(tables, "speed-delivery", TABLES.name)
     loss, speed = max((tables.at("speed-delivery", FLOODED.name, x).mean - point.mean, x) for x, point in points)
-    return f"at worst {-loss:+.1f} points, at {speed} m/s", holds(loss <= 3)
+    return f"at worst {loss:.1f} points less, at {speed} m/s", holds(loss <= 3)
 
 
 CLAIMS: tuple[Claim, ...] = (
-    ("section 7.3", "location tables save subscription messages", saves("lifetime-subscriptions-saved", "s")),
-    ("ours", "they do so at every speed", saves("speed-subscriptions-saved", "m/s")),
+    ("section 7.3", "location tables save subscription messages", saves("speed-subscriptions-saved", "m/s")),
+    ("ours", "they do so at every lifetime of a subscription", saves("lifetime-subscriptions-saved", "s")),
     ("ours", "the savings exceed the tables' own messages at every lifetime", saves("lifetime-control-saved", "s")),
     ("ours", "the savings exceed the tables' own messages at every speed", saves("speed-control-saved", "m/s")),
     ("ours", "location tables save bytes at every lifetime", saves("lifetime-bytes-saved", "s")),
