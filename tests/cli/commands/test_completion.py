@@ -72,6 +72,7 @@ def test_choices_files_and_folders_are_offered(offered):
         "epidemic",
         "layered",
         "location",
+        "mesh",
         "mobile",
         "planned",
         "self-optimizing",
