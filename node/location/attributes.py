@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from roamcast.node.filters import Attributes, Constraint, Filter, FilterError, Value
+from roamcast.node.filters import Attributes, Constraint, Filter, FilterError
 from roamcast.node.location.geometry import EVERYWHERE, Area, Circle, Point, Rectangle, coordinates
 
 X, Y, AREA, RADIUS = RESERVED = "@x", "@y", "@area", "@radius"
@@ -42,7 +42,7 @@ def _text(numbers: tuple[float, ...]) -> str:
     return ",".join(repr(number).removesuffix(".0") for number in numbers)
 
 
-def destination_attributes(area: object = None, radius: object = None) -> dict[str, Value]:
+def destination_attributes(area: object = None, radius: object = None) -> dict[str, str | float]:
     """Return the attributes that send an event to an area or a radius, if either is given. Raises FilterError."""
     if radius is None:
         return {} if area is None else {AREA: _text(parse_area(area))}
