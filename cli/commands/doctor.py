@@ -59,7 +59,8 @@ def run(args: Arguments) -> int:
 
 
 def _check_device(args: Arguments) -> int:
-    from roamcast.node.host import DaemonError, checks, interface, settings
+    from roamcast.node.host import DaemonError, checks, settings
+    from roamcast.node.host.network import interface
 
     if sys.platform != "linux":
         raise UserError("device: a node needs Linux; run this on the device")

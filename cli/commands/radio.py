@@ -1,6 +1,6 @@
 """`roamcast radio`: put an 802.11 interface into ad hoc or mesh mode, or restore it.
 
-node/host/wifi_setup.py plans the calls of `ip`, `iw` and `sysctl`. This module prints and runs them.
+node/host/network/wifi_setup.py plans the calls of `ip`, `iw` and `sysctl`. This module prints and runs them.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
+    from roamcast.node.host.network.wifi_setup import Interface, Network, Step
     from roamcast.node.host.settings import NodeFile
-    from roamcast.node.host.wifi_setup import Interface, Network, Step
 
 from roamcast.cli.arguments import integer, number
 
@@ -78,7 +78,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.node.host.wifi_setup import WirelessError
+    from roamcast.node.host.network.wifi_setup import WirelessError
 
     try:
         name, network = _resolve_network(args)
@@ -94,7 +94,7 @@ def run(args: Arguments) -> int:
 
 def _resolve_network(args: Arguments) -> tuple[str, Network | None]:
     """Return the interface's name and the network, if the flags or the file give one."""
-    from roamcast.node.host import wifi_setup
+    from roamcast.node.host.network import wifi_setup
 
     file = None if args.config is None else _read_config(args.config)
     name = args.interface or (str(file.keys.get("interface", "")) if file else "")
@@ -142,7 +142,7 @@ def _read_config(path: Path) -> NodeFile:
 
 def _up(args: Arguments, name: str, network: Network) -> int:
     from roamcast.node.config import NodeConfig
-    from roamcast.node.host import wifi_setup
+    from roamcast.node.host.network import wifi_setup
 
     interface = _check_interface(args, name)
     country = wifi_setup.country_steps(network)
@@ -163,7 +163,7 @@ def _up(args: Arguments, name: str, network: Network) -> int:
 
 
 def _down(args: Arguments, name: str) -> int:
-    from roamcast.node.host import wifi_setup
+    from roamcast.node.host.network import wifi_setup
 
     steps = wifi_setup.down(_check_interface(args, name))
     _print_steps(steps)
@@ -178,7 +178,7 @@ def _down(args: Arguments, name: str) -> int:
 
 def _check_interface(args: Arguments, name: str) -> Interface:
     """Return the interface. Raises UserError or WirelessError if it cannot be configured."""
-    from roamcast.node.host import wifi_setup
+    from roamcast.node.host.network import wifi_setup
 
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
@@ -221,7 +221,7 @@ def _print_steps(steps: Sequence[Step]) -> None:
 
 
 def _run_steps(steps: Sequence[Step]) -> None:
-    from roamcast.node.host import wifi_setup
+    from roamcast.node.host.network import wifi_setup
 
     for step in steps:
         code, output = _run_command(*step.command)
@@ -233,7 +233,7 @@ def _run_steps(steps: Sequence[Step]) -> None:
 
 def _wait_until_joined(name: str, network: Network, wait: float) -> None:
     """Wait until the radio is in its network. Raises UserError."""
-    from roamcast.node.host import wifi_setup
+    from roamcast.node.host.network import wifi_setup
 
     deadline = time.monotonic() + wait
     while not wifi_setup.is_joined(

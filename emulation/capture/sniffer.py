@@ -18,7 +18,7 @@ from pathlib import Path
 from roamcast.emulation.capture.pcap import ETHERNET, RADIOTAP, file_header
 from roamcast.emulation.linux import genetlink
 from roamcast.emulation.records import AppendOnlyFile
-from roamcast.node.host.netlink import attribute
+from roamcast.node.host.network.netlink import attribute
 
 SOL_PACKET, PACKET_RX_RING, PACKET_STATISTICS, PACKET_VERSION, TPACKET_V3 = 263, 5, 6, 10, 2
 ETH_P_ALL = 0x0003

@@ -8,8 +8,8 @@ import struct
 import sys
 
 from roamcast.emulation.linux.netlink import ACKNOWLEDGE
-from roamcast.node.host import netlink
-from roamcast.node.host.netlink import HEADER, NLMSG_ERROR, REQUEST, attribute
+from roamcast.node.host.network import netlink
+from roamcast.node.host.network.netlink import HEADER, NLMSG_ERROR, REQUEST, attribute
 
 NETLINK_GENERIC = 16
 SOL_NETLINK, NETLINK_CAP_ACK = 270, 10

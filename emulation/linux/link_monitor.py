@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import netlink
-from roamcast.node.host.netlink import NLMSG_DONE, NLMSG_ERROR, attributes, messages
+from roamcast.node.host.network.netlink import NLMSG_DONE, NLMSG_ERROR, attributes, messages
 
 GROUPS = netlink.LINKS | netlink.IPV4 | netlink.IPV6
 BUFFER = 1 << 20  # bytes

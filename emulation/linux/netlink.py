@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterable, Iterator
 
 from roamcast.emulation import addresses
-from roamcast.node.host.netlink import DUMP, HEADER, NLMSG_ERROR, REQUEST, attribute
+from roamcast.node.host.network.netlink import DUMP, HEADER, NLMSG_ERROR, REQUEST, attribute
 
 RTM_NEWLINK, RTM_DELLINK, RTM_GETLINK = 16, 17, 18
 RTM_NEWADDR, RTM_DELADDR, RTM_GETADDR, RTM_NEWNEIGH = 20, 21, 22, 28

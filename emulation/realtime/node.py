@@ -42,9 +42,9 @@ from roamcast.node.host import daemon
 from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.logs import JournalFile, RecordLog
-from roamcast.node.host.routed import RoutedTransport
+from roamcast.node.host.network.routed import RoutedTransport
+from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
 from roamcast.node.roaming.device import Device
 
 END_SIGNAL = signal.SIGUSR1  # tells a node that the run is over

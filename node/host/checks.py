@@ -12,11 +12,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from roamcast.node.host import wifi_setup
-from roamcast.node.host.interface import interface_state
 from roamcast.node.host.logs import rotated_files
+from roamcast.node.host.network import wifi_setup
+from roamcast.node.host.network.interface import interface_state
+from roamcast.node.host.network.wifi_setup import Network
 from roamcast.node.host.settings import MEGABYTE
-from roamcast.node.host.wifi_setup import Network
 
 INTERFACES = Path("/sys/class/net")
 TIME_ERROR = 5  # adjtimex(2): the clock is not synchronized

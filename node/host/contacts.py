@@ -15,7 +15,7 @@ from roamcast.node.link.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId
 
 if TYPE_CHECKING:
-    from roamcast.node.host.udp import Receiver
+    from roamcast.node.host.network.udp import Receiver
 
 MAX_SILENCE = 4.5  # beacon intervals; a contact survives three lost beacons
 _HEADER = schema.header().layout

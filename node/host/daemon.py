@@ -20,13 +20,13 @@ from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
-from roamcast.node.host.gateway import GatewayTransport
 from roamcast.node.host.gpsd import GpsdClient
 from roamcast.node.host.journal import JournaledBroker
 from roamcast.node.host.logs import FieldRecordLog, JournalFile
-from roamcast.node.host.routed import RoutedTransport
+from roamcast.node.host.network.gateway import GatewayTransport
+from roamcast.node.host.network.routed import RoutedTransport
+from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.settings import MEGABYTE, Settings
-from roamcast.node.host.udp import Receiver, UdpTransport
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.schema.config import shared_settings

@@ -17,7 +17,7 @@ import trio
 from roamcast.node.host import DaemonError, print_status
 from roamcast.node.host.contacts import claimed_sender
 from roamcast.node.host.environment import HostEnvironment
-from roamcast.node.host.udp import SAMPLE, Receiver
+from roamcast.node.host.network.udp import SAMPLE, Receiver
 from roamcast.node.types import NodeId
 
 POLL_INTERVAL = 0.2  # s between looks for the schedule's file

@@ -18,7 +18,8 @@ from roamcast.node import schema
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import gpsd, wifi_setup
+from roamcast.node.host import gpsd
+from roamcast.node.host.network import wifi_setup
 from roamcast.node.location.geometry import coordinates
 from roamcast.node.schema import seeds
 from roamcast.node.schema.config import keys as known_keys

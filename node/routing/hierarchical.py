@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from roamcast.node.filters import Filter
-from roamcast.node.routing.announced import WILDCARD
+from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding

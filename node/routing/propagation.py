@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
-from roamcast.node.routing.announced import WILDCARD
+from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.backfill import Backfill, RecentEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.tree_strategy import TreeStrategy

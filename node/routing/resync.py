@@ -16,7 +16,7 @@ from typing import Protocol
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels, Digest, LocalNode
-from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters
+from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable, batches
 from roamcast.node.types import LinkId, NodeId
 

@@ -19,14 +19,14 @@ from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import Digest
-from roamcast.node.routing import barrier
-from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_changes
-from roamcast.node.routing.announcer import Announcer
-from roamcast.node.routing.merged import MergedFilters
+from roamcast.node.routing.announcements import barrier
+from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters, send_changes
+from roamcast.node.routing.announcements.announcer import Announcer
+from roamcast.node.routing.announcements.merged import MergedFilters
+from roamcast.node.routing.announcements.simple import OwnerAdapter, with_owners
 from roamcast.node.routing.overrides import ALL_FILTERS, AllFilters, Overrides
 from roamcast.node.routing.propagation import PropagatingStrategy
 from roamcast.node.routing.resync import Resync
-from roamcast.node.routing.simple import OwnerAdapter, with_owners
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop, batches
 from roamcast.node.types import LinkId, NodeId

@@ -13,7 +13,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
     Digest,
 )
-from roamcast.node.routing.announced import AnnouncedFilters
+from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy

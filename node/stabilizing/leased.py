@@ -13,11 +13,11 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
-from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_changes
+from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters, send_changes
+from roamcast.node.routing.announcements.simple import OwnerAdapter
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.propagation import PropagatingStrategy
-from roamcast.node.routing.simple import OwnerAdapter
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.stabilizing.cover_summary import CoverSummary

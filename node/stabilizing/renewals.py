@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterable
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import MAX_CHOICES
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters
+from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.stabilizing.cover_summary import CoverSummary
 from roamcast.node.stabilizing.leases import Leases

@@ -44,7 +44,7 @@ FOLDERS = {
     ),
     "advertisements": (
         "node/routing/advertisements.py",
-        "node/routing/announcer.py",
+        "node/routing/announcements/announcer.py",
         "node/local_clients.py",
         "node/filters/covering.py",
     ),
@@ -65,7 +65,7 @@ FOLDERS = {
     "roaming": "node/roaming/",
     "recovery": "node/recovery/",
     "channel": ("node/link/channels.py", "node/link/channel.py"),
-    "key": ("node/auth/challenge.py", "node/wire/datagram.py", "node/host/udp.py"),
+    "key": ("node/auth/challenge.py", "node/wire/datagram.py", "node/host/network/udp.py"),
 }
 # The tests of each group, quick ones first: they run until one fails.
 TESTS = {
@@ -99,7 +99,7 @@ TESTS = {
     "leases": (
         "tests/node/stabilizing/test_leases.py",
         "tests/node/stabilizing/test_leases_radio.py",
-        "tests/node/routing/test_announcer.py",
+        "tests/node/routing/announcements/test_announcer.py",
     ),
     "advertisements": (
         "tests/node/routing/test_advertisements.py",
@@ -109,13 +109,13 @@ TESTS = {
     "members": (
         "tests/node/test_capacity.py",
         "tests/node/util/test_workqueue.py",
-        "tests/node/routing/test_announcer.py",
+        "tests/node/routing/announcements/test_announcer.py",
         "tests/node/filters/test_cover_index.py",
         "tests/node/roaming/test_filter_limits.py",
         "tests/node/roaming/test_bad_input.py",
     ),
     "wrapper": ("tests/node/stabilizing/test_wrapper.py",),
-    "forwardings": ("tests/node/routing/test_simple_merging.py",),
+    "forwardings": ("tests/node/routing/announcements/test_simple_merging.py",),
     "faults": ("tests/analysis/stabilization/test_probes.py", "tests/system/test_corruption.py"),
     "associativity": ("tests/node/filters/test_zones.py", "tests/node/optimize/test_associativity.py"),
     "turn": ("tests/node/overlay/test_reroot.py",),

@@ -6,7 +6,7 @@ from tests.mutants import Mutant
 
 LOCAL, CLIENTS, FILTERS = "node/local_clients.py", "node/local_clients.py", "node/filters/covering.py"
 ADVERTISEMENTS = "node/routing/advertisements.py"
-ANNOUNCER = "node/routing/announcer.py"
+ANNOUNCER = "node/routing/announcements/announcer.py"
 
 MUTANTS = [
     Mutant(

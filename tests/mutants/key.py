@@ -27,6 +27,6 @@ MUTANTS = listed(
             ("a broadcast nonce never expires", " and broadcast.created_at >= oldest", ""),
             ("deferred replies are lost", "tuple(self._deferred_replies.values())", "()"),
         ],
-        "host/udp": [("an address is learned from anything", "        if accepted:\n", "        if True:\n")],
+        "host/network/udp": [("an address is learned from anything", "        if accepted:\n", "        if True:\n")],
     }
 )

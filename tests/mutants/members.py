@@ -12,7 +12,7 @@ MUTANTS = listed(
             ("a filter waits without the wildcard", "if self._lagging and not self._may_wait:", "if False:"),
             ("FLUSH overtakes subscriptions", "self._barrier.run(action)", "action()"),
         ],
-        "routing/announcer": [
+        "routing/announcements/announcer": [
             ("the wildcard goes too early", "if not self._announced.overflowed:", "if True:"),
             ("no flow control", " or not self._has_room(self._link)", ""),
         ],

@@ -17,7 +17,7 @@ FILES = {
     "routing": "node/routing/*.py",
     "advertisements": "node/**/advertis*.py",
     "leases": "node/stabilizing/lease*.py",
-    "members": "node/routing/announcer.py",
+    "members": "node/routing/announcements/announcer.py",
     "wrapper": "node/stabilizing/wrapper.py",
     "forwardings": "node/filters/merging.py",
     "faults": "analysis/stabilization/table_audit.py",

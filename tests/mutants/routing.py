@@ -29,7 +29,7 @@ _BY_FILE = {
         ("a snapshot triggers no backfill", "self.flush()\n        self.backfill(link, added, since)", "self.flush()"),
         ("assumed entries get no backfill", "]\n            self.backfill(link, added, since)", "]"),
     ],
-    "routing/announcer": [
+    "routing/announcements/announcer": [
         ("deferred filters are withdrawn at once", "not self._demand.is_deferred(key) and ", ""),
         ("uncovered filters are not announced", "yield from self._offer(narrower.hash, None)", "pass"),
         ("needed filters are withdrawn with a lost link", " and not self._demand.is_needed(self._link, key):", ":"),
@@ -39,7 +39,7 @@ _BY_FILE = {
             "False",
         ),
     ],
-    "routing/announced": [
+    "routing/announcements/announced": [
         (
             "UNSUB precedes SUB",
             "    for (ago, _), (links,",

@@ -60,12 +60,12 @@ _FORWARDINGS = {
         ("mergers depend on the order", "sorted(filters, key=lambda f: f.hash)", "filters"),
         ("large groups are not split", "in _split(similar)", "in [similar]"),
     ],
-    "routing/merged": [
+    "routing/announcements/merged": [
         ("obsolete mergers stay", "for key in self._mergers if", "for key in () if"),
         ("the digest lags behind the mergers", "self._digest = None", "pass"),
         ("a merger asks for backfill only when it is new", "since is not None and any", "False and any"),
     ],
-    "routing/simple": [
+    "routing/announcements/simple": [
         ("clients share an owner", "(self._endpoint.local.node, client)", "self._endpoint.local.node"),
         ("brokers share an owner", "(self._endpoint.local.node, client)", "client"),
         (

@@ -11,8 +11,8 @@ import trio
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.environment import HostEnvironment
+from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
 from tests.node.support.radio_world import RadioWorld
 
 LEASED = {"strategy": "leased"}

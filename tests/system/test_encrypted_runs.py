@@ -13,8 +13,8 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.daemon import make_broker
 from roamcast.node.host.environment import HostEnvironment
+from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
 from roamcast.node.schema.secret import derive_key
 from tests.support.command import here
 from tests.support.runs import of_kind, run

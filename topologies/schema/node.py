@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     class Node(Section, Keys):
         """The table [node]."""
 
-        parameters: dict[str, Any]
+        parameters: dict[str, Any] = {}
 else:
     Node = create_model(
         "Node",

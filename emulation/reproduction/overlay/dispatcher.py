@@ -26,6 +26,7 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -114,9 +115,11 @@ class Dispatcher:
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](recovery.Context(self, self, source_router, table, seen, self))
-        self.routing = (variant.routing or STRATEGIES[config.strategy])(
+        routing = (variant.routing or STRATEGIES[config.strategy])(
             Context(self, self, self, self, table, seen, self.recovery, quiet=True)
         )
+        assert isinstance(routing, TreeStrategy)
+        self.routing = routing
         if isinstance(self.routing, SubscriptionForwarding):
             self.reconciler: Reconciler = (variant.reconciler or RECONCILERS[config.reconcile])(
                 reconcile.Context(self, self, source_router, self.routing, table)

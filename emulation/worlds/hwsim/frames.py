@@ -10,7 +10,7 @@ import sys
 from typing import NamedTuple
 
 from roamcast.emulation.linux.genetlink import HEADERS_BYTES, attributes, message
-from roamcast.node.host.netlink import HEADER, NLMSG_ERROR, attribute
+from roamcast.node.host.network.netlink import HEADER, NLMSG_ERROR, attribute
 from roamcast.node.schema.ieee80211 import OFDM
 
 FRAME, TX_INFO_FRAME = 2, 3

@@ -19,7 +19,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux import genetlink, kernel, netlink, programs
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim import frames
-from roamcast.node.host.netlink import attribute
+from roamcast.node.host.network.netlink import attribute
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 MODULE = "mac80211_hwsim"

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from roamcast.emulation.linux import genetlink, netlink
 from roamcast.emulation.realtime.processes import Failed
-from roamcast.node.host.netlink import attribute
+from roamcast.node.host.network.netlink import attribute
 
 IFLA_NET_NS_FD = 28
 NL80211, SET_WIPHY_NETNS, WIPHY, NETNS_FD = "nl80211", 49, 1, 219

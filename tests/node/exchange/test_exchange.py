@@ -11,7 +11,7 @@ from roamcast.node import wire
 from roamcast.node.exchange.coordinator import MAX_ATTEMPTS
 from roamcast.node.exchange.participant import MAX_EARLY
 from roamcast.node.filters import parse
-from roamcast.node.routing.simple import with_owners
+from roamcast.node.routing.announcements.simple import with_owners
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.exchange_world import ExchangeWorld
 

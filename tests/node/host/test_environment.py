@@ -14,8 +14,8 @@ import trio.testing
 from trio.testing import MockClock
 
 from roamcast.node.host.environment import HostEnvironment
+from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
 
 
 @pytest.mark.parametrize("stalled", range(5))

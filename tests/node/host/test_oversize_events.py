@@ -12,8 +12,8 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
 from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
+from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
 
 FLOOD = NodeConfig(tree="none", strategy="flood")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.routing.announced import AnnouncedFilters
+from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.overrides import Overrides
 from roamcast.node.routing.propagation import SINCE_UNIT
 from roamcast.node.routing.table import SubscriptionTable, digest_of

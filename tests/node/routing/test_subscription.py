@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import parse
-from roamcast.node.routing import announced
+from roamcast.node.routing.announcements import announced
 from tests.node.support.tree_world import TreeWorld
 
 GRAY = parse('kind = "gray"')

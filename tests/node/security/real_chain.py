@@ -31,8 +31,9 @@ from roamcast.emulation.linux import kernel
 from roamcast.node import wire
 from roamcast.node.auth.keys import KEY_BYTES, Key
 from roamcast.node.client import Client, ClientError
-from roamcast.node.host import daemon, keyfile, udp
+from roamcast.node.host import daemon, keyfile
 from roamcast.node.host.logs import rotated_files
+from roamcast.node.host.network import udp
 from roamcast.node.types import Peer
 
 SUBSCRIBER, MIDDLE, PUBLISHER, ATTACKER = 1, 2, 3, 66  # ids, and the last bytes of their addresses

@@ -12,9 +12,9 @@ import pytest
 
 from roamcast.emulation.linux import kernel
 from roamcast.node import wire
-from roamcast.node.host import wifi_setup
+from roamcast.node.host.network import wifi_setup
+from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
 from tests.node.security.real_chain import FORK
 from tests.node.support.field_hosts import PATIENCE, as_root, ip
 

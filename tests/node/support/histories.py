@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.filters import covers, mergers, parse
+from roamcast.node.routing.announcements.simple import OwnerAdapter
 from roamcast.node.routing.overrides import AllFilters
-from roamcast.node.routing.simple import OwnerAdapter
 from roamcast.node.types import EventId, LinkId
 from tests.node.support.tree_world import TreeWorld
 

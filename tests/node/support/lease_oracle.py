@@ -20,9 +20,9 @@ from roamcast.node.broker import STRATEGIES
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Filter, covers, mergers, parse
 from roamcast.node.interfaces import TreeStatus
+from roamcast.node.routing.announcements.simple import OwnerAdapter, Subscription
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.simple import OwnerAdapter, Subscription
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema import config as schema

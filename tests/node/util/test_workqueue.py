@@ -13,7 +13,7 @@ from roamcast.node import capacity
 from roamcast.node.broker import Broker
 from roamcast.node.host.journal import JournaledBroker, open_journal
 from roamcast.node.host.journal_replay import replay
-from roamcast.node.routing.announced import WILDCARD
+from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import HOST_BUDGET, SLICE_INTERVAL, Lane, WorkQueue
 from tests.node.support.radio_world import RadioWorld

@@ -11,8 +11,8 @@ import sys
 
 import pytest
 
-from roamcast.node.host import wifi_setup
-from roamcast.node.host.wifi_setup import Interface, Network, Step, WirelessError
+from roamcast.node.host.network import wifi_setup
+from roamcast.node.host.network.wifi_setup import Interface, Network, Step, WirelessError
 from tests.node.support.field_hosts import environment
 
 # `iw dev` while wpa_supplicant runs on wlan3, in the guest

@@ -14,8 +14,8 @@ import trio
 
 from roamcast.node import wire
 from roamcast.node.auth.keys import Keyring
+from roamcast.node.host.network.udp import MAX_ADDRESSES, InputClock, Receiver, UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import MAX_ADDRESSES, InputClock, Receiver, UdpTransport
 from roamcast.node.types import Address, NodeId
 from roamcast.node.util.containers import BoundedDict
 

@@ -14,7 +14,7 @@ from typing import Protocol
 from roamcast.node import capacity
 from roamcast.node.filters import Filter, comparison_cost, overlaps, update_cost
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.routing.announced import AnnouncedFilters, earliest
+from roamcast.node.routing.announcements.announced import AnnouncedFilters, earliest
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.util.workqueue import Job, Lane

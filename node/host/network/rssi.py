@@ -13,7 +13,16 @@ import struct
 import time
 from collections.abc import Callable, Iterable, Iterator
 
-from roamcast.node.host.netlink import DUMP, HEADER, NLMSG_DONE, NLMSG_ERROR, REQUEST, attribute, attributes, messages
+from roamcast.node.host.network.netlink import (
+    DUMP,
+    HEADER,
+    NLMSG_DONE,
+    NLMSG_ERROR,
+    REQUEST,
+    attribute,
+    attributes,
+    messages,
+)
 from roamcast.node.util.containers import BoundedDict
 
 NETLINK_GENERIC, CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 16, 3, 1, 2  # linux/genetlink.h

@@ -20,7 +20,7 @@ import trio
 
 from roamcast.node import schema
 from roamcast.node.host import DaemonError, print_status
-from roamcast.node.host.interface import (
+from roamcast.node.host.network.interface import (
     InterfaceState,
     LinkMonitor,
     bind_to_device,
@@ -29,9 +29,9 @@ from roamcast.node.host.interface import (
     is_managed,
     misses_neighbors,
 )
+from roamcast.node.host.network.rssi import SignalMonitor, stations
+from roamcast.node.host.network.send_buffer import SendBufferGuard, resolve_address
 from roamcast.node.host.record_kinds import RECEIVE_QUEUE
-from roamcast.node.host.rssi import SignalMonitor, stations
-from roamcast.node.host.send_buffer import SendBufferGuard, resolve_address
 from roamcast.node.host.settings import Settings
 from roamcast.node.types import Address, NodeId
 from roamcast.node.util.containers import BoundedDict

@@ -5,9 +5,9 @@ from __future__ import annotations
 import socket
 
 from roamcast.node.host import DaemonError
-from roamcast.node.host.interface import InterfaceState
+from roamcast.node.host.network.interface import InterfaceState
+from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
 from roamcast.node.schema import seeds
 from roamcast.node.types import Address, NodeId
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
 from roamcast.node.filters.merging import Group, MergeCache, merge_job
-from roamcast.node.routing.announced import AnnouncedFilters
+from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.util.workqueue import Job, Lane, WorkQueue
 

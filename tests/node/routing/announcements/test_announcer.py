@@ -11,7 +11,7 @@ from roamcast.node import capacity, wire
 from roamcast.node.broker import RECONCILERS, Broker
 from roamcast.node.filters import dominates, mergers, overlaps, parse
 from roamcast.node.routing.advertisements import AdvertisedForwarding
-from roamcast.node.routing.announced import WILDCARD
+from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import digest_of
 from roamcast.node.util.workqueue import SLICE_INTERVAL, WorkQueue

@@ -14,9 +14,9 @@ import trio.testing
 
 from roamcast.node.host import DaemonError
 from roamcast.node.host.environment import HostEnvironment
+from roamcast.node.host.network.udp import TIME_SLICE, UdpTransport
 from roamcast.node.host.record_kinds import is_host_record
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import TIME_SLICE, UdpTransport
 from tests.node.support.field_hosts import (
     PATIENCE,
     own_port,
@@ -60,7 +60,7 @@ def test_slow_datagrams_and_slow_timers_do_not_starve_each_other(radio):
 
 
 def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, monkeypatch, tmp_path):
-    monkeypatch.setattr("roamcast.node.host.udp.MAX_QUEUED", 3)
+    monkeypatch.setattr("roamcast.node.host.network.udp.MAX_QUEUED", 3)
     received, path = [], tmp_path / "records"
 
     async def run() -> None:

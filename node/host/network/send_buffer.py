@@ -14,8 +14,8 @@ import sys
 import termios
 import time
 
-from roamcast.node.host.interface import bind_to_device
-from roamcast.node.host.rssi import CACHE_TIME, MAX_ADDRESSES, neighbors
+from roamcast.node.host.network.interface import bind_to_device
+from roamcast.node.host.network.rssi import CACHE_TIME, MAX_ADDRESSES, neighbors
 from roamcast.node.util.containers import BoundedDict
 
 DISCARD = 9  # UDP port, RFC 863

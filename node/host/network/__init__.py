@@ -1,0 +1,1 @@
+"""The UDP transports of a real host, and its network interfaces."""

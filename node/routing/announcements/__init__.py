@@ -1,0 +1,1 @@
+"""Which filters a broker announces on each link, and in which order."""
