@@ -183,7 +183,7 @@ class Broker:
     def _create_outages(self) -> Outages | None:
         if not isinstance(self.routing, PropagatingStrategy) or self.config.replay_window <= MERGE_WINDOW:
             return None
-        return Outages(self.endpoint, self.links, self.tree, self.routing)
+        return Outages(self.endpoint, self.links, self.tree, self.routing, self._monitor, self.store)
 
     def _require_carrier(self) -> Carrier:
         """Return the carrier. Without the setting `carry`, the first retained event creates it."""

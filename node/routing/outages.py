@@ -15,8 +15,12 @@ from collections import deque
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, TreeView
+from roamcast.node.link.congestion import CongestionMonitor
+from roamcast.node.routing.backfill import MAX_OFFERED_BYTES
 from roamcast.node.routing.propagation import MERGE_WINDOW, REPAIR_WINDOW, PropagatingStrategy
 from roamcast.node.routing.strategy import MAX_HOPS
+from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
@@ -24,12 +28,23 @@ MAX_LEADERS, MAX_OUTAGES = 8, 4  # schema/messages.toml
 SETTLING_TIME = 4.0  # under a new leader, until backfill has probably ended
 SHORT_OUTAGE = MERGE_WINDOW - REPAIR_WINDOW  # which the backfill of any merge covers
 DETECTION_TIME = 6.0  # for which a link may have been broken before the tree changed
+BUSY_DELAY = 3.0  # for which old events give way to the recent ones; below SETTLING_TIME
 
 
 class Outages:
     """Extends the backfill of `routing` on the links that end a long outage."""
 
-    def __init__(self, node: LocalNode, channels: Channels, tree: TreeView, routing: PropagatingStrategy) -> None:
+    def __init__(
+        self,
+        node: LocalNode,
+        channels: Channels,
+        tree: TreeView,
+        routing: PropagatingStrategy,
+        monitor: CongestionMonitor,
+        store: EventStore,
+    ) -> None:
+        self._env, self._monitor, self._store = node.env, monitor, store
+        self._postponed: set[LinkId] = set()
         self._now, self._window = node.env.now, node.config.replay_window
         self._channels, self._tree, self._routing = channels, tree, routing
         self._leader: NodeId | None = None  # None during a repair
@@ -78,9 +93,27 @@ class Outages:
         parted_at = max([now - self._window, *shared])
         since = min([parted_at, *(start for start, end in (*self._outages, *outages) if end > parted_at)])
         if now - since > SHORT_OUTAGE:
-            self._routing.extend_backfill(link, since - DETECTION_TIME)
+            self._extend(link, since - DETECTION_TIME)
         if now - parted_at > SHORT_OUTAGE:
             self._outage_received(link, wire.Outage(self._age(since), 0))
+
+    def _extend(self, link: LinkId, since: float) -> None:
+        def resume() -> None:
+            self._postponed.remove(link)
+            self._routing.extend_backfill(link, since)
+
+        can_wait = isinstance(self._routing, SubscriptionForwarding)  # the others extend only subscriptions to come
+        if can_wait and link not in self._postponed and self._would_delay_recent(since):
+            self._postponed.add(link)
+            self._env.call_later(BUSY_DELAY, resume)
+        else:
+            self._routing.extend_backfill(link, since)
+
+    def _would_delay_recent(self, since: float) -> bool:
+        """A returning host has not measured the channel yet, so the volume of old events counts too."""
+        recent = self._now() - MERGE_WINDOW
+        old_bytes = sum(entry.size for entry in self._store.added_since(since) if entry.added_at < recent)
+        return old_bytes > MAX_OFFERED_BYTES / 2 or self._monitor.is_busy(self._now())
 
     def _outage_received(self, link: LinkId, message: wire.Outage) -> None:
         start, outages = self._now() - message.duration, self._outages
