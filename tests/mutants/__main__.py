@@ -50,7 +50,10 @@ FOLDERS = {
     ),
     "members": ("node/routing/", "node/filters/cover_index.py", "node/util/", "node/capacity.py", "node/roaming/"),
     "wrapper": ("node/stabilizing/wrapper.py", "node/schema/stabilization.py", "node/broker.py"),
-    "forwardings": ("node/filters/merging.py", *(f"node/routing/{name}.py" for name in ("merged", "simple", "table"))),
+    "forwardings": (
+        "node/filters/merging.py",
+        *(f"node/routing/{name}.py" for name in ("announcements/merged", "announcements/simple", "table")),
+    ),
     "faults": ("node/", "emulation/corruption.py", "analysis/"),
     "turn": "node/overlay/maodv/",
     "fading": ("node/exchange/make_before_break.py", "node/link/quality.py"),

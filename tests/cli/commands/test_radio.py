@@ -1,4 +1,4 @@
-"""`roamcast radio`: flags and node.toml. tests/node/host/network/test_wifi_setup.py covers the commands that it runs."""
+"""`roamcast radio`: flags and node.toml. tests/node/host/network/test_wifi_setup.py covers its commands."""
 
 from __future__ import annotations
 
