@@ -83,7 +83,7 @@ class LocationForwarding(SubscriptionForwarding):
         if cell not in self._held_cells and len(self._held_cells) >= MAX_OLD_CELLS:
             cell = EVERYWHERE
         is_new = cell not in self._held_cells
-        self._held_cells[cell] = self._env.now() + max(self._merge_window, SWEEP_INTERVAL)
+        self._held_cells[cell] = self._env.now() + max(self._window, SWEEP_INTERVAL)
         if is_new:
             self._announce_boxes()
 

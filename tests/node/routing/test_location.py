@@ -87,6 +87,21 @@ def test_a_forged_box_is_repaired_within_a_minute(world):
 
 
 @pytest.mark.extended
+def test_a_publisher_may_leave_the_area_while_it_is_out_of_range():
+    world = row()
+    world.brokers[3].subscribe("app", restrict(Filter(), WEST))
+    world.run(10)
+    world.unlink(0, 1)
+    world.run(15)
+    world.brokers[0].publish("app", {"a": 1})
+    world.brokers[0].set_position(Position(0, 0))
+    world.run(45)
+    world.link(0, 1)
+    world.run(10)
+    assert hosts_with(world, "delivered") == [3]
+
+
+@pytest.mark.extended
 def test_areas_are_backfilled_after_a_minute_apart():
     world = row()
     world.brokers[3].subscribe("app", restrict(parse("a = 1"), WEST))

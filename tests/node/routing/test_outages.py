@@ -89,6 +89,18 @@ def test_on_a_busy_channel_recent_events_come_first(monkeypatch):
     assert world.numbers(2) == [6, *MINUTE]
 
 
+@pytest.mark.extended_after(1)
+@pytest.mark.parametrize("bridge", [1, 2])
+def test_a_subscriber_may_return_by_way_of_another_partition(bridge):
+    world = settled(3, (0, 1), subscribers=[1])
+    world.unlink(0, 1)
+    publish_for_a_minute(world, 0)
+    for pair in ((1, 2), (bridge, 0)):
+        world.link(*pair)
+        world.run(20.0)
+    assert world.numbers(1) == MINUTE
+
+
 def test_expired_events_are_not_sent():
     world = settled(2, (0, 1), subscribers=[1])
     world.unlink(0, 1)
