@@ -48,6 +48,7 @@ from roamcast.node.overlay import Tree
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
@@ -196,6 +197,7 @@ class Broker:
             self._neighbor_down_hooks.append(self.carrier.neighbor_down)
             self.clients.next_revision = self.carrier.retained.next_revision
             self.sessions.on_subscribed = self._subscribed
+            self.sessions.on_served = self._deliver_carried
         return self.carrier
 
     def _create_exchange(self, interceptor: Interceptor | None) -> Exchange | None:
@@ -585,6 +587,12 @@ class Broker:
         return self.carrier is None or self.carrier.admit(
             client if client in self.clients else None, event, published_at
         )
+
+    def _deliver_carried(self, session: Session) -> None:
+        """Send carried events to a device that has just attached. The device drops those that it has seen."""
+        room = self.config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events
+        for entry in self._require_carrier().latest(session.filters.values(), room):
+            session.deliver(untagged(entry.event), entry.published_at)
 
     def _subscribed(self, client: str, filters: list[Filter]) -> None:
         """Deliver the matching retained values, after the client's request has been answered."""

@@ -18,7 +18,7 @@ from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.carry.contacts import Contacts, Replica
 from roamcast.node.carry.retained import RetainedValues
-from roamcast.node.filters import Attributes
+from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import Neighborhood, Radio, TreeView
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.routing.duplicates import SeenEvents
@@ -82,6 +82,18 @@ class Carrier:
         if client is not None:
             value.clients.add(client)
         return True
+
+    def latest(self, filters: Collection[Filter], max_bytes: int) -> list[StoredEvent]:
+        """Return the latest matching events that fit in `max_bytes`, oldest first, without the retained ones."""
+        entries = []
+        for replica in reversed(self._replicas.values()):
+            entry, event = replica.entry, replica.entry.event
+            if entry.size > max_bytes or not self._store.holds(entry) or options_of(event).key is not None:
+                continue
+            if any(subscription.matches(event.attributes) for subscription in filters):
+                max_bytes -= entry.size
+                entries.append(entry)
+        return entries[::-1]
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self._leaders[peer.node] = hello.leader

@@ -314,10 +314,10 @@ def _check_config(config: NodeConfig) -> None:
     """Validate a configuration as for a node. Raises ClientError, and logs warnings."""
     for key, found, expected in config.errors():
         raise ClientError(f"config.{key}: found {found}; it takes {expected}")
-    for key, needed in (("advertisements", "off"), ("tree", "maodv")):
-        if (value := getattr(config, key)) != needed:
+    for key, allowed in (("advertisements", ["off"]), ("tree", ["maodv", "none"])):
+        if (value := getattr(config, key)) not in allowed:
             found = f'{key} = "{value}", with which brokers serve no roaming clients'
-            raise ClientError(f'config: found {found}; use "{needed}" everywhere')
+            raise ClientError(f'config: found {found}; use "{allowed[0]}" everywhere')
     for key, warning in config_warnings.check(asdict(config), roaming=True):
         _LOG.warning("config.%s: %s", key, warning)
 
