@@ -94,16 +94,17 @@ def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, fl
 
 def latency(percentiles: np.ndarray) -> Chart:
     """Draw the distribution of latency from its percentiles 0 to 100, in seconds."""
-    milliseconds = np.maximum(percentiles * 1000, 0.01)
-    with _axes("latency (ms)") as axes:
-        _plot_shares(axes, milliseconds, _QUANTILES, MAIN)
-        if milliseconds[-1] / milliseconds[1] > 50:
+    unit, scale = ("s", 1) if percentiles[95] >= 10 else ("ms", 1000)
+    values = np.maximum(percentiles, 1e-5) * scale
+    with _axes(f"latency ({unit})") as axes:
+        _plot_shares(axes, values, _QUANTILES, MAIN)
+        if values[-1] / values[1] > 50:
             axes.set_xscale("log")
             axes.xaxis.set_major_formatter("{x:g}")
             axes.minorticks_off()
-        low, high = axes.xaxis.get_transform().transform(milliseconds[[0, -1]])
+        low, high = axes.xaxis.get_transform().transform(values[[0, -1]])
         for percent in (50, 95):
-            point = (milliseconds[percent], percent / 100)
+            point = (values[percent], percent / 100)
             axes.axhline(point[1], **_GUIDE)
             axes.plot(*point, "o", color=MAIN, markersize=5)
             fits = axes.xaxis.get_transform().transform([point[0]])[0] < low + 0.8 * (high - low)

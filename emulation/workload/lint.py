@@ -116,7 +116,8 @@ def _check_subscriptions(scenario: Scenario, downtime: Spans, events: Sequence[_
         matches = {text: [event for event in events if filters[text].matches(event.attributes)] for text in filters}
         if not any(matches.values()):
             first = filters[table.all_filters[0]]
-            hint = why_unsatisfiable(first) or "check the names, types and values of the attributes"
+            area = "that a publisher is in the area, and " if table.area else ""
+            hint = why_unsatisfiable(first) or f"check {area}the names, types and values of the attributes"
             yield Diagnostic("unmatched-filter", key, f"no event of the workload matches {first}", hint)
         elif not _expects_delivery(scenario, downtime, index, matches):
             yield Diagnostic(

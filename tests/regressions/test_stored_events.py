@@ -9,6 +9,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
+from roamcast.analysis.report.html import render
 from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.node import schema
 from tests.support.runs import LIBRARY, of_kind, run
@@ -38,6 +39,12 @@ def test_round2_case_05_a_host_gets_what_it_missed_in_a_minute():
 @pytest.mark.parametrize(("carry", "count"), [("epidemic", 10), ("spray_and_wait", 10), ("none", 0)])
 def test_round2_case_05_a_bus_carries_the_mail(carry, count):
     assert delivered("ferry.toml", {"node.carry": carry}) == (count, 10)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("carry", ["epidemic", "spray_and_wait"])
+def test_the_bus_delivers_to_a_roaming_client(carry):
+    assert delivered("ferry.toml", {"node.carry": carry, "workload.roam": ["town"]}) == (10, 10)
 
 
 @pytest.mark.extended
@@ -123,3 +130,4 @@ def test_a_burst_of_the_largest_payloads_survives_a_repair(relay, rate):
 def test_the_analysis_explains_stored_events(tmp_path, case, overrides, reasons):
     result = analyse_run(run(CASES / f"{case}.toml", tmp_path / "run", **overrides))
     assert Counter(result.tables.read("outcomes")["reason"].to_pylist()) == reasons
+    assert "gossip rounds on average" not in render(result)

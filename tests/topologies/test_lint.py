@@ -49,6 +49,7 @@ WARNINGS = [
     ("node-setting", "node.make_before_break", HANDOVER, LOG),
     ("node-setting", "node.weak_signal", HANDOVER | LOG | {"node.weak_signal": -90}, {"node.weak_signal": -85}),
     ("node-setting", "node.optimize", {"node.optimize": "mst"}, LOG),
+    ("node-setting", "node.carry_lifetime", {"node.carry": "epidemic", "node.carry_lifetime": 2}, {"run.deadline": 2}),
     ("ineffective-fault", "faults[0]", CUT, {"hosts.0.range": 200}),
     ("unmeasured-healing", "faults", LEASED | {"faults": [{"at": 59, "action": "corrupt"}]}, {"run.duration": 900}),
     ("incomplete-workload", "workload", flow() | {"workload.subscribe": []}, flow()),

@@ -104,6 +104,6 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
     pairs = pd.read_parquet(path / "tables" / "outcomes").set_index("event")
     assert pairs.loc["0.1.4", "reason"] == "radio" and "once" in pairs.loc["0.1.4", "detail"]
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
-    assert "Recovered events" in render(result)
+    assert "2 events were recovered" in render(result)
     assert "<tr><td>h" in render(result).partition("events given")[2].partition("</table>")[0]
     assert "recovered or replayed" in Summary.of_run(result).table()

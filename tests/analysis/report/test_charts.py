@@ -63,3 +63,9 @@ def test_a_spike_is_clipped_in_the_drawing_but_not_in_the_data():
 )
 def test_axis_limit(values, limit):
     assert charts.axis_limit(np.array(values, dtype=float)) == limit
+
+
+@pytest.mark.parametrize(("longest", "label", "end"), [(0.5, "latency (ms)", 500), (600, "latency (s)", 600)])
+def test_long_latencies_are_in_seconds(return_axes, longest, label, end):
+    axes = charts.latency(np.linspace(longest / 2, longest, 101))
+    assert (axes.get_xlabel(), axes.lines[0].get_xdata()[-1]) == (label, end)
