@@ -18,7 +18,7 @@ from roamcast.node.host import keyfile, roster
 
 _CLIENT_UNIT = """\
 [Unit]
-Description={description}
+Description=Roamcast %j
 # The node stops first, so that its records show no deliberate unsubscription.
 Before=roamcast.service
 
@@ -58,8 +58,8 @@ def _signing_key(fleet: Fleet, device: Device) -> Path:
     return fleet.keys.with_suffix(f".{device.id}.keys")
 
 
-def files(fleet: Fleet, device: Device) -> dict[Path, bytes]:
-    """Return the content of each file, by its path on the device."""
+def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
+    """Return the content of each file, by its path below the device's `root` (see `Connection.root`)."""
     keys = {"keys": ("group.keys", fleet.keys)}
     if fleet.scenario.node.signatures:
         keys["signing_key"] = "signing.key", _signing_key(fleet, device)
@@ -67,10 +67,10 @@ def files(fleet: Fleet, device: Device) -> dict[Path, bytes]:
     settings, defaults = fleet.scenario.node.model_dump(exclude={"secret"}), NodeConfig()
     node_file = {
         "id": device.id,
-        "control": str(agent.CONTROL),
-        "records": str(agent.CURRENT_RUN / f"{device.id}.jsonl"),
-        **{key: str(agent.CONFIG / name) for key, (name, _) in keys.items()},
-        **({"schedule": str(agent.SCHEDULE)} if fleet.desk else {}),
+        "control": root + str(agent.CONTROL),
+        "records": root + str(agent.CURRENT_RUN / f"{device.id}.jsonl"),
+        **{key: root + str(agent.CONFIG / name) for key, (name, _) in keys.items()},
+        **({"schedule": root + str(agent.SCHEDULE)} if fleet.desk else {}),
         **device.node_file,
         "node": {key: value for key, value in settings.items() if value != getattr(defaults, key)},
     }
@@ -79,23 +79,23 @@ def files(fleet: Fleet, device: Device) -> dict[Path, bytes]:
         agent.SCENARIO: fleet.scenario.to_toml().encode(),
         player.WORKLOAD: workload.encode(fleet.scenario, device.id, fleet.desk),
         **{agent.CONFIG / name: source.read_bytes() for name, source in keys.values()},
-        **{agent.UNITS / name: text.encode() for name, text in units(device).items()},
+        **{agent.UNITS / name: _unit(name, words).encode() for name, words in commands(device).items() if not root},
     }
 
 
-def units(device: Device) -> dict[str, str]:
-    """Return a device's systemd units by name."""
-    template = Template(resources.files(node).joinpath("host/roamcast.service").read_text(encoding="utf-8"))
-    result = {
-        "roamcast.service": template.substitute(roamcast=agent.COMMAND, config=agent.NODE_FILE, writable=agent.RUNS),
-        "roamcast-workload.service": _CLIENT_UNIT.format(
-            description="Roamcast workload", command=f"{agent.SOFTWARE}/bin/python -P -m {player.__name__}"
-        ),
+def commands(device: Device, root: str = "") -> dict[str, list[str]]:
+    """Return the command line of each of a device's services."""
+    roamcast = f"{root}{agent.COMMAND}"
+    return {
+        "roamcast.service": [roamcast, "node", "--config", f"{root}{agent.NODE_FILE}"],
+        "roamcast-workload.service": [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", player.__name__],
+        **({"roamcast-mqtt.service": [roamcast, "mqtt", *device.mqtt]} if device.mqtt else {}),
     }
-    if device.mqtt:
-        topics = " ".join(json.dumps(topic, ensure_ascii=False) for topic in device.mqtt)
-        result["roamcast-mqtt.service"] = _CLIENT_UNIT.format(
-            description="Roamcast MQTT bridge",
-            command=f"{agent.COMMAND} mqtt --control {agent.CONTROL} {topics.replace('%', '%%').replace('$', '$$')}",
-        )
-    return result
+
+
+def _unit(name: str, command: list[str]) -> str:
+    if name == "roamcast.service":
+        template = Template(resources.files(node).joinpath("host/roamcast.service").read_text(encoding="utf-8"))
+        return template.substitute(roamcast=agent.COMMAND, config=agent.NODE_FILE, writable=agent.RUNS)
+    line = " ".join(json.dumps(word, ensure_ascii=False) for word in command)
+    return _CLIENT_UNIT.format(command=line.replace("%", "%%").replace("$", "$$"))

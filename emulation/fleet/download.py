@@ -49,7 +49,8 @@ def _download_device(copies: Path, connection: Connection) -> str:
     if not sizes.get(f"{connection.device.id}.jsonl"):
         return f"has no records of run {run} under this id"
     folder.mkdir(parents=True, exist_ok=True)
-    new = sum(_copy(connection, str(agent.RUNS / run / name), folder / name, size) for name, size in sizes.items())
+    source = f"{connection.root}{agent.RUNS / run}"
+    new = sum(_copy(connection, f"{source}/{name}", folder / name, size) for name, size in sizes.items())
     state = connection.call(agent.state)
     is_running = state["enabled"] and state["run"] and state["run"]["id"] == run
     return f"{sum(sizes.values()) / 1e3:,.0f} kB, of which {new / 1e3:,.0f} kB are new" + (

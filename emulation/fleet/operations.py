@@ -50,6 +50,8 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
         if not _configure(fleet, connection) and not is_outdated:
             return "up to date"
         outcome = f"installed for {platforms[device]}" if is_outdated else "configured"
+        if connection.root:
+            outcome += f" in {connection.root}; without systemd, nothing starts at boot"
         return outcome + ("; its node was stopped for that" if state["enabled"] else "")
 
     return session.each(step)
@@ -66,7 +68,7 @@ def start(session: Session) -> Started:
     waiting = [device for device in states if not answers.get(device)]
 
     def start_node(connection: Connection) -> float:
-        return float(connection.call(agent.start_node, run, list(bundle.units(connection.device))))
+        return float(connection.call(agent.start_node, run, bundle.commands(connection.device, connection.root)))
 
     # Ad hoc radios that start at the same moment would each create their own cell.
     node_starts: dict[Device, float] = {}
@@ -114,8 +116,9 @@ def _prepare(fleet: Fleet, connection: Connection) -> dict[str, Any]:
 def _configure(fleet: Fleet, connection: Connection) -> bool:
     if connection.device.radio:
         connection.call(agent.claim_radio, connection.device.radio)
-    files = bundle.files(fleet, connection.device)
-    return bool(connection.call(agent.configure, {str(path): _encode(data) for path, data in files.items()}))
+    files = bundle.files(fleet, connection.device, connection.root)
+    encoded = {f"{connection.root}{path}": _encode(data) for path, data in files.items()}
+    return bool(connection.call(agent.configure, encoded))
 
 
 def _ongoing_run(states: Mapping[Device, Mapping[str, Any]]) -> Mapping[str, Any] | None:

@@ -15,6 +15,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -51,7 +52,7 @@ class Connection:
         if "stricthostkeychecking true" not in effective.stdout:  # fresh cards have unknown keys
             options.append("-oStrictHostKeyChecking=accept-new")
         self._process = subprocess.Popen(
-            ["ssh", "-T", *options, "--", device.host, _COMMAND],
+            ["ssh", "-T", *options, "--", device.host, f"{_COMMAND} {device.id}"],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -76,6 +77,11 @@ class Connection:
         if "error" in reply:
             raise FleetError(reply["error"])
         return reply["result"]
+
+    @cached_property
+    def root(self) -> str:
+        """The prefix of the agent's paths on this device. It is empty if the device has systemd."""
+        return str(self.call(agent.root)).rstrip("/")
 
     def clock_offset(self) -> tuple[float, float]:
         """Return the device's monotonic clock minus this machine's wall clock, and the error bound, both in s.

@@ -1,19 +1,21 @@
 """The device's side of `roamcast fleet`. ssh.py sends this file, and calls its public functions as root.
 
 It runs before anything is installed, so it uses only the standard library, and syntax that an outdated Python accepts.
-Binary data travels as base64.
+Binary data travels as base64. The arguments are the device's id and SSH_CONNECTION.
 """
 
 from __future__ import annotations
 
 import base64
 import errno
+import fcntl
 import hashlib
 import io
 import json
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -24,22 +26,36 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+
+def _find_root() -> Path:
+    """Return the folder for all files. Without a systemd of their own, devices may share a file system."""
+    if __name__ != "__main__":  # on the laptop, or in the player
+        return Path(os.environ.get("ROAMCAST_DEVICE_ROOT", "/"))
+    with suppress(OSError):
+        if Path("/run/systemd/system").is_dir() and os.path.samefile("/proc/1/ns/net", "/proc/self/ns/net"):
+            return Path("/")
+    return Path("/var/lib/roamcast-fleet", sys.argv[1])
+
+
+ROOT = _find_root()
+HAS_SYSTEMD = not ROOT.name
 PREFIX = "roamcast-agent: "  # marks replies among the output of ssh and of login scripts
-RELEASES = Path("/opt/roamcast/releases")
-SOFTWARE = Path("/opt/roamcast/current")  # links to a release
-COMMAND = Path("/usr/local/bin/roamcast")
-CONFIG = Path("/etc/roamcast")
+RELEASES = ROOT / "opt/roamcast/releases"
+SOFTWARE = ROOT / "opt/roamcast/current"  # links to a release
+COMMAND = ROOT / "usr/local/bin/roamcast"
+CONFIG = ROOT / "etc/roamcast"
 NODE_FILE, RUN_FILE = CONFIG / "node.toml", CONFIG / "run.json"
 SCENARIO, SCHEDULE = CONFIG / "scenario.toml", CONFIG / "schedule.json"
-RUNS = Path("/var/lib/roamcast/runs")
-CURRENT_RUN = Path("/var/lib/roamcast/current")  # links to a run
-CONTROL = Path("/run/roamcast/control.sock")
-UNITS = Path("/etc/systemd/system")
+RUNS = ROOT / "var/lib/roamcast/runs"
+CURRENT_RUN = ROOT / "var/lib/roamcast/current"  # links to a run
+CONTROL = ROOT / "run/roamcast/control.sock"
+UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
 RUN_ID, RUN_FILES = re.compile(r"\d{8}-\d{6}"), re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|run\.json")
 USER, GROUP = "roamcast", "netdev"
+LOGIN_UID, LOGIN_GID = (int(os.environ.get(name, 0)) for name in ("SUDO_UID", "SUDO_GID"))  # used without systemd
 MIN_FREE = 20e6  # bytes that a run needs at least
-START_TIMEOUT = 60.0  # s
+START_TIMEOUT, STOP_TIMEOUT = 60.0, 10.0  # s
 CHUNK = 1 << 20  # bytes
 # Proves that the wheels fit, and caches the bytecode, which the services may not write.
 _IMPORTS = (
@@ -57,13 +73,16 @@ def clock() -> float:
     return time.monotonic()
 
 
+def root() -> str:
+    """Return the folder below which this device keeps its files."""
+    return str(ROOT)
+
+
 def platform() -> list[str]:
     """Return Python's architecture, which may differ from the kernel's, and its version."""
     version = ".".join(map(str, sys.version_info[:2]))
     if sys.hexversion < 0x030B0000:
         raise AgentError(f"found Python {version}, but 3.11 is needed; use Raspberry Pi OS 12 (Bookworm) or later")
-    if not Path("/run/systemd/system").is_dir():
-        raise AgentError("systemd is not running, and a fleet needs it; start `roamcast node` by hand on this device")
     machine = (sysconfig.get_config_var("MULTIARCH") or os.uname().machine).partition("-")[0]
     return [{"arm": "armv7l", "i386": "i686"}.get(machine, machine), version]
 
@@ -77,7 +96,7 @@ def state() -> dict[str, Any]:
         result["run"] = json.loads(RUN_FILE.read_text())
     with suppress(FileNotFoundError, ValueError):
         result["time"] = json.loads((CURRENT_RUN / "progress.json").read_text())["time"]
-    result["enabled"] = (ENABLED / "roamcast.service").is_symlink()
+    result["enabled"] = "roamcast.service" in _enabled_units()
     return result
 
 
@@ -94,7 +113,10 @@ def install(release: str, wheels: list[str]) -> None:
         for archive in archives:
             archive.extractall(next(folder.glob("lib/*/site-packages")))
         _run(folder / "bin/python", "-I", "-c", _IMPORTS)
-        script = f'#!/bin/sh\nexec {SOFTWARE}/bin/python -P -m roamcast.cli "$@"\n'
+        script = (
+            f'#!/bin/sh\nexport ROAMCAST_CONTROL="${{ROAMCAST_CONTROL:-{CONTROL}}}"\n'
+            f'exec {SOFTWARE}/bin/python -P -m roamcast.cli "$@"\n'
+        )
         _write(folder / "bin/roamcast", script.encode(), 0o755)
         _run("sync", "--file-system", folder)  # testers pull the plug right after a command
     except BaseException:
@@ -103,6 +125,9 @@ def install(release: str, wheels: list[str]) -> None:
     stop()
     _link(SOFTWARE, folder)
     _link(COMMAND, SOFTWARE / "bin/roamcast")
+    if HAS_SYSTEMD:  # lets the system's Python import Client
+        with suppress(OSError):  # pip has installed Roamcast there
+            _link(Path(sysconfig.get_path("purelib"), "roamcast"), next(SOFTWARE.glob("lib/*/site-packages/roamcast")))
     for old in set(RELEASES.iterdir()) - {folder}:
         shutil.rmtree(old)
 
@@ -114,13 +139,14 @@ def configure(files: dict[str, str]) -> bool:
     changed = {path: data for path, data in contents.items() if not path.is_file() or path.read_bytes() != data}
     if not changed:
         return False
-    if not _query("getent", "passwd", USER):
+    if HAS_SYSTEMD and not _query("getent", "passwd", USER):
         _run("groupadd", "--system", "--force", GROUP)
         _run("useradd", "--system", "--no-create-home", "--gid", GROUP, "--shell", "/usr/sbin/nologin", USER)
     stop()
     for path, data in changed.items():
         _write(path, data, 0o600 if path.suffix in (".keys", ".key") else 0o644)
-    _run("systemctl", "daemon-reload")
+    if HAS_SYSTEMD:
+        _run("systemctl", "daemon-reload")
     return True
 
 
@@ -131,37 +157,42 @@ def claim_radio(interface: str) -> None:
         raise AgentError(f"{interface} is not a radio (radios: {', '.join(radios) or 'none'}); set `interface`")
     if not shutil.which("iw"):
         raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
-    client = sys.argv[1].partition(" ")[0].partition("%")  # of SSH_CONNECTION; a link-local address names its interface
+    client = sys.argv[2].partition(" ")[0].partition("%")  # of SSH_CONNECTION; a link-local address names its interface
     if client[2] == interface or not client[2] and f" dev {interface} " in _query("ip", "route", "get", client[0]):
         raise AgentError(f"ssh runs over {interface}, and setting up that radio would lock you out; connect by cable")
-    if Path("/etc/NetworkManager").is_dir():
+    if HAS_SYSTEMD and Path("/etc/NetworkManager").is_dir():
         text = f"[keyfile]\nunmanaged-devices=interface-name:{interface};interface-name:p2p-dev-{interface}\n"
         _write(Path("/etc/NetworkManager/conf.d/roamcast.conf"), text.encode())
         _query("systemctl", "reload", "NetworkManager")
         _query("nmcli", "radio", "wifi", "on")  # or NetworkManager blocks the radio at every boot
-    if radios == [interface]:  # another radio may carry this session
+    if HAS_SYSTEMD and radios == [interface]:  # another radio may carry this session
         _run("systemctl", "mask", "wpa_supplicant.service")
         _query("systemctl", "stop", "wpa_supplicant.service")
     _query("rfkill", "unblock", "wifi")
 
 
-def start_node(run: str, units: list[str]) -> float:
-    """Start the services, now and at every boot. Return the monotonic time at which the node started."""
+def start_node(run: str, commands: dict[str, list[str]]) -> float:
+    """Start the services, with systemd also at every boot. Return the monotonic time at which the node started."""
     stop()
     RUN_FILE.unlink(missing_ok=True)
     SCHEDULE.unlink(missing_ok=True)
-    for folder in (RUNS.parent, RUNS, RUNS / run):
-        folder.mkdir(exist_ok=True)
-        shutil.chown(folder, USER, GROUP)
+    for folder in (RUNS.parent, RUNS, RUNS / run, CONTROL.parent):
+        folder.mkdir(parents=True, exist_ok=True)
+        _chown(folder)
     _write(RUNS / run / SCENARIO.name, SCENARIO.read_bytes())
     _link(CURRENT_RUN, RUNS / run)
-    _run("systemctl", "enable", *units)
-    _sync(ENABLED)
-    _run("systemctl", "start", "--no-block", *units)
+    if HAS_SYSTEMD:
+        _run("systemctl", "enable", *commands)
+        _sync(ENABLED)
+        _run("systemctl", "start", "--no-block", *commands)
+    else:
+        _run(COMMAND, "radio", "up", "--config", NODE_FILE)
+        for unit, command in commands.items():
+            _spawn(unit, command)
     deadline = time.monotonic() + START_TIMEOUT
     while (status := node_status()) is None:
-        if time.monotonic() > deadline or _has_failed("roamcast"):
-            reason = _last_message("roamcast")
+        if time.monotonic() > deadline or _has_failed("roamcast.service"):
+            reason = _last_message("roamcast.service")
             stop()
             raise AgentError(f"the node did not start: {reason}")
         time.sleep(0.5)
@@ -180,7 +211,11 @@ def set_start_time(run: dict[str, Any], schedule: dict[str, Any] | None) -> None
 
 def stop() -> bool:
     """Stop the services, also for later boots. Return whether any was enabled."""
-    if units := _enabled_units():
+    units = _enabled_units()
+    if not HAS_SYSTEMD:
+        for unit in units:
+            _terminate(unit)
+    elif units:
         _run("systemctl", "stop", *units)
         _run("systemctl", "disable", "--no-reload", *units)
         _sync(ENABLED if ENABLED.exists() else UNITS)
@@ -207,7 +242,7 @@ def failed_service() -> str | None:
 
 def doctor() -> list[dict[str, str]]:
     """Return the checks of `roamcast doctor device`."""
-    return list(json.loads(_query(COMMAND, "doctor", "device", "--json") or "[]"))
+    return list(json.loads(_query(COMMAND, "doctor", "device", "--json", "--config", NODE_FILE) or "[]"))
 
 
 def cell(interface: str) -> str | None:
@@ -247,12 +282,52 @@ def boot_id() -> str:
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 
+def _spawn(unit: str, command: list[str]) -> None:
+    """Start a service without systemd. Its pid file stays locked for as long as the process lives."""
+    with (ROOT / f"{unit}.pid").open("w") as pid_file, (ROOT / f"{unit}.log").open("w") as log:
+        fcntl.flock(pid_file, fcntl.LOCK_EX)
+        process = subprocess.Popen(
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+            pass_fds=[pid_file.fileno()],
+            env=dict(os.environ, ROAMCAST_DEVICE_ROOT=str(ROOT), XDG_STATE_HOME=str(ROOT / "var/lib")),
+            user=LOGIN_UID,
+            group=LOGIN_GID,
+            extra_groups=[] if LOGIN_UID else None,
+            start_new_session=True,
+        )
+        pid_file.write(str(process.pid))
+
+
+def _running_pid(unit: str) -> int | None:
+    with (ROOT / f"{unit}.pid").open() as pid_file:
+        try:
+            fcntl.flock(pid_file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return int(pid_file.read())
+    return None
+
+
+def _terminate(unit: str) -> None:
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        if pid := _running_pid(unit):
+            os.kill(pid, number)
+        deadline = time.monotonic() + STOP_TIMEOUT
+        while _running_pid(unit) and time.monotonic() < deadline:
+            time.sleep(0.05)
+    (ROOT / f"{unit}.pid").unlink()
+
+
 def _enabled_units() -> list[str]:
-    links = ENABLED.glob("roamcast*.service")
-    return sorted((link.name for link in links), key=len)  # the node comes first
+    paths = ENABLED.glob("roamcast*.service") if HAS_SYSTEMD else ROOT.glob("*.pid")
+    return sorted((path.name.removesuffix(".pid") for path in paths), key=len)  # the node comes first
 
 
 def _has_failed(unit: str) -> bool:
+    if not HAS_SYSTEMD:
+        return not _running_pid(unit)
     text = _query("systemctl", "show", "--property=SubState,Job,NRestarts,ExecMainStartTimestampMonotonic", unit)
     values = dict(line.split("=", 1) for line in text.splitlines())
     uptime = time.monotonic() - int(values["ExecMainStartTimestampMonotonic"]) / 1e6
@@ -262,6 +337,9 @@ def _has_failed(unit: str) -> bool:
 
 
 def _last_message(unit: str) -> str:
+    if not HAS_SYSTEMD:
+        line = _query("tail", "-n", "1", ROOT / f"{unit}.log").strip().removeprefix("roamcast: ")
+        return f"its log ends with {line!r}; without systemd, only `roamcast fleet start` starts it again"
     lines = _query("journalctl", "--quiet", "--output=cat", "--lines=1", "--identifier=roamcast", "--unit", unit)
     return lines.strip().removeprefix("roamcast: ") or f"see `journalctl -u {unit}` on the device"
 
@@ -291,7 +369,7 @@ def _write(path: Path, data: bytes, mode: int = 0o644) -> None:
         with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, mode), "wb") as file:
             file.write(data)
         if mode == 0o600:
-            shutil.chown(temporary, USER)
+            _chown(temporary)
         _sync(temporary)
         temporary.replace(path)
     finally:
@@ -299,7 +377,12 @@ def _write(path: Path, data: bytes, mode: int = 0o644) -> None:
     _sync(path.parent)
 
 
+def _chown(path: Path) -> None:
+    shutil.chown(path, USER if HAS_SYSTEMD else LOGIN_UID, GROUP if HAS_SYSTEMD else LOGIN_GID)
+
+
 def _link(path: Path, target: Path) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
     path.unlink(missing_ok=True)
     path.symlink_to(target)
     _sync(path.parent)

@@ -116,6 +116,44 @@ def test_the_units_are_valid_and_the_doctor_runs_on_a_device(bed):
     assert "ok       address: 10.77.0.10" in testbed.run("ssh", "roam-0.local", "roamcast doctor")
 
 
+def test_the_devices_own_python_imports_the_client(bed):
+    testbed.run("ssh", "roam-0.local", "python3 -c 'from roamcast import Client'")
+
+
+def test_plain_sshd_in_namespaces_that_share_a_file_system(bed):
+    host = bed.devices[0]
+    script = "ip link add air up type bridge; ip address add 10.9.0.1/24 dev air"
+    for n in (2, 3):
+        script += f"""
+            ip netns add n{n}; ip link add v{n} up master air type veth peer wlan0 netns n{n}
+            ip -n n{n} address add 10.9.0.{n}/24 brd + dev wlan0; ip -n n{n} link set wlan0 up
+            nsenter --net=/run/netns/n{n} /usr/sbin/sshd"""
+    host.shell(script)
+    with (bed.folder / "ssh/config").open("a") as file:
+        file.write("Host 10.9.0.*\nUser pi\nProxyJump roam-0.local\n")
+    (bed.folder / "plain.toml").write_text(
+        'scenario = "walk.toml"\nmqtt = ["#"]\ndevices = [{id = 0, host = "10.9.0.2"}, {id = 1, host = "10.9.0.3"}]'
+    )
+
+    def plain(verb, *options, code=0) -> str:
+        result = here("fleet", verb, "plain.toml", "-q", *options, cwd=bed.folder)
+        assert result.returncode == code, result.stderr
+        return result.stdout + result.stderr
+
+    assert plain("deploy").count("nothing starts at boot") == 2
+    plain("start")
+    command = "/var/lib/roamcast-fleet/0/usr/local/bin/roamcast sub -C 8 -W 40 'kind = \"heartbeat\"'"
+    assert '"event": "1.' in testbed.run("ssh", "10.9.0.2", command)
+    host.shell("kill -9 $(cat /var/lib/roamcast-fleet/1/roamcast.service.pid)")
+    assert "(id 1): roamcast.service is down" in plain("status", code=1)
+    assert "already running\n10.9.0.3 (id 1): joined" in plain("start")
+    assert plain("status").count("running") == 2
+    assert plain("stop").count("stopped") == 2
+    assert "roamcast-fleet" not in host.shell("cat /proc/[0-9]*/cmdline || true")
+    plain("collect", "--no-analysis", "--out", "plain")
+    assert len(list(bed.folder.glob("plain/nodes/*.jsonl"))) == 2
+
+
 def test_serve_shows_the_fleet(bed, monkeypatch):
     assert fleet(bed, "start").returncode == 0
     monkeypatch.setitem(ENVIRONMENT, "PATH", bed.environment["PATH"])
