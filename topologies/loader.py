@@ -68,6 +68,8 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists:
     Errors name `path`, and other files are relative to it. `replaced_lists` carries that property over from a scenario
     that was serialized.
     """
+    if "devices" in tables and "scenario" in tables:
+        raise ScenarioError([f"{path}: a fleet file; use `roamcast fleet`, or give its scenario, {tables['scenario']}"])
     problems, broken = defaults.apply(path, tables, read_trace)
     aliases = Aliases(tables["mobility"])
     if aliases.conflicts:

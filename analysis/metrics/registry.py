@@ -395,7 +395,7 @@ METRICS: list[Metric] = [
     Metric("order_given_up", "Protocol", "ordering given up", "count", LOWER, of(Protocol, lambda f: f.order_given_up),
            "times a broker released events early during a link exchange", shown="some"),
     Metric("message_fragments", "Protocol", "message fragments", "count", NEITHER, of(Protocol, lambda f: f.fragments),
-           "parts of large messages; they count as link traffic, even for events", shown="some"),
+           "parts of large events and other messages", shown="some"),
 
     Metric("local_expected", "Totals", "local expected", "count", NEITHER,
            of(Excluded, lambda f: f.local_expected), "event-subscriber pairs at the publisher's own host",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
@@ -92,7 +93,8 @@ def read_tracks(
 def _owner(file: Path, names: Mapping[NodeId, str]) -> NodeId:
     """Return the node with the file's name, or else the one whose id ends that name."""
     stem = file.stem
-    number = stem.removeprefix(stem.rstrip("0123456789"))
+    undated = re.sub(r"\d{4}-\d\d-\d\d(.\d\d([-_:.]\d\d)+)?", "date", stem)  # phones name tracks by date and time
+    number = undated.removeprefix(undated.rstrip("0123456789"))
     owners = [node for node, name in names.items() if stem in (name, name.partition(".")[0])]
     owners = owners or [node for node in names if number and int(number) == node]
     if not owners:
@@ -109,7 +111,8 @@ def _read_track(file: Path, start: float | None, duration: float) -> np.ndarray:
     if start is None or times.max() < start or start + duration < times.min():
         walk = "is unknown" if start is None else f"seems to be {_period(start, start + duration)}"
         problem = f"covers {_period(times.min(), times.max())}, but the time of the walk {walk}"
-        raise TraceError(file, None, f"{problem}; if the nodes' clocks were wrong, give the true time with --start")
+        hint = "leave this track out, or correct the walk's time with `roamcast collect --start`"
+        raise TraceError(file, None, f"{problem}; {hint}")
     points = np.concatenate([path.points for path in movement.trajectories])
     return np.column_stack((times - start, movement.origin.to_degrees(points)))
 

@@ -44,6 +44,8 @@ def write_inputs(
     mobility.write(trace, folder / CONTACTS)
 
     incarnations = {hosts[node]: own for node, own in by_node(histories).items()}
+    ignored = {"unmatched-filter", "unmeasured-subscription"}  # recorded subscriptions are facts, not typing errors
+    tables["run"]["ignore_warnings"] = sorted(ignored.union(tables["run"].get("ignore_warnings") or ()))
     tables["hosts"] = {"names": [names[node] for node in hosts], "numbers": "ids"}
     tables["mobility"] = {"trace": CONTACTS, "format": "contacts", "time_zero": "file"}
     tables["radio"] = {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}

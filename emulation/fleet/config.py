@@ -90,11 +90,6 @@ class Fleet:
         return self.scenario.run.name
 
 
-def is_fleet_file(path: Path) -> bool:
-    """Return whether a path is a TOML file that lists devices. Raises ScenarioError if it is malformed."""
-    return path.is_file() and path.suffix == ".toml" and "devices" in loader.read(path)
-
-
 def load(path: Path) -> Fleet:
     """Read a fleet file and its scenario. Raises ScenarioError."""
     if not path.is_file():

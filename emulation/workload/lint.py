@@ -125,7 +125,7 @@ def _check_subscriptions(scenario: Scenario, downtime: Spans, events: Sequence[_
                 key,
                 "no delivery is expected, because no other host publishes a measured event for it in time",
                 f"subscribe from run.grace = {run.grace:g} s before an event until run.deadline = "
-                f"{run.deadline:g} s after it",
+                f"{run.deadline:g} s after it, or publish with retain = true",
             )
 
 

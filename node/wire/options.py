@@ -8,6 +8,7 @@ from typing import NamedTuple
 import cbor2
 
 from roamcast.node.filters import Attributes
+from roamcast.node.filters.nested import unflatten
 from roamcast.node.schema import canonical
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import AnyEvent
@@ -75,7 +76,7 @@ def decode_options(encoded: bytes) -> EventOptions:
 
 
 def default_key(publisher: NodeId, attributes: Attributes) -> str:
-    """Return the key for `retain=True`: the `topic`, or else the publisher with the `kind` or the attribute names."""
+    """Return the key for `retain=True`: the `topic`, or else the publisher with the `kind` or the top-level names."""
     if isinstance(topic := attributes.get("topic"), str) and topic:
         return topic
-    return f"{publisher}:{attributes.get('kind', ','.join(sorted(attributes)))!s}"
+    return f"{publisher}:{attributes.get('kind', ','.join(sorted(unflatten(attributes))))!s}"

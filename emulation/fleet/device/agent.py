@@ -154,7 +154,8 @@ def claim_radio(interface: str) -> None:
     """Take a radio away from NetworkManager and wpa_supplicant, also for later boots, and unblock it."""
     radios = [path.parent.name for path in Path("/sys/class/net").glob("*/phy80211")]
     if interface not in radios:
-        raise AgentError(f"{interface} is not a radio (radios: {', '.join(radios) or 'none'}); set `interface`")
+        fix = f"set `interface` to {' or '.join(radios)}" if radios else "the device has none, so leave out [radio]"
+        raise AgentError(f"{interface} is not a radio; {fix}")
     if not shutil.which("iw"):
         raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
     client = sys.argv[2].partition(" ")[0].partition("%")  # of SSH_CONNECTION; a link-local address names its interface

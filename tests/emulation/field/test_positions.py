@@ -61,7 +61,11 @@ def test_gps_time_or_the_given_start_overrides_wrong_wall_clocks(tmp_path, first
 
 @pytest.mark.parametrize(
     ("name", "start", "message"),
-    [("ann.gpx", WALK, "rename it to one of 1.gpx, 4.gpx"), ("4.gpx", WALK + DAY, "covers 2023-11-15.*--start")],
+    [
+        ("ann.gpx", WALK, "rename it to one of 1.gpx, 4.gpx"),
+        ("2023-11-14_22-04.gpx", WALK, "rename it"),
+        ("4.gpx", WALK + DAY, "covers 2023-11-15.*--start"),
+    ],
 )
 def test_a_track_of_another_node_or_day_is_refused(tmp_path, name, start, message):
     with pytest.raises(CollectError, match=f"{name}.*{message}"):

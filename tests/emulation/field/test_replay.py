@@ -41,6 +41,14 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
     assert [round(row.time) for row in scenario.logged_publications() if row.host == 1] == list(range(1, 41))
 
 
+def test_a_recorded_subscription_without_events_gets_no_warning(tmp_path):
+    text = walks.PARK + "[[workload.subscribe]]\nfilter = 'unused = 1'"
+    walk = walks.scenario(tmp_path, {"run.duration": 40, "hosts.count": 2, "radio.range": 600}, text)
+    path = collect([walks.write_logs(walk, tmp_path / "logs")], tmp_path / "walk").path
+    assert "unmatched-filter" in {warning.code for warning in runner.warnings(walk)}
+    assert not [w for w in runner.warnings(topologies.load(path / "scenario.toml")) if "subscribe" in w.key]
+
+
 def test_publications_keep_their_attributes_sizes_and_options(tmp_path):
     text = walks.PARK + 'lifetime = 60\nretain = "door"'
     walk = walks.scenario(tmp_path, {"run.duration": 12, "hosts.count": 2, "radio.range": 600}, text)
@@ -60,7 +68,8 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     truth, walk = simulate(scenario, tmp_path / "truth"), analyse_run(path, report=True).numbers
     assert truth["bound"] < 0.9 and walk["bound"] == pytest.approx(truth["bound"], abs=0.02)
     assert walk["lost_partitioned"] == pytest.approx(truth["lost_partitioned"], rel=0.1)
-    assert "bound from observed contacts" in (path / "report.html").read_text()
+    assert "bound from observed contacts" in (report := (path / "report.html").read_text())
+    assert "Recovered events" in report and "gossip rounds on average" not in report
 
     replay = topologies.load(path / "scenario.toml")
     assert {row.payload for row in replay.logged_publications()} == {40}

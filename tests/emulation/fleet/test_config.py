@@ -4,6 +4,7 @@ import tomllib
 
 import pytest
 
+from roamcast import topologies
 from roamcast.emulation.fleet import bundle, config
 from roamcast.emulation.fleet.device import agent
 from roamcast.node.host import settings
@@ -44,6 +45,11 @@ def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
 def test_errors(tmp_path, old, new, message):
     with pytest.raises(ScenarioError, match=message):
         load(tmp_path, old, new)
+
+
+def test_a_fleet_file_in_place_of_a_scenario(tmp_path):
+    with pytest.raises(ScenarioError, match="a fleet file; use `roamcast fleet`"):
+        topologies.load(load(tmp_path).path)
 
 
 def test_a_repeated_host_is_left_out(tmp_path):

@@ -109,6 +109,11 @@ def test_a_node_that_cannot_start_gives_its_reason(bed):
         assert "did not start: there is no interface wlan7" in only_error(bed, "start")
 
 
+def test_a_device_without_a_radio(bed):
+    with edited(bed.folder / "fleet.toml", "id = 1,", 'id = 1, radio = {ibss = "walk", channel = 1},'):
+        assert "leave out [radio]" in only_error(bed, "deploy")
+
+
 def test_the_units_are_valid_and_the_doctor_runs_on_a_device(bed):
     with edited(bed.folder / "fleet.toml", "devices =", 'disk = 30\nmqtt = ["a b/+/100%", "$x/#"]\ndevices ='):
         assert fleet(bed, "deploy").returncode == 0
@@ -195,7 +200,7 @@ def test_a_signed_desk_replay_and_an_interrupted_collection(bed):
     with edited(bed.folder / "fleet.toml", '"walk.toml"', '"desk.toml"\ndesk = true'):
         assert (result := fleet(bed, "start")).returncode == 0, result.stderr
         time.sleep(21)
-        assert fleet(bed, "status").stdout.count("finished") == 2
+        testbed.wait_for(lambda: fleet(bed, "status").stdout.count("finished") == 2, 5)  # progress is saved every 2 s
         assert fleet(bed, "stop").returncode == 0
     result = fleet(bed, "collect", "--no-analysis", "--out", "desk")
     print(result.stdout)

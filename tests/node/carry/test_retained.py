@@ -6,7 +6,9 @@ import random
 
 import pytest
 
+from roamcast.node.filters.nested import flatten
 from roamcast.node.local_clients import MAX_PAYLOAD, ClientError
+from roamcast.node.wire.options import default_key
 from tests.node.support.client_world import ClientWorld
 
 
@@ -104,3 +106,8 @@ def test_the_largest_payload_is_retained():
 def test_invalid_options_are_refused(options):
     with pytest.raises(ClientError, match=f"{next(iter(options))}: found"):
         ClientWorld(1).publish(0, 1, **options)
+
+
+def test_a_reading_keeps_its_key_when_a_list_grows_or_a_value_is_null():
+    readings = [{"co2": None, "alarms": []}, {"co2": 900, "alarms": ["high"]}]
+    assert {default_key(3, flatten(reading)) for reading in readings} == {"3:alarms,co2"}
