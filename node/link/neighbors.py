@@ -31,6 +31,7 @@ from roamcast.node.util.timers import DriftFreeSchedule
 MAX_NEIGHBORS = 256  # table entries, not counting attached devices
 TRIGGERED_BEACONS, TRIGGER_DELAY = Rate(burst=2, per_second=0.05), 0.1  # the delay is in beacon intervals
 MAX_ETX = 16.0
+FADING_LOSSES, FADING_WINDOW = 4, 10  # beacons
 ENTRY_LIFETIME = 600.0  # s of silence
 MAX_UNDECODED = 16  # consecutive undecodable beacons after which they count as not listing us
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
@@ -115,6 +116,10 @@ class Neighbors:
         recent = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
         delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history tempers a run of bad luck
         return 1 / max(delivery**2, 1 / MAX_ETX)
+
+    def is_fading(self, node: NodeId) -> bool:
+        """Return whether FADING_LOSSES of the node's last FADING_WINDOW beacons are missing."""
+        return self.beacons(node)[-FADING_WINDOW:].count(False) >= FADING_LOSSES
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Return whether each of a neighbor's recent beacons arrived, oldest first, including overdue ones."""

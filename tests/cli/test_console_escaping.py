@@ -105,7 +105,7 @@ def test_events_that_programs_send(tmp_path):
     )
     try:
         until(lambda: serves(tmp_path / "n.sock"), "the node does not answer")
-        sub = start("sub", "--control", "n.sock", "*", cwd=tmp_path)
+        sub = start("sub", "--no-reconnect", "--control", "n.sock", "*", cwd=tmp_path)
         assert sub.stderr.readline() == "subscribed: *\n"
         evil = EVIL.replace("\x00", "")
         assert roamcast("pub", "--control", "n.sock", f"{evil}={evil}", cwd=tmp_path).returncode == 0

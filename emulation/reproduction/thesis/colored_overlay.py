@@ -74,6 +74,9 @@ class Broker:
     def heard_at(self, node: NodeId) -> float:
         return self.now()
 
+    def is_fading(self, node: NodeId) -> bool:
+        return False
+
     def etx(self, node: NodeId) -> float:
         return 1.0
 

@@ -164,15 +164,16 @@ class Repair:
 
     def has_better_parent(self, parent: NodeId) -> bool:
         """Return whether the link to the parent is so lossy that a repair pays. Congestion must not be the cause."""
-        tree, cost = self._tree, link_cost(self._neighbors.etx(parent))
-        if (
-            not self._by_etx
-            or cost < POOR_COST
-            or self._config.make_before_break == "on"
-            or not self._relay.was_quiet()
-        ):
+        tree = self._tree
+        if not self._by_etx or self._config.make_before_break == "on" or not tree.has_leader:
             return False
-        return tree.has_leader and bool(self._likely_parents(tree.depth, tree.root_path, cost / SWITCH_GAIN))
+        if (cost := link_cost(self._neighbors.etx(parent))) >= POOR_COST:
+            max_cost = cost / SWITCH_GAIN
+        elif self._neighbors.is_fading(parent):
+            max_cost = 1  # where all links lose beacons, a few more losses are chance
+        else:
+            return False
+        return self._relay.was_quiet() and bool(self._likely_parents(tree.depth, tree.root_path, max_cost))
 
     def neighbor_up(self) -> None:
         """Repeat an unanswered request for the new neighbor."""

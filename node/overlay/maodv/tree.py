@@ -67,9 +67,6 @@ class RootedTree(ABC):
     def _find_parent(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
         """Start this orphan's search, given its position before the loss."""
 
-    def _has_better_parent(self, parent: NodeId) -> bool:
-        return False
-
     def start(self) -> None:
         self._report_status()
         delay = self._config.leader_interval * self._env.random.random()
@@ -232,8 +229,6 @@ class RootedTree(ABC):
             self._originate_beacon()
         elif self._env.now() - self._leader_heard_at > self._leader_timeout():
             self.link_failed(self.links[self.parent], "no_leader")
-        elif self._has_better_parent(self.parent):
-            self.link_failed(self.links[self.parent], "lossy")
 
     def _leader_timeout(self) -> float:
         # Deeper nodes wait longer, so that only the topmost one repairs. The jitter breaks a cycle at a single link.
@@ -301,6 +296,7 @@ class Maodv(RootedTree):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
+        self._next_parent_check = 0.0  # s
         self.repair = Repair(ctx, self, self.join)
         self.merge = Merge(ctx, self, self.join)
         self._reroot = reroot = Reroot(ctx, self, self.join)
@@ -323,6 +319,10 @@ class Maodv(RootedTree):
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.merge.hello_received(peer.node, hello)
+        if self.parent is not None and (now := self._env.now()) >= self._next_parent_check:
+            self._next_parent_check = now + self._config.hello_interval
+            if self.repair.has_better_parent(self.parent):
+                self.link_failed(self.links[self.parent], "lossy")
 
     def set_parent(self, node: NodeId) -> None:
         self.repair.cancel()
@@ -335,9 +335,6 @@ class Maodv(RootedTree):
 
     def _find_parent(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
         self.repair.start(lost, old_path, old_depth)
-
-    def _has_better_parent(self, parent: NodeId) -> bool:
-        return self.repair.has_better_parent(parent)
 
     def _propagate(self) -> None:
         super()._propagate()
