@@ -26,7 +26,7 @@ def beacon_interval(config: NodeConfig) -> float:
     return config.hello_interval * config.time_scale
 
 
-def claimed_sender(datagram: bytes) -> tuple[NodeId, int, int]:
+def peek_header(datagram: bytes) -> tuple[NodeId, int, int]:
     """Return the node, epoch and packet counter in a datagram's header, without verifying them."""
     node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]
     return node, epoch, counter
@@ -44,7 +44,7 @@ class ContactRecorder:
     def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
         if not self._receiver.datagram_received(datagram, signal, source):
             return False
-        sender = claimed_sender(datagram)[0]
+        sender = peek_header(datagram)[0]
         if sender not in self._heard_at:
             if len(self._heard_at) >= MAX_NEIGHBORS:
                 return True

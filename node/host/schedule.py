@@ -15,7 +15,7 @@ from typing import NamedTuple
 import trio
 
 from roamcast.node.host import DaemonError, print_status
-from roamcast.node.host.contacts import claimed_sender
+from roamcast.node.host.contacts import peek_header
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import SAMPLE, Receiver
 from roamcast.node.types import NodeId
@@ -84,7 +84,7 @@ class ScheduleFilter:
         print_status(f"{self._path}: following the contact schedule, now at {self._env.now() - self._start:.1f} s")
 
     def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
-        sender, epoch, counter = claimed_sender(datagram)
+        sender, epoch, counter = peek_header(datagram)
         if self._schedule is None or self._schedule.hears(sender, self._env.now() - self._start):
             return self._receiver.datagram_received(datagram, signal, source)
         if counter % SAMPLE == 0 and sender in self._schedule.changes:  # aligns the clocks of hosts that never meet

@@ -42,6 +42,8 @@ class BaseStrategy(Strategy):
         self.random = Random(self._env.random.getrandbits(64))
         # Mangled names, so that the attributes of plug-ins cannot collide with them.
         self.__neighbors, self.__transport = ctx.neighbors, ctx.transport
+        if isinstance(self.messages, type):
+            raise TypeError(f"messages: found one class; expected a list, such as [{self.messages.__name__}]")
         for cls in self.messages:
             codec.check(cls)
             if len(cls.__name__.encode()) > MAX_NAME_BYTES:

@@ -38,6 +38,12 @@ def test_delivery(row, target):
 
 
 @pytest.mark.extended
+def test_fading_parents_are_left_before_events_have_to_wait():
+    result = numbers("fading-100")
+    assert result["ratio_to_bound"] >= 0.99 and result["latency_p95"] < 0.06
+
+
+@pytest.mark.extended
 def test_fast_hosts_on_a_busy_channel():
     assert fmean(numbers("broch", {"run.seed": seed})["ratio_to_bound"] for seed in (1, 2)) >= 0.9
 

@@ -249,11 +249,11 @@ class Chain:
         end = self.now() + seconds
         while (wake := min(end, self._due[0][0]) if self._due else end) < end or self.now() < end:
             subscriber = self.clients.get(SUBSCRIBER)
-            sockets = [self._sniffer, *([subscriber._socket] if subscriber else [])]
+            sockets = [self._sniffer, *([subscriber._transport.socket] if subscriber else [])]
             asleep = self.now()
             ready = select.select(sockets, [], [], max(wake - asleep, 0.0))[0]
             self.harness_delay = max(self.harness_delay, self.now() - max(wake, asleep))
-            while subscriber and subscriber._socket in ready and (event := subscriber.receive(0)):
+            while subscriber and subscriber._transport.socket in ready and (event := subscriber.receive(0)):
                 self.arrived.setdefault(event.id, self.now())
             for packet in self._sniff():
                 self.capture.append(packet)
