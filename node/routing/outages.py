@@ -17,7 +17,7 @@ from roamcast.node import wire
 from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, TreeView
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.routing.backfill import MAX_OFFERED_BYTES
-from roamcast.node.routing.propagation import MERGE_WINDOW, REPAIR_WINDOW, PropagatingStrategy
+from roamcast.node.routing.propagation import MERGE_WINDOW, PropagatingStrategy
 from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.store import EventStore
@@ -26,7 +26,7 @@ from roamcast.node.util.containers import BoundedDict
 
 MAX_LEADERS, MAX_OUTAGES = 8, 4  # schema/messages.toml
 SETTLING_TIME = 4.0  # under a new leader, until backfill has probably ended
-SHORT_OUTAGE = MERGE_WINDOW - REPAIR_WINDOW  # which the backfill of any merge covers
+SHORT_OUTAGE = MERGE_WINDOW - 3.0  # which the backfill of any merge covers, with a usual detection time
 DETECTION_TIME = 6.0  # for which a link may have been broken before the tree changed
 BUSY_DELAY = 3.0  # for which old events give way to the recent ones; below SETTLING_TIME
 

@@ -17,7 +17,7 @@ from roamcast.node.util.containers import BoundedDict, SeenSet
 
 TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others
-REPAIR_WINDOW = 3.0  # s; the longest outage assumed for a link that a repair replaces
+REPAIR_WINDOW = 6.0  # s; the longest outage assumed before a repair: a weak or busy link stalls long before it closes
 MERGE_WINDOW = 10.0  # s; the same for any other link, unless outages.py finds a longer outage
 EXTENSION_TIME = 5.0  # s within which a new link's subscriptions arrive
 SINCE_UNIT = 0.01  # s, the unit of `since` in messages

@@ -38,6 +38,11 @@ def test_delivery(row, target):
 
 
 @pytest.mark.extended
+def test_backfill_covers_a_link_that_stalls_for_seconds_before_it_closes():
+    assert numbers("gray-zone", {"run.seed": 3})["ratio_to_bound"] >= 0.99
+
+
+@pytest.mark.extended
 def test_fading_parents_are_left_before_events_have_to_wait():
     result = numbers("fading-100")
     assert result["ratio_to_bound"] >= 0.99 and result["latency_p95"] < 0.06

@@ -66,7 +66,9 @@ def test_events_cross_a_relay_that_crashes(tmp_path, system, settings):
     out = runs.run(scenario, tmp_path / "run", middleware={"system": system, "settings": settings})
     result = analyse_run(out, report=system == "mqtt")
     numbers = result.numbers
-    assert not result.run.invalid_because and [item for item in result.diagnostics if item.level == "warning"] == []
+    assert not result.run.invalid_because
+    # TCP's burst after the outage can fill the radio's queue.
+    assert {item.code for item in result.diagnostics if item.level == "warning"} <= {"congestion"}
     assert numbers["expected"] >= 8 and numbers["ratio"] == numbers["bound"] == 1
     assert numbers["twice"] == numbers["beyond_bound"] == 0 and math.isnan(numbers["hops_mean"])
     assert numbers["latency_p99"] > 0.5  # the events of the outage
