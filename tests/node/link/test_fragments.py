@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.link.fragments import MAX_REASSEMBLIES, REASSEMBLY_TIMEOUT, Fragmenter
+from roamcast.node.link.fragments import MAX_FRAGMENTS, MAX_REASSEMBLIES, REASSEMBLY_TIMEOUT, Fragmenter
 from tests.node.support.recovery_harness import Clock, tagged_event
 
 
@@ -38,7 +38,12 @@ def test_incomplete_messages_are_bounded_in_number_and_time():
 
 @pytest.mark.parametrize(
     "fragment",
-    [wire.Part(1, 2, 2, b"x"), wire.Part(1, 0, 0, b"x"), wire.Part(1, 0, 255, b"x"), wire.Part(1, 0, 1, b"no message")],
+    [
+        wire.Part(1, 2, 2, b"x"),
+        wire.Part(1, 0, 0, b"x"),
+        wire.Part(1, 0, MAX_FRAGMENTS + 1, b"x"),
+        wire.Part(1, 0, 1, b"no message"),
+    ],
 )
 def test_invalid_fragments_are_refused(fragment):
     receiver = Fragmenter(Clock())

@@ -14,6 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import filters, schema, wire
+from roamcast.node.local_clients import MAX_PAYLOAD
 from roamcast.node.types import Peer
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
 from tests.node.support.message_strategies import hop_messages, inside_messages, peers
@@ -251,7 +252,7 @@ def test_hostile_messages_of_full_length_cost_little_time():
         b"\x99\xff\xf0" + b"\x80" * 65533,
         cbor2.dumps([20, [[]] * 65000]),
         cbor2.dumps([20, [[["x", "=", i]] for i in range(9000)]]),
-        cbor2.dumps([22, 1, 1, 1, 1.0, 0, {}, bytes(65000)]),
+        cbor2.dumps([22, 1, 1, 1, 1.0, 0, {}, bytes(MAX_PAYLOAD + 1)]),
     )
 
     def all_of_them() -> None:
