@@ -213,4 +213,4 @@ def test_the_first_event_after_a_move_is_another_hosts(tmp_path):
 
 
 def test_a_denial_is_a_control_message():
-    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 15  # with older nodes' KNOCK and INVITE
+    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 16  # with older nodes' KNOCK and INVITE
