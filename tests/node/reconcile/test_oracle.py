@@ -49,7 +49,7 @@ def test_tables_equal_those_from_scratch(protocol, forwarding):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
-@pytest.mark.parametrize("protocol", list(reversed(RECONCILERS)))
+@pytest.mark.parametrize("protocol", list(RECONCILERS)[::-1])
 def test_a_thousand_histories(protocol, forwarding):
     """Shrinks the first history that fails."""
 
