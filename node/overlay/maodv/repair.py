@@ -169,7 +169,7 @@ class Repair:
             return False
         if (cost := link_cost(self._neighbors.etx(parent))) >= POOR_COST:
             max_cost = cost / SWITCH_GAIN
-        elif self._neighbors.is_fading(parent):
+        elif self._config.optimize == "none" and self._neighbors.is_fading(parent):  # optimizers choose their links
             max_cost = 1  # where all links lose beacons, a few more losses are chance
         else:
             return False
