@@ -165,11 +165,12 @@ class Repair:
     def has_better_parent(self, parent: NodeId) -> bool:
         """Return whether the link to the parent is so lossy that a repair pays. Congestion must not be the cause."""
         tree = self._tree
-        if not self._by_etx or self._config.make_before_break == "on" or not tree.has_leader:
+        exchanges_links = self._config.make_before_break == "on" or self._config.optimize != "none"
+        if not self._by_etx or exchanges_links or not tree.has_leader:
             return False
         if (cost := link_cost(self._neighbors.etx(parent))) >= POOR_COST:
             max_cost = cost / SWITCH_GAIN
-        elif self._config.optimize == "none" and self._neighbors.is_fading(parent):  # optimizers choose their links
+        elif self._neighbors.is_fading(parent):
             max_cost = 1  # where all links lose beacons, a few more losses are chance
         else:
             return False
