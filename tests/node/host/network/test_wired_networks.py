@@ -103,6 +103,7 @@ def test_the_fixed_tree_spans_subnets_and_survives_its_root(four):
     until(lambda: left.kinds("seed_unreachable"), "the dead seed is not recorded")
     root.run("eth1", settings)
     joined([root, left, right])
+    until(lambda: left.kinds("seed_reached"), "the seed's return is not recorded")  # joining can come first
     assert_delivers_once(left, right, "before")
     assert "seed" not in root.end(signal.SIGKILL)
     assert_delivers_once(left, right, "after")
