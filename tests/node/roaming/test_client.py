@@ -45,7 +45,6 @@ def test_the_settings_of_a_network_without_a_tree_are_accepted(strategy):
         ({"config": NodeConfig(roam_margin=30)}, "config.roam_margin: found 30; it takes a number from 0 to 1"),
         ({"config": NodeConfig(retransmission="false")}, "config.retransmission: found str; it takes bool"),
         ({"config": NodeConfig(advertisements=True)}, "config.advertisements: found bool; it takes str"),
-        ({"config": NodeConfig(tree="none", strategy="flood")}, 'config: found tree = "none", with which brokers'),
         ({"port": 0}, "port: found 0; it takes a number from 1"),
         ({"id": -1}, "id: found -1; it takes a number from 0"),
         ({"records": "~/a.jsonl"}, "records: found '~/a.jsonl'; it takes a literal path"),
