@@ -12,7 +12,7 @@ import itertools
 from typing import NamedTuple
 
 import numpy as np
-from scipy.spatial import cKDTree
+import scipy
 
 from roamcast.mobility.segments import Segments
 
@@ -24,6 +24,7 @@ MAX_ROUNDING_GAP = 1e-9  # s
 NOISE = 1e-7  # m, and m/s, of relative motion; UTM coordinates are rounded to 1e-9 m
 CHUNK = 200_000  # spans worked on at a time, to bound memory
 MAX_SLABS = 100_000
+FEW_HOSTS = 100  # up to here, trying all pairs is faster than importing scipy.spatial, which loads on first use
 MAX_PAIRS = 20_000_000  # near each other at once, to bound memory: 6,000 hosts in one place
 
 
@@ -174,16 +175,23 @@ def _candidates(slab: _Slab, radius: float) -> np.ndarray:
         return np.empty((0, 2), dtype=np.intp)
     center, reach = slab.center[present], slab.reach[present]
     slack = 1 + 1e-9  # rounding in the discs must not lose a touch
-    tree, near = cKDTree(center), (radius + 2 * reach.max()) * slack
-    if len(present) > np.sqrt(2 * MAX_PAIRS) and tree.count_neighbors(tree, near) > 2 * MAX_PAIRS:
-        raise TooDense(
-            f"at {slab.start:g} s more than {MAX_PAIRS:,} pairs of hosts are within {near:g} m of each "
-            "other, too many to track; use fewer hosts, a larger area or a shorter range"
-        )
-    pairs = tree.query_pairs(near, output_type="ndarray")
+    pairs = _pairs_near(center, (radius + 2 * reach.max()) * slack, slab.start)
     offset = center.take(pairs[:, 0], axis=0) - center.take(pairs[:, 1], axis=0)
     pairs = pairs.compress(np.sqrt(_row_sums(offset * offset)) <= (radius + _row_sums(reach[pairs])) * slack, axis=0)
     return np.asarray(present[pairs])
+
+
+def _pairs_near(points: np.ndarray, distance: float, time: float) -> np.ndarray:
+    """Return pairs (m, 2) of indices i < j that include all those within `distance`. Raises TooDense."""
+    if len(points) <= FEW_HOSTS:
+        return np.column_stack(np.triu_indices(len(points), 1))
+    tree = scipy.spatial.cKDTree(points)
+    if len(points) > np.sqrt(2 * MAX_PAIRS) and tree.count_neighbors(tree, distance) > 2 * MAX_PAIRS:
+        raise TooDense(
+            f"at {time:g} s more than {MAX_PAIRS:,} pairs of hosts are within {distance:g} m of each "
+            "other, too many to track; use fewer hosts, a larger area or a shorter range"
+        )
+    return np.asarray(tree.query_pairs(distance, output_type="ndarray"))
 
 
 def _candidates_of(slab: _Slab, radius: float, of: np.ndarray) -> np.ndarray:
@@ -194,7 +202,7 @@ def _candidates_of(slab: _Slab, radius: float, of: np.ndarray) -> np.ndarray:
     )
     if len(present) < 2 or not len(selected):
         return np.empty((0, 2), dtype=np.intp)
-    tree, max_reach = cKDTree(slab.center[present]), slab.reach[present].max()
+    tree, max_reach = scipy.spatial.cKDTree(slab.center[present]), slab.reach[present].max()
     near = (radius + slab.reach[selected] + max_reach) * (1 + 1e-9)
     counts = tree.query_ball_point(slab.center[selected], near, return_length=True)
     if counts.sum() > MAX_PAIRS:

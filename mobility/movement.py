@@ -8,10 +8,10 @@ from inspect import signature
 from typing import Any
 
 import numpy as np
-from scipy.spatial import cKDTree
+import scipy
 
 from roamcast.diagnostics import Diagnostic
-from roamcast.mobility.contacts import TooDense, clip_contacts, find_contacts, merge_contacts, search_cost
+from roamcast.mobility.contacts import FEW_HOSTS, TooDense, clip_contacts, find_contacts, merge_contacts, search_cost
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.segments import Segments, split_segments
 from roamcast.mobility.trajectory import Trajectory, shifted
@@ -141,20 +141,18 @@ class Movement:
         Return None if the search needs more than `max_effort` positions, or finds too many contacts.
         """
         has_met = np.zeros(len(self), dtype=bool)
-        if self.links is not None:
+        if self.links is None and search_cost(self.segments, radius, 0.0, self.duration) > max_effort:
+            return None
+        if self.links is not None or len(self) <= FEW_HOSTS:
             contacts = self.contacts(radius)
             has_met[contacts.i] = has_met[contacts.j] = True
             return has_met
-        if search_cost(self.segments, radius, 0.0, self.duration) > max_effort:
-            return None
         for t in np.linspace(0.0, self.duration, _PROBES):  # most hosts have a neighbor at one of these times
             positions = self.positions(t)
             present = np.flatnonzero(~np.isnan(positions[:, 0]))
             if len(present) > 1:
-                has_met[present] |= (
-                    cKDTree(positions[present]).query(positions[present], k=2, distance_upper_bound=radius)[0][:, 1]
-                    < np.inf
-                )
+                tree = scipy.spatial.cKDTree(positions[present])
+                has_met[present] |= tree.query(positions[present], k=2, distance_upper_bound=radius)[0][:, 1] < np.inf
         try:
             contacts = find_contacts(self.segments, radius, 0.0, self.duration, np.flatnonzero(~has_met))
         except TooDense:

@@ -19,6 +19,13 @@ from tests.support.traces import TRACES
 NAMES = ["gm25", "manh30", "rpgm40", "rwp100_strip", "rwp3d_15", "rwp50_ped", "ssrwp30", "static20"]
 
 
+@pytest.fixture(autouse=True, params=["all pairs", "k-d tree"])
+def search(request, monkeypatch):
+    if request.param == "k-d tree":
+        monkeypatch.setattr("roamcast.mobility.contacts.FEW_HOSTS", 0)
+        monkeypatch.setattr("roamcast.mobility.movement.FEW_HOSTS", 0)
+
+
 def _by_pair(contacts) -> dict[tuple[int, int], list[tuple[float, float]]]:
     found: dict[tuple[int, int], list[tuple[float, float]]] = {}
     for i, j, up, down in contacts.tolist():
