@@ -1,4 +1,4 @@
-"""Buffered, append-only writers for a run's files, and its records as JSON Lines.
+"""Buffered, append-only writers for a run's files, and a reader for its records.
 
 A file is open only during a flush, so that the number of hosts is not limited by file descriptors. A full disk may
 leave a truncated last line, which readers tolerate.
@@ -9,12 +9,11 @@ from __future__ import annotations
 import errno
 import json
 import os
-from collections.abc import Callable, Iterable, Iterator
-from json.encoder import c_make_encoder, encode_basestring  # type: ignore[attr-defined]  # typeshed has only what is public
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, Final, Protocol
 
-BUFFER_BYTES = 1 << 16  # per file
+BUFFER_BYTES: Final = 1 << 16  # per file
 
 _FULL = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG}
 
@@ -118,36 +117,6 @@ def flush_all(files: Iterable[Flushable]) -> None:
             full = full or error
     if full is not None:
         raise full
-
-
-def _encoder() -> Callable[[object], str]:
-    """Return a compact json.dumps that reuses its C encoder, for speed."""
-    if c_make_encoder is None:
-        return json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False).encode
-    encode = c_make_encoder(None, _refuse, encode_basestring, None, ":", ",", False, False, False)
-    return lambda value: "".join(encode(value, 0))
-
-
-def _refuse(value: object) -> object:
-    raise TypeError(f"a record cannot hold a {type(value).__name__}")
-
-
-class RecordWriter:
-    """Writer for the records of one node, or of the world (node -1). See node/schema/records.toml."""
-
-    def __init__(self, path: Path, node: int, now: Callable[[], float]) -> None:
-        self._file = AppendOnlyFile(path)
-        self._node = node
-        self._now = now
-        self._encode = _encoder()
-
-    def record(self, kind: str, **fields: object) -> None:
-        """Append one line: t (s, to the microsecond), node, kind and the fields."""
-        line = {"t": round(self._now(), 6), "node": self._node, "kind": kind, **fields}
-        self._file.append((self._encode(line) + "\n").encode())
-
-    def flush(self) -> None:
-        self._file.flush()
 
 
 def read(path: Path) -> Iterator[dict[str, Any]]:

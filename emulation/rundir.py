@@ -24,11 +24,11 @@ from importlib import metadata
 from pathlib import Path
 
 from roamcast.emulation.capture.pcap import Captures, datagrams
+from roamcast.emulation.record_writer import RecordWriter
 from roamcast.emulation.records import (
     TRUNCATED_CAPTURES,
     AppendOnlyFile,
     DiskFull,
-    RecordWriter,
     flush_all,
     is_disk_full,
 )

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from heapq import heapify, heappop, heappush
-from typing import Protocol
+from typing import Final, Protocol
 
-_SWEEP_THRESHOLD = 4096  # cancelled timers below which the heap is never compacted
+_SWEEP_THRESHOLD: Final = 4096  # cancelled timers below which the heap is never compacted
 
 
 class Scheduler(Protocol):
@@ -68,18 +68,19 @@ class Clock:
         """Run all actions before `until` (s) in order of time; returns early once `stopping`."""
         heap = self._heap
         while heap and not self.stopping:
-            item = heappop(heap)
-            time, _, action = item
+            time, order, action = heappop(heap)
             if time >= until:
-                heappush(heap, item)
+                heappush(heap, (time, order, action))
                 break
             self.time = time
-            if isinstance(action, Timer):
-                callback = action.take()
-                if callback is not None:
-                    callback()
-            else:
+            if not isinstance(action, Timer):
                 action()
+            elif (callback := action.action) is None:
+                self._cancelled -= 1
+            else:
+                action.action = None
+                if action.owner.alive:
+                    callback()
         if not self.stopping:
             self.time = until
 
@@ -95,11 +96,11 @@ class Clock:
 class Timer:
     """A cancellable scheduled action."""
 
-    __slots__ = ("_clock", "_owner", "action")
+    __slots__ = ("_clock", "action", "owner")
 
     def __init__(self, clock: Clock, owner: TimerOwner, action: Callable[[], None]) -> None:
         self._clock = clock
-        self._owner = owner
+        self.owner = owner
         self.action: Callable[[], None] | None = action
 
     def cancel(self) -> None:
@@ -109,12 +110,3 @@ class Timer:
             clock._cancelled += 1
             if clock._cancelled > _SWEEP_THRESHOLD and 2 * clock._cancelled > len(clock._heap):
                 clock.sweep()
-
-    def take(self) -> Callable[[], None] | None:
-        """Consume the timer and return its action, or None if it was cancelled or its owner is dead."""
-        action = self.action
-        if action is None:
-            self._clock._cancelled -= 1
-            return None
-        self.action = None
-        return action if self._owner.alive else None

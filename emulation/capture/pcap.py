@@ -24,7 +24,7 @@ MAX_BUFFERED_PER_HOST = 1 << 15  # bytes; a buffer that fits the CPU cache is wr
 
 _FILE_HEADER = struct.Struct("<IHHiIII")
 _RECORD_HEADER = struct.Struct("<IIII")
-_HEADERS = struct.Struct("!6s6sH BBHHHBBHII HHHH")  # Ethernet, IPv4, UDP
+_HEADERS = struct.Struct("!6s6sH BBHHHBBHII HHH")  # Ethernet, IPv4, and UDP up to its checksum
 _BROADCAST_IP = int(addresses.IPV4_BROADCAST)
 _BROADCAST_MAC = b"\xff" * 6
 _FIRST = int(addresses.ipv4(0))
@@ -37,40 +37,26 @@ def file_header(link_type: int) -> bytes:
 
 
 def ethernet_frame(sender: int, destination: int | None, port: int, datagram: bytes) -> bytes:
-    """Wrap a datagram in Ethernet, IPv4 and UDP headers. A `destination` of None means broadcast.
+    """Wrap a datagram in Ethernet, IPv4 and UDP headers. A `destination` of None means broadcast."""
+    headers, header_sum = _headers(sender, destination, port, len(datagram))
+    data_sum = (int.from_bytes(datagram) % 0xFFFF) << (len(datagram) % 2 * 8)  # an odd end is padded with zero
+    # A remainder of 0 stands for the sum 0xFFFF, whose checksum is 0, which UDP writes as 0xFFFF.
+    return headers + (0xFFFF - (header_sum + data_sum) % 0xFFFF).to_bytes(2) + datagram
+
+
+@lru_cache(maxsize=4096)
+def _headers(sender: int, destination: int | None, port: int, size: int) -> tuple[bytes, int]:
+    """Return the headers up to the UDP checksum, and their contribution to that checksum.
 
     The ones' complement sum of RFC 1071 equals the data, read as one integer, modulo 65535.
     """
     source, mac = _addresses(sender)
     target, target_mac = _addresses(destination)
-    length = 8 + len(datagram)
-    pseudo = source + target + _PROTOCOL_UDP + length  # what both checksums cover, modulo 65535
-    data = int.from_bytes(datagram, "big") << (len(datagram) % 2 * 8)  # an odd end is padded with zero
-    ip_sum = (pseudo + 0x4500 + 20 + _DO_NOT_FRAGMENT + (_TTL << 8)) % 0xFFFF
-    udp_sum = (pseudo + length + 2 * port + data) % 0xFFFF
-    # a remainder of 0 stands for the sum 0xFFFF, whose checksum is 0, which UDP writes as 0xFFFF
-    return (
-        _HEADERS.pack(
-            target_mac,
-            mac,
-            _IPV4,
-            0x45,
-            0,
-            20 + length,
-            0,
-            _DO_NOT_FRAGMENT,
-            _TTL,
-            _PROTOCOL_UDP,
-            0xFFFF - ip_sum if ip_sum else 0,
-            source,
-            target,
-            port,
-            port,
-            length,
-            0xFFFF - udp_sum,
-        )
-        + datagram
-    )
+    length = 8 + size
+    pseudo = source + target + _PROTOCOL_UDP + length  # the part that both checksums cover
+    checksum = -(pseudo + 0x4500 + 20 + _DO_NOT_FRAGMENT + (_TTL << 8)) % 0xFFFF
+    ip = 0x45, 0, 20 + length, 0, _DO_NOT_FRAGMENT, _TTL, _PROTOCOL_UDP, checksum, source, target
+    return _HEADERS.pack(target_mac, mac, _IPV4, *ip, port, port, length), (pseudo + length + 2 * port) % 0xFFFF
 
 
 @lru_cache(maxsize=4096)
@@ -113,12 +99,13 @@ class Captures:
         self._epoch_ns = round(epoch * 1e9)
 
     def sent(self, frame: Frame, time: float) -> None:
-        record = self._frame_record(frame, time)
+        data = frame.ethernet = self._encode(frame)
+        record = self._record(time, data)
         self._buffers[frame.sender].append(record)
         self._buffered += len(record)
 
     def received(self, frame: Frame, hosts: list[int], time: float) -> None:
-        record = self._frame_record(frame, time)
+        record = self._record(time, frame.ethernet or self._encode(frame))
         buffers = self._buffers
         for host in hosts:
             buffers[host].append(record)
@@ -142,15 +129,9 @@ class Captures:
         """Return the files, indexed by host."""
         return self._files
 
-    def _frame_record(self, frame: Frame, time: float) -> bytes:
-        data = frame.ethernet
-        if data is None:
-            data = frame.ethernet = self._encode(frame)
-        return self._record(time, data)
-
     def _record(self, time: float, data: bytes) -> bytes:
-        seconds, nanoseconds = divmod(self._epoch_ns + round(time * 1e9), 1_000_000_000)
-        return _RECORD_HEADER.pack(seconds, nanoseconds, len(data), len(data)) + data
+        ns, size = self._epoch_ns + round(time * 1e9), len(data)
+        return _RECORD_HEADER.pack(ns // 1_000_000_000, ns % 1_000_000_000, size, size) + data
 
 
 def read(path: Path) -> Iterator[tuple[int, bytes]]:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import math
+from typing import Final
 
 from roamcast.node.schema.ieee80211 import Phy
 
-ROUNDING = 1e-8  # s: sums of slots that differ by less are the same instant, in runs of up to 100 days
+ROUNDING: Final = 1e-8  # s: sums of slots that differ by less are the same instant, in runs of up to 100 days
 
 
 class Backoff:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Protocol
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
 
 from roamcast.emulation.radio.backoff import ROUNDING, Backoff
 from roamcast.emulation.radio.frame import Frame, Transmission
@@ -11,35 +11,42 @@ from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.topologies.schema.radio import AnyRadio
 
 
-class Channel(Protocol):
+class Channel(ABC):
     """Decides which hosts sense a transmission, and which can decode it. Times are in s."""
 
+    @abstractmethod
     def senses(self, host: int, now: float) -> bool:
         """Return whether the host has sensed a frame within the last DIFS. Sensing takes one slot."""
 
+    @abstractmethod
     def busy_until(self, host: int) -> float:
         """Return when the frames that the host has sensed so far end."""
 
+    @abstractmethod
     def unicast_rate(self, sender: int, receiver: int, failures: int, now: float) -> float:
         """Return the rate (bit/s) for a unicast that has failed `failures` times."""
 
+    @abstractmethod
     def start(self, transmission: Transmission, airtime: float) -> None:
         """Put a frame on the air, and freeze the back-offs of the hosts that sense it."""
 
+    @abstractmethod
     def finish(self, transmission: Transmission) -> Sequence[int]:
         """Complete `transmission.collided`, and return the hosts that could decode the frame on a quiet channel."""
 
+    @abstractmethod
     def acknowledge(self, transmission: Transmission, receiver: int) -> bool:
         """Send the receiver's acknowledgement, and return whether it reaches the sender."""
 
+    @abstractmethod
     def take_occupancy(self) -> Sequence[float]:
         """Return by host the total duration of the frames sent or sensed since the previous call."""
 
 
-class DiskChannel:
+class DiskChannel(Channel):
     """A `Channel` on which all hosts in range sense a frame, and frames that overlap at a host are both lost there."""
 
-    def __init__(self, radio: AnyRadio, neighborhood: Neighborhood, backoffs: Mapping[int, Backoff]) -> None:
+    def __init__(self, radio: AnyRadio, neighborhood: Neighborhood, backoffs: dict[int, Backoff]) -> None:
         """`backoffs` is the medium's live mapping of the running counters, by host."""
         count = len(neighborhood.of)
         self._neighborhood = neighborhood
@@ -77,8 +84,9 @@ class DiskChannel:
                     continue
             on_air[host] = transmission
         if backoffs := self._backoffs:
-            for host in backoffs.keys() & receivers:
-                backoffs[host].freeze(now, end)
+            for host in receivers:
+                if host in backoffs:
+                    backoffs[host].freeze(now, end)
 
     def finish(self, transmission: Transmission) -> Sequence[int]:
         return transmission.receivers

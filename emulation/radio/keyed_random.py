@@ -10,10 +10,11 @@ from __future__ import annotations
 
 import random
 from statistics import NormalDist
+from typing import Final
 
-_MASK = (1 << 64) - 1
-_GOLDEN = 0x9E3779B97F4A7C15
-_TO_UNIT = 2.0**-53
+_MASK: Final = (1 << 64) - 1
+_GOLDEN: Final = 0x9E3779B97F4A7C15
+_TO_UNIT: Final = 2.0**-53
 _normal_quantile = NormalDist().inv_cdf
 
 

@@ -159,7 +159,8 @@ class Medium:
                 self._send(radio, frame, now)
         elif len(radio.waiting) < self._queue_limit:
             radio.waiting.append(frame)
-            self._longest_queue = max(self._longest_queue, len(radio.waiting))
+            if len(radio.waiting) > self._longest_queue:
+                self._longest_queue = len(radio.waiting)
         else:
             self.counts["overflowed"] += 1
             self._overflowed[frame.sender] = self._overflowed.get(frame.sender, 0) + 1
@@ -316,7 +317,7 @@ class Medium:
         frame.acknowledged = (
             arrived
             and self._channel.acknowledge(transmission, to)
-            and not self._is_lost(to, frame.sender, transmission.end)
+            and (self._lossless or not self._is_lost(to, frame.sender, transmission.end))
         )
         done = frame.acknowledged or frame.tries >= self._max_tries
         if done:
@@ -363,15 +364,13 @@ class Medium:
         if transmission.collided is not None and host in transmission.collided:
             self.counts["collided"] += 1
             return False
-        if self._is_lost(transmission.frame.sender, host, transmission.start):
+        if not self._lossless and self._is_lost(transmission.frame.sender, host, transmission.start):
             self.counts["lost"] += 1
             return False
         return True
 
     def _is_lost(self, sender: int, receiver: int, time: float) -> bool:
         """Draw whether `radio.loss` or `radio.links` drops a frame sent at `time`."""
-        if self._lossless:
-            return False
         probability = 1.0 - self._loss_of(sender, receiver)
         if probability >= 1.0:
             return False

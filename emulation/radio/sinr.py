@@ -14,6 +14,7 @@ import numpy as np
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.backoff import ROUNDING, Backoff
+from roamcast.emulation.radio.channel import Channel
 from roamcast.emulation.radio.frame import Transmission
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import LogDistance
@@ -36,7 +37,7 @@ class _Signal:
     locked: np.ndarray  # whether the host has synchronized to this signal
 
 
-class SinrChannel:
+class SinrChannel(Channel):
     """A `Channel` on which interference adds up. A receiver stays with the first frame whose preamble it detects."""
 
     def __init__(

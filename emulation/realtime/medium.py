@@ -17,7 +17,8 @@ from roamcast.emulation.realtime.fidelity import NEIGHBORS
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import CarrierContext, Plan
 from roamcast.emulation.realtime.stations import Stations
-from roamcast.emulation.records import DiskFull, Flushable, RecordWriter, flush_all
+from roamcast.emulation.record_writer import RecordWriter
+from roamcast.emulation.records import DiskFull, Flushable, flush_all
 from roamcast.topologies.schema.faults import LinkFault
 
 MAX_SLEEP = 0.5  # s

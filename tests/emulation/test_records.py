@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.emulation import records
+from roamcast.emulation.record_writer import RecordWriter
 from tests.support.runs import open_files
 
 VALUES = st.recursive(
@@ -30,7 +31,7 @@ VALUES = st.recursive(
 )
 def test_a_line_is_the_json_of_its_record(tmp_path_factory, fields):
     path = tmp_path_factory.mktemp("records") / "7.jsonl"
-    writer = records.RecordWriter(path, 7, lambda: 1.23456789)
+    writer = RecordWriter(path, 7, lambda: 1.23456789)
     writer.record("published", **fields)
     writer.flush()
     text = path.read_text(encoding="utf-8")
@@ -40,7 +41,7 @@ def test_a_line_is_the_json_of_its_record(tmp_path_factory, fields):
 
 def test_a_torn_last_line_is_left_out(tmp_path):
     path = tmp_path / "0.jsonl"
-    writer = records.RecordWriter(path, 0, lambda: 0.0)
+    writer = RecordWriter(path, 0, lambda: 0.0)
     for number in range(3):
         writer.record("n", number=number)
     writer.flush()
@@ -52,7 +53,7 @@ def test_a_torn_last_line_is_left_out(tmp_path):
 
 def test_nothing_is_written_through_a_link_that_took_the_files_place(tmp_path):
     (tmp_path / "victim").write_text("mine")
-    writer = records.RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
+    writer = RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
     writer.record("n")
     writer.flush()
     (tmp_path / "0.jsonl").unlink()
@@ -66,13 +67,13 @@ def test_nothing_is_written_through_a_link_that_took_the_files_place(tmp_path):
 
 
 def test_a_non_json_value_is_refused(tmp_path):
-    writer = records.RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
-    with pytest.raises(TypeError, match="cannot hold a bytes"):
+    writer = RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
+    with pytest.raises(TypeError, match="not JSON serializable: bytes"):
         writer.record("n", data=b"x")
 
 
 def test_files_are_not_held_open(tmp_path):
-    writers = [records.RecordWriter(tmp_path / f"{k}.jsonl", k, lambda: 0.0) for k in range(50)]
+    writers = [RecordWriter(tmp_path / f"{k}.jsonl", k, lambda: 0.0) for k in range(50)]
     for writer in writers:
         writer.record("n")
         writer.flush()
@@ -86,7 +87,8 @@ def test_a_full_disk_keeps_what_fits_and_says_so_once(tmp_path):
     program = textwrap.dedent("""
         import resource, sys
         from pathlib import Path
-        from roamcast.emulation.records import DiskFull, RecordWriter
+        from roamcast.emulation.records import DiskFull
+        from roamcast.emulation.record_writer import RecordWriter
         resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))
         writer = RecordWriter(Path(sys.argv[1]), 0, lambda: 0.0)
         for number in range(100):

@@ -1,0 +1,30 @@
+"""The writer of a run's records as JSON Lines. Unlike `records`, it needs the `lab` extra."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import orjson
+
+from roamcast.emulation.records import AppendOnlyFile
+
+_JSON_LINE: Final = orjson.OPT_APPEND_NEWLINE | orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY
+
+
+class RecordWriter:
+    """Writer for the records of one node, or of the world (node -1). See node/schema/records.toml."""
+
+    def __init__(self, path: Path, node: int, now: Callable[[], float]) -> None:
+        self._file = AppendOnlyFile(path)
+        self._node = node
+        self._now = now
+
+    def record(self, kind: str, **fields: object) -> None:
+        """Append one line: t (s, to the microsecond), node, kind and the fields."""
+        line = {"t": round(self._now(), 6), "node": self._node, "kind": kind, **fields}
+        self._file.append(orjson.dumps(line, option=_JSON_LINE))
+
+    def flush(self) -> None:
+        self._file.flush()
