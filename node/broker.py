@@ -318,11 +318,11 @@ class Broker:
         accepted = self.endpoint.received(datagram, source, self.neighbors.heard)
         if accepted is None:
             return False
-        sender, _, messages = accepted
+        sender = accepted.sender
         self._monitor.count(len(datagram))
         if signal is not None:
             self.qualities.heard(sender.node, signal)
-        for message in messages:
+        for message in accepted.messages:
             handler = self.hop_handlers.get(type(message))
             if handler is None:
                 self.endpoint.dropped("misplaced")
@@ -417,14 +417,15 @@ class Broker:
     def suspected(self, peer: Peer, tries: int) -> None:
         self.tree.suspected(peer, tries)
 
-    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
+    def hello_received(self, peer: Peer, hello: wire.Hello, digests: list[Digest], repeated: bool) -> None:
         self.tree.hello_received(peer, hello)
-        self.routing.hello_received(peer.node, hello)
-        self.settings_check.hello_received(peer.node, hello)
+        if not repeated:
+            self.routing.hello_received(peer.node, hello)
+            self.settings_check.hello_received(peer.node, hello)
         if self.carrier is not None:
             self.carrier.hello_received(peer, hello)
-        if self.config.digest:
-            self.tree_routing.digests_received(peer.node, hello.digests)
+        if digests and self.config.digest:
+            self.tree_routing.digests_received(peer.node, digests)
 
     def tree_neighbors(self) -> list[NodeId]:
         return [link.other_end(self.local.node) for link in self.routing.links]

@@ -295,8 +295,11 @@ class NeighborListener(Protocol):
         It takes `tries` unanswered attempts to distinguish a lost neighbor from bad luck.
         """
 
-    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
-        """A beacon arrived from a two-way neighbor."""
+    def hello_received(self, peer: Peer, hello: wire.Hello, digests: list[Digest], repeated: bool) -> None:
+        """A beacon arrived from a two-way neighbor.
+
+        `digests` are those meant for this node. If `repeated`, the previous call for the peer had the same HELLO.
+        """
 
     def tree_neighbors(self) -> list[NodeId]:
         """Return the tree neighbors, oldest link first."""

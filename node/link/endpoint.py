@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from roamcast.node import __version__, wire
 from roamcast.node.auth.challenge import Challenges
@@ -17,9 +18,9 @@ from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 
-COUNTER_LIMIT = "datagram_counter"  # name of the limit in `limit_reached`
-MAX_DATAGRAMS = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
-ACKNOWLEDGED = frozenset(
+COUNTER_LIMIT: Final = "datagram_counter"  # name of the limit in `limit_reached`
+MAX_DATAGRAMS: Final = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
+ACKNOWLEDGED: Final = frozenset(
     {wire.Data, wire.Fragment, wire.EventFragment, wire.Ack, wire.Relay, wire.RelayAck}
 )  # and their ACKs
 
@@ -100,7 +101,7 @@ class Endpoint:
         except wire.Malformed as error:
             self.dropped(error.reason)
             return None
-        sender, counter, messages = decoded
+        sender, counter, messages = decoded.sender, decoded.counter, decoded.messages
         if self._challenges is not None:
             admitted = self._challenges.admit(decoded, source)
             if admitted is None:
@@ -110,7 +111,7 @@ class Endpoint:
             if type(messages[-1]) is not wire.Addressed:  # else a second copy is normal
                 self.dropped("own" if sender.node == self.local.node else "stale")
             return None
-        self.traffic.received(messages, len(datagram))
+        self.traffic.received.count(messages, len(datagram))
         if decoded.messages and type(marker := decoded.messages[-1]) is wire.Addressed:
             if marker.recipient != self.local.node:
                 return wire.Datagram(sender, counter, ())
@@ -145,7 +146,7 @@ class Endpoint:
         marker = self.fallback.marker(destination, messages) if type(messages[0]) in ACKNOWLEDGED else None
         if marker is not None:
             if datagram := self._encode((*messages, marker), None):
-                self.traffic.sent((*messages, marker), len(datagram))
+                self.traffic.sent.count((*messages, marker), len(datagram))
                 self.env.broadcast(datagram)
                 self.env.unicast(destination, datagram)  # the replay window discards the second copy
         elif datagram := self._encode(messages, destination):
@@ -172,5 +173,5 @@ class Endpoint:
             self.dropped("oversize")
             return None
         self.counter += 1
-        self.traffic.sent(messages, len(datagram))
+        self.traffic.sent.count(messages, len(datagram))
         return datagram

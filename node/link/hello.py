@@ -6,21 +6,33 @@ MISSED to its own next beacon, and the sender's next beacon is then a HELLO.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from hashlib import blake2s
+from typing import Any, Final
 
 from roamcast.node import wire
 from roamcast.node.types import Epoch, NodeId
 
-SEQUENCE_MODULUS = 16  # of the sequence numbers in NEWS and BEAT
-REMOVAL_REPEATS = 3  # beacons that repeat a shortened list: we could not hear a MISSED from the removed neighbor
-FULL_HELLO_PERIOD = 64  # beacons
+SEQUENCE_MODULUS: Final = 16  # of the sequence numbers in NEWS and BEAT
+REMOVAL_REPEATS: Final = 3  # beacons that repeat a shortened list: we could not hear a MISSED from the removed neighbor
+FULL_HELLO_PERIOD: Final = 64  # beacons
+NO_CHECKSUM: Final = -1
 
 HeardList = tuple[tuple[NodeId, Epoch], ...]
 
 
 def checksum(hello: wire.Hello) -> int:
     """Return a 16-bit hash of all fields except the sequence number."""
-    return int.from_bytes(blake2s(wire.encode_hop_message(hello._replace(sequence=0)), digest_size=2).digest(), "big")
+    return _checksum(_state(hello))
+
+
+def _state(hello: wire.Hello) -> tuple[Any, ...]:
+    return hello.interval, hello.heard, hello.heard_count, hello.leader, hello.depth, hello.seeking, hello.digests
+
+
+@lru_cache(maxsize=64)  # the nodes in one process hash a beacon once
+def _checksum(fields: tuple[Any, ...]) -> int:
+    return int.from_bytes(blake2s(wire.encode_hop_message(wire.Hello(0, *fields)), digest_size=2).digest(), "big")
 
 
 def is_partial(hello: wire.Hello) -> bool:
@@ -38,34 +50,37 @@ class BeaconEncoder:
     def __init__(self) -> None:
         self.full_requested = False
         self._previous: wire.Hello | None = None
-        self._checksum = 0
+        self._state: tuple[Any, ...] = ()  # of `_previous`
+        self._checksum = NO_CHECKSUM
         self._until_full = 0  # beacons
         self._list_repeats = 0  # beacons that must still carry the list
 
     def encode(self, hello: wire.Hello) -> wire.Hello | wire.News | wire.Beat:
         """Return the shortest beacon that conveys `hello` to the receivers of the previous one."""
         previous, self._previous = self._previous, hello
-        if previous is None or previous[1:] != hello[1:]:
-            self._checksum = checksum(hello)
+        state = _state(hello)
+        if changed := state != self._state:
+            self._state = state
+            self._checksum = NO_CHECKSUM if is_partial(hello) else checksum(hello)
         self._until_full -= 1
         if (
             previous is None
             or self.full_requested
             or self._until_full <= 0
-            or is_partial(previous)
-            or is_partial(hello)
-            or not set(hello.heard) <= set(previous.heard)  # a new neighbor knows nothing yet
+            or self._checksum == NO_CHECKSUM
+            # A new neighbor knows nothing yet.
+            or (changed and (is_partial(previous) or not set(hello.heard) <= set(previous.heard)))
         ):
             self.full_requested, self._until_full, self._list_repeats = False, FULL_HELLO_PERIOD, 0
             return hello
+        if not changed and not self._list_repeats:
+            return wire.Beat(hello.sequence % SEQUENCE_MODULUS, self._checksum)
         if previous.heard != hello.heard:
             self._list_repeats = REMOVAL_REPEATS
         tree_state = _tree_state(hello) if _tree_state(hello) != _tree_state(previous) else None
         digests = hello.digests if hello.digests != previous.digests else None
         heard = hello.heard if self._list_repeats else None
         self._list_repeats = max(self._list_repeats - 1, 0)
-        if heard is None and tree_state is None and digests is None:
-            return wire.Beat(hello.sequence % SEQUENCE_MODULUS, self._checksum)
         return wire.News(hello.sequence % SEQUENCE_MODULUS, heard, tree_state, digests, self._checksum)
 
 
@@ -74,29 +89,21 @@ class BeaconDecoder:
 
     def __init__(self) -> None:
         self.hello: wire.Hello | None = None  # None after a missed update; `sequence` is that of the last HELLO
-        self._checksum: int | None = None  # of `hello`, computed on demand
+        self.checksum = NO_CHECKSUM  # of `hello`, unless that is partial: no NEWS or BEAT follows a partial HELLO
 
     def reset(self, hello: wire.Hello) -> None:
         """Replace the state with a received HELLO."""
-        if self.hello is None or self.hello[1:] != hello[1:]:
-            self._checksum = None
+        if self.hello is None or _state(self.hello) != _state(hello):
+            self.checksum = NO_CHECKSUM if is_partial(hello) else checksum(hello)
         self.hello = hello
 
     def apply(self, delta: wire.News | wire.Beat) -> None:
         """Update the state, and discard it if the checksum does not match."""
-        hello = self.hello
-        if hello is None:
-            return
-        if type(delta) is wire.News:
-            if delta.heard is not None:
-                hello = hello._replace(heard=delta.heard, heard_count=len(delta.heard))
-            if delta.tree_state is not None:
-                leader, depth, seeking = delta.tree_state
-                hello = hello._replace(leader=leader, depth=depth, seeking=seeking)
-            if delta.digests is not None:
-                hello = hello._replace(digests=delta.digests)
-            self.reset(hello)
-        if self._checksum is None:
-            self._checksum = checksum(hello)
-        if self._checksum != delta.checksum:
-            self.hello = None
+        old = self.hello
+        if old is not None and type(delta) is wire.News:
+            heard, count = (old.heard, old.heard_count) if delta.heard is None else (delta.heard, len(delta.heard))
+            leader, depth, seeking = delta.tree_state or _tree_state(old)
+            digests = old.digests if delta.digests is None else delta.digests
+            self.reset(wire.Hello(old.sequence, old.interval, heard, count, leader, depth, seeking, digests))
+        if self.checksum != delta.checksum:
+            self.hello, self.checksum = None, NO_CHECKSUM

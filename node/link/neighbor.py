@@ -8,28 +8,35 @@ The tree cannot wait that long: after a shorter silence the neighbor is *suspect
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
+from functools import cache
+from typing import Final
 
 from roamcast.node.environment import Timer
-from roamcast.node.link.hello import SEQUENCE_MODULUS, BeaconDecoder
+from roamcast.node.interfaces import Digest
+from roamcast.node.link.hello import NO_CHECKSUM, SEQUENCE_MODULUS, BeaconDecoder
 from roamcast.node.link.relay import ACK_TIMEOUTS
 from roamcast.node.types import Epoch, Peer
 from roamcast.node.util.containers import update_window
 
-REPLAY_WINDOW = 64  # packet counters
-BEACON_HISTORY = 16  # beacons
-MAX_INTERVAL_MS = 0xFFFF  # in a HELLO, this stands for all longer intervals too
-JITTER_MARGIN = 0.25  # intervals after which a beacon is overdue
-FALSE_TIMEOUT_PROBABILITY = 2e-5  # per beacon, of declaring a present neighbor gone
-MAX_MISSED_BEACONS = 10
-MIN_PROBES, MAX_PROBES = 2, len(ACK_TIMEOUTS)
+REPLAY_WINDOW: Final = 64  # packet counters
+BEACON_HISTORY: Final = 16  # beacons
+MAX_INTERVAL_MS: Final = 0xFFFF  # in a HELLO, this stands for all longer intervals too
+JITTER_MARGIN: Final = 0.25  # intervals after which a beacon is overdue
+FALSE_TIMEOUT_PROBABILITY: Final = 2e-5  # per beacon, of declaring a present neighbor gone
+MAX_MISSED_BEACONS: Final = 10
+MIN_PROBES: Final = 2
+MAX_PROBES: Final = len(ACK_TIMEOUTS)
 # A broker must send a beacon, and a device an ALIVE, within this many intervals, whatever else it sends. Otherwise a
 # forged message could make a device pass for a broker permanently, or the reverse.
-MAX_KEEPALIVE_INTERVALS = 4 * MAX_MISSED_BEACONS + 1
-PRIOR_LOSS, PRIOR_SAMPLES = 0.3, 2  # the loss assumed for a new link, and the weight of that assumption
-MAX_LOSS_SAMPLES = 64  # beacons in the moving average
+MAX_KEEPALIVE_INTERVALS: Final = 4 * MAX_MISSED_BEACONS + 1
+PRIOR_LOSS: Final = 0.3  # assumed for a new link
+PRIOR_SAMPLES: Final = 2  # the weight of that assumption
+MAX_LOSS_SAMPLES: Final = 64  # beacons in the moving average
+WRAP_INTERVALS: Final = 0.75 * SEQUENCE_MODULUS  # without a beacon, after which a truncated number is ambiguous
 
-_REPLAY_MASK = (1 << REPLAY_WINDOW) - 1
-_BEACON_MASK = (1 << BEACON_HISTORY) - 1
+_REPLAY_MASK: Final = (1 << REPLAY_WINDOW) - 1
+_BEACON_MASK: Final = (1 << BEACON_HISTORY) - 1
 
 
 def probe_schedule(loss: float) -> tuple[int, int]:
@@ -53,6 +60,19 @@ def beacons_until_timeout(loss: float, minimum: int) -> int:
     return max(minimum, min(MAX_MISSED_BEACONS, math.ceil(math.log(FALSE_TIMEOUT_PROBABILITY) / math.log(loss))))
 
 
+def _thresholds(loss: float, min_missed: int) -> tuple[int, int, int]:
+    """Return the probe schedule and the beacons until the timeout. The tuple is a rising step function of the loss."""
+    missed, probes = probe_schedule(loss)
+    return missed, probes, beacons_until_timeout(loss, min_missed)
+
+
+@cache
+def _lowest_loss(thresholds: tuple[int, int, int], min_missed: int) -> float:
+    """Return the lowest loss that has these thresholds, rounded up."""
+    steps = 1 << 16
+    return bisect_left(range(steps), thresholds, key=lambda step: _thresholds(step / steps, min_missed)) / steps
+
+
 def clamp_interval(announced_ms: int, own: float) -> float:
     """Return a neighbor's beacon interval in seconds, limited to within a factor of 4 of our `own` (s)."""
     minimum = own if announced_ms == MAX_INTERVAL_MS else own / 4
@@ -62,8 +82,16 @@ def clamp_interval(announced_ms: int, own: float) -> float:
 class Neighbor:
     """One incarnation of a node in radio range. Times are in seconds."""
 
+    __slots__ = (
+        "peer", "listing", "source", "interval", "two_way", "first_heard_at", "heard_at", "beacon_at", "probed_silence",
+        "unanswered", "unanswered_silence", "timer", "decoder", "digests", "claimant", "outdated", "counter", "seen",
+        "in_order", "sequence", "_aligned", "_wrap_assumed", "beacons", "loss", "_samples", "undecoded", "unlisted",
+        "max_unlisted", "steady_checksum", "_lowest_loss", "timeout", "probe_after", "probes", "misses_before_probe",
+    )  # fmt: skip
+
     def __init__(self, peer: Peer, counter: int, now: float, interval: float, source: bytes = b"") -> None:
         self.peer = peer
+        self.listing = peer.node, peer.epoch  # as in a HELLO
         self.source = source  # the address of its first datagram
         self.interval = interval
         self.two_way = False
@@ -72,6 +100,7 @@ class Neighbor:
         self.unanswered, self.unanswered_silence = 0, now  # timeouts during the silence that began at this `heard_at`
         self.timer: Timer | None = None
         self.decoder = BeaconDecoder()
+        self.digests: list[Digest] = []  # those in its latest beacon that are meant for us
         # Evidence of a duplicate id (binding.py)
         self.claimant: tuple[Epoch, float] | None = None  # epoch and time of a datagram from another address
         self.outdated = 0  # datagrams with an older epoch, or a counter below the window
@@ -110,6 +139,8 @@ class Neighbor:
         self.undecoded = 0  # consecutive beacons with a checksum mismatch
         self.unlisted = 0  # consecutive beacons that do not list us
         self.max_unlisted = 0  # at this count, the link is one-way
+        self.steady_checksum = NO_CHECKSUM  # of the latest beacon, if the link is two-way and that beacon lists us
+        self._lowest_loss = 1.0  # down to which the following timeouts hold
         self.timeout = self.probe_after = MAX_MISSED_BEACONS * self.interval  # of silence
         self.probes = MAX_PROBES
         self.misses_before_probe = MAX_MISSED_BEACONS  # beacons or ACKs
@@ -121,10 +152,36 @@ class Neighbor:
             self._samples = min(self._samples + 1, MAX_LOSS_SAMPLES)
             self.loss += ((1.0 if age else 0.0) - self.loss) / self._samples
         self.beacons = (self.beacons << gap | 1) & _BEACON_MASK
-        self.sequence, self.interval = sequence, interval
-        self.timeout = (beacons_until_timeout(self.loss, min_missed) + JITTER_MARGIN) * interval
-        missed, self.probes = probe_schedule(self.loss)
-        self.probe_after = (missed + JITTER_MARGIN) * interval
+        self.sequence = sequence
+        if gap > 1 or self.loss < self._lowest_loss or interval != self.interval:
+            self.interval = interval
+            self._update_timeouts(min_missed)
+
+    def count_if_repeated(self, truncated: int, checksum: int, min_missed: int) -> bool:
+        """Count the current BEAT and return True if it directly follows, and repeats, a beacon that lists us."""
+        sequence = self.sequence
+        if (
+            checksum != self.steady_checksum
+            or sequence is None
+            or truncated != (sequence + 1) % SEQUENCE_MODULUS
+            or self.heard_at - self.beacon_at > WRAP_INTERVALS * self.interval
+        ):
+            return False
+        self.sequence, self.beacon_at = sequence + 1, self.heard_at
+        if self.beacons != _BEACON_MASK:
+            self.beacons = (self.beacons << 1 | 1) & _BEACON_MASK
+        if self._samples < MAX_LOSS_SAMPLES:
+            self._samples += 1
+        self.loss -= self.loss / self._samples
+        if self.loss < self._lowest_loss:
+            self._update_timeouts(min_missed)
+        return True
+
+    def _update_timeouts(self, min_missed: int) -> None:
+        missed, self.probes, until_timeout = thresholds = _thresholds(self.loss, min_missed)
+        self._lowest_loss = _lowest_loss(thresholds, min_missed)
+        self.timeout = (until_timeout + JITTER_MARGIN) * self.interval
+        self.probe_after = (missed + JITTER_MARGIN) * self.interval
         self.misses_before_probe = missed
 
     def expand_sequence(self, truncated: int, now: float) -> int | None:
@@ -135,7 +192,7 @@ class Neighbor:
         ahead = (truncated - self.sequence) % SEQUENCE_MODULUS
         if not self.in_order and not 0 < ahead <= SEQUENCE_MODULUS // 2:
             return None
-        may_have_wrapped = now - self.beacon_at > 0.75 * SEQUENCE_MODULUS * self.interval
+        may_have_wrapped = now - self.beacon_at > WRAP_INTERVALS * self.interval
         self._wrap_assumed |= may_have_wrapped
         return self.sequence + ahead + (SEQUENCE_MODULUS if may_have_wrapped or not ahead else 0)
 

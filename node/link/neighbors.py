@@ -9,13 +9,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers, NeighborListener, Radio
 from roamcast.node.link.binding import Binding
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.hello import BeaconEncoder, HeardList, is_partial
+from roamcast.node.link.hello import NO_CHECKSUM, BeaconEncoder, HeardList, is_partial
 from roamcast.node.link.neighbor import (
     BEACON_HISTORY,
     JITTER_MARGIN,
@@ -24,20 +25,21 @@ from roamcast.node.link.neighbor import (
     Neighbor,
     clamp_interval,
 )
-from roamcast.node.types import NodeId, Peer
+from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.util.timers import DriftFreeSchedule
 
-MAX_NEIGHBORS = 256  # table entries, not counting attached devices
-TRIGGERED_BEACONS, TRIGGER_DELAY = Rate(burst=2, per_second=0.05), 0.1  # the delay is in beacon intervals
-MAX_ETX = 16.0
+MAX_NEIGHBORS: Final = 256  # table entries, not counting attached devices
+TRIGGERED_BEACONS: Final = Rate(burst=2, per_second=0.05)
+TRIGGER_DELAY: Final = 0.1  # beacon intervals
+MAX_ETX: Final = 16.0
 FADING_LOSSES, FADING_WINDOW = 4, 10  # beacons
-ENTRY_LIFETIME = 600.0  # s of silence
-MAX_UNDECODED = 16  # consecutive undecodable beacons after which they count as not listing us
+ENTRY_LIFETIME: Final = 600.0  # s of silence
+MAX_UNDECODED: Final = 16  # consecutive undecodable beacons after which they count as not listing us
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
-MIN_HEARD = 32  # list entries that extensions cannot displace
+MIN_HEARD: Final = 32  # list entries that extensions cannot displace
 HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entry of each list
-FIXED_BYTES = 45  # upper bound for the other fields of HELLO and MISSED
+FIXED_BYTES: Final = 45  # upper bound for the other fields of HELLO and MISSED
 
 
 class Neighbors:
@@ -54,6 +56,8 @@ class Neighbors:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._config = endpoint.config
+        self._interval, self._min_missed = endpoint.config.hello_interval, endpoint.config.hello_losses
+        self._interval_ms = min(round(self._interval * 1000), MAX_INTERVAL_MS)
         self._local = endpoint.local
         self._listener = listener
         self._attached = attached
@@ -74,13 +78,13 @@ class Neighbors:
         self.hop_handlers: HopHandlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
-            wire.Beat: self._on_delta,
+            wire.Beat: self._on_beat,
             wire.Missed: self._on_missed,
         }
 
     def start(self) -> None:
         """Start sending beacons, at a random phase."""
-        delay = self._env.random.uniform(0.0, self._config.hello_interval)
+        delay = self._env.random.uniform(0.0, self._interval)
         self._timer = self._env.call_later(self._schedule.first_delay(delay), self._send_beacon)
 
     def stop(self) -> None:
@@ -94,6 +98,9 @@ class Neighbors:
         entry = self._table.get(sender.node)
         if entry is None or entry.peer != sender or entry.source != source and not self._endpoint.keyed:
             return self._add_entry(entry, sender, counter, source)
+        if counter > entry.counter and entry.claimant is None:  # no sign of a duplicate id
+            entry.heard_at = self._env.now()
+            return entry.accept_counter(counter)
         return self._binding.accept(entry, counter)
 
     def loss(self, node: NodeId) -> float:
@@ -113,22 +120,30 @@ class Neighbors:
         entry = self._table.get(node)
         if entry is None:
             return MAX_ETX
+        if entry.beacons and not entry.beacons & (entry.beacons + 1):  # none is missing
+            return 1.0
         recent = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
         delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history tempers a run of bad luck
         return 1 / max(delivery**2, 1 / MAX_ETX)
 
     def is_fading(self, node: NodeId) -> bool:
         """Return whether FADING_LOSSES of the node's last FADING_WINDOW beacons are missing."""
-        return self.beacons(node)[-FADING_WINDOW:].count(False) >= FADING_LOSSES
+        received = self._history(node)
+        missing = ~received & ((1 << received.bit_length()) - 1) & ((1 << FADING_WINDOW) - 1)
+        return missing.bit_count() >= FADING_LOSSES
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Return whether each of a neighbor's recent beacons arrived, oldest first, including overdue ones."""
+        received = self._history(node)
+        return [bool(received >> age & 1) for age in reversed(range(received.bit_length()))]
+
+    def _history(self, node: NodeId) -> int:
+        """Return `beacons` as a bitmap, with the latest in bit 0."""
         entry = self._table.get(node)
         if entry is None:
-            return []
-        overdue = min(int((self._env.now() - entry.beacon_at) / entry.interval - JITTER_MARGIN), BEACON_HISTORY)
-        received = entry.beacons << overdue
-        return [bool(received >> age & 1) for age in reversed(range(received.bit_length()))]
+            return 0
+        overdue = int((self._env.now() - entry.beacon_at) / entry.interval - JITTER_MARGIN)
+        return entry.beacons << min(overdue, BEACON_HISTORY) if overdue else entry.beacons
 
     def channel_failed(self, node: NodeId) -> None:
         """Take a neighbor down because its channel timed out. New beacons can bring it up again."""
@@ -153,7 +168,7 @@ class Neighbors:
         if sender.node == self._local.node:
             self._binding.own_id_heard(sender.epoch, counter)
             return False
-        new = Neighbor(sender, counter, self._env.now(), self._config.hello_interval, source)
+        new = Neighbor(sender, counter, self._env.now(), self._interval, source)
         if old is None:
             if len(self._table) >= MAX_NEIGHBORS and not self._evict():
                 return False
@@ -170,7 +185,7 @@ class Neighbors:
         if len(entries) < MAX_NEIGHBORS:
             return True
         now = self._env.now()
-        active_since = now - (self._config.hello_losses + JITTER_MARGIN) * self._config.hello_interval
+        active_since = now - (self._min_missed + JITTER_MARGIN) * self._interval
         evictable = (entry for entry in entries if not entry.two_way or entry.heard_at < active_since)
         oldest = min(evictable, key=lambda entry: entry.heard_at, default=None)
         if oldest is None or now - oldest.heard_at <= oldest.timeout:
@@ -183,36 +198,36 @@ class Neighbors:
 
     # ---- sending beacons --------------------------------------------------------------------
     def _send_beacon(self) -> None:
-        interval, now = self._config.hello_interval, self._env.now()
-        self._early_beacons = max(self._early_beacons - 1, 0)
-        spacing = TRIGGER_DELAY * interval if self._early_beacons else interval
+        if self._early_beacons:
+            self._early_beacons -= 1
+        spacing = TRIGGER_DELAY * self._interval if self._early_beacons else self._interval
         delay = self._schedule.next_delay(spacing * self._env.random.uniform(0.9, 1.1))
         self._timer = self._env.call_later(delay, self._send_beacon)
-        for node in [n for n, e in self._table.items() if not e.two_way and now - e.heard_at > ENTRY_LIFETIME]:
-            del self._table[node]
         self._sequence += 1
-        missed, self._missed = tuple(self._missed), {}
-        digests = tuple(self._listener.digests()[:MAX_DIGESTS])
-        free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(missed)
+        digests = tuple(self._listener.digests())[:MAX_DIGESTS]
+        free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(self._missed)
         extra = self._extension_messages(free_bytes - MIN_HEARD * HEARD_BYTES)
-        free_bytes -= sum(map(wire.encoded_size, extra))
-        heard = [
-            entry.peer
-            for entry in self._table.values()
-            if entry.beacons and (entry.two_way or now - entry.heard_at <= entry.timeout)
-        ]
-        status = self._listener.tree_status()
-        hello = wire.Hello(
-            sequence=self._sequence,
-            interval=min(round(interval * 1000), MAX_INTERVAL_MS),
-            heard=self._next_listed(heard, min(MAX_HEARD, free_bytes // HEARD_BYTES)),
-            heard_count=len(heard),
-            leader=status.leader,
-            depth=min(status.depth, 0xFF),
-            seeking=status.seeking,
-            digests=digests,
-        )
-        self._endpoint.broadcast(self._encoder.encode(hello), *([wire.Missed(missed)] if missed else []), *extra)
+        for message in extra:
+            free_bytes -= wire.encoded_size(message)
+        if self._missed:
+            extra.insert(0, wire.Missed(tuple(self._missed)))
+            self._missed.clear()
+        heard = self._heard_peers()
+        listed = self._next_listed(heard, min(MAX_HEARD, free_bytes // HEARD_BYTES))
+        leader, depth, _, seeking = self._listener.tree_status()
+        depth = min(depth, 0xFF)
+        hello = wire.Hello(self._sequence, self._interval_ms, listed, len(heard), leader, depth, seeking, digests)
+        self._endpoint.broadcast(self._encoder.encode(hello), *extra)
+
+    def _heard_peers(self) -> list[tuple[NodeId, Epoch]]:
+        """Return the peers whose beacons arrive, and remove expired entries."""
+        heard, now = [], self._env.now()
+        for entry in list(self._table.values()):
+            if not entry.two_way and now - entry.heard_at > ENTRY_LIFETIME:
+                del self._table[entry.peer.node]
+            elif entry.beacons and (entry.two_way or now - entry.heard_at <= entry.timeout):
+                heard.append(entry.listing)
+        return heard
 
     def _extension_messages(self, free_bytes: int) -> list[wire.Message]:
         """Return the other components' messages that fit this beacon, and broadcast the rest separately."""
@@ -226,11 +241,11 @@ class Neighbors:
                     self._endpoint.broadcast(message)
         return fitting
 
-    def _next_listed(self, heard: list[Peer], limit: int) -> HeardList:
+    def _next_listed(self, heard: list[tuple[NodeId, Epoch]], limit: int) -> HeardList:
         """Return up to `limit` of the peers, round robin. A queue keeps this fair while neighbors come and go."""
         if len(heard) <= limit:
             return tuple(heard)
-        present = {peer.node: peer for peer in heard}
+        present = {peer[0]: peer for peer in heard}
         queue = [node for node in dict.fromkeys((*self._rotation, *present)) if node in present]
         self._rotation = queue[limit:] + queue[:limit]
         return tuple(present[node] for node in queue[:limit])
@@ -241,7 +256,15 @@ class Neighbors:
         if self._drop_if_device(entry) or self._binding.is_stale_hello(entry, hello.sequence):
             return
         entry.decoder.reset(hello)
-        self._on_beacon(entry, hello.sequence, clamp_interval(hello.interval, self._config.hello_interval), hello.heard)
+        self._on_beacon(entry, hello.sequence, clamp_interval(hello.interval, self._interval), hello.heard)
+
+    def _on_beat(self, sender: Peer, beat: wire.Beat) -> None:
+        entry = self._table[sender.node]
+        hello = entry.decoder.hello
+        if hello is not None and entry.count_if_repeated(beat.sequence, beat.checksum, self._min_missed):
+            self._listener.hello_received(sender, hello, entry.digests, True)
+        else:
+            self._on_delta(sender, beat)
 
     def _on_delta(self, sender: Peer, message: wire.News | wire.Beat) -> None:
         entry = self._table[sender.node]
@@ -268,8 +291,8 @@ class Neighbors:
 
     def _on_beacon(self, entry: Neighbor, sequence: int, interval: float, heard: HeardList | None) -> None:
         """Handle a beacon of any form. `heard` is None if the sender's list could not be decoded."""
-        entry.count_beacon(sequence, interval, self._config.hello_losses)
-        entry.beacon_at = self._env.now()
+        entry.count_beacon(sequence, interval, self._min_missed)
+        entry.beacon_at, entry.steady_checksum = self._env.now(), NO_CHECKSUM
         hello = entry.decoder.hello
         entry.undecoded = entry.undecoded + 1 if hello is None else 0
         # A new neighbor gets one beacon of grace, because it sends a HELLO anyway once it hears us.
@@ -287,13 +310,16 @@ class Neighbors:
             entry.unlisted = 0
             if not entry.two_way and (entry.beacons & self._window_mask).bit_count() >= self._config.hello_up:
                 self._up(entry)
+            if entry.two_way:
+                entry.steady_checksum = entry.decoder.checksum
         else:
             if heard is not None or entry.undecoded >= MAX_UNDECODED:
                 entry.unlisted += 1
             if entry.unlisted >= entry.max_unlisted:
                 self._down(entry, "one_way")
         if entry.two_way and hello is not None:
-            self._listener.hello_received(entry.peer, hello)
+            entry.digests = [digest for digest in hello.digests if digest[0] == self._local.node]
+            self._listener.hello_received(entry.peer, hello, entry.digests, False)
 
     def _ends_partition(self, entry: Neighbor) -> bool:
         """Return whether a newly heard node seems to be in another tree. After a start, that is true of all nodes."""
@@ -308,7 +334,7 @@ class Neighbors:
         if self._timer is not None and not self._early_beacons and self._triggers.try_consume(1, self._env.now()):
             self._early_beacons = self._config.hello_up
             self._timer.cancel()
-            delay = TRIGGER_DELAY * self._config.hello_interval * self._env.random.uniform(0.5, 1.0)
+            delay = TRIGGER_DELAY * self._interval * self._env.random.uniform(0.5, 1.0)
             self._timer = self._env.call_later(self._schedule.first_delay(delay), self._send_beacon)
 
     def _lists_us(self, heard: HeardList) -> bool:
@@ -363,7 +389,7 @@ class Neighbors:
 
     def _beacon_deadline(self, entry: Neighbor) -> float:
         """Return the time by which a beacon must arrive. A tree link also shows that the peer is a broker."""
-        deadline = entry.beacon_at + max(MAX_KEEPALIVE_INTERVALS * self._config.hello_interval, entry.timeout)
+        deadline = entry.beacon_at + max(MAX_KEEPALIVE_INTERVALS * self._interval, entry.timeout)
         expired = self._env.now() + 1e-9 >= deadline
         return math.inf if expired and entry.peer.node in self._listener.tree_neighbors() else deadline
 

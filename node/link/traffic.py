@@ -6,14 +6,16 @@ first message, so the bytes of all types add up to the UDP payload.
 
 from __future__ import annotations
 
+from bisect import insort
+from operator import attrgetter
+from typing import Final
+
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.util.timers import DriftFreeSchedule
 
-Counters = dict[type[wire.Message], list[int]]  # type -> [messages, bytes], and filters for those of _FILTERS
-
-_ENVELOPES = (
+_ENVELOPES: Final = {
     wire.Data,
     wire.Once,
     wire.Relay,
@@ -23,7 +25,7 @@ _ENVELOPES = (
     wire.Gray,
     wire.InColor,
     wire.StopFlood,
-)
+}
 # The fields that hold filters or their hashes. The papers weigh a message by its number of filters.
 _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
     **dict.fromkeys((wire.Sub, wire.Unsub, wire.SubFlush, wire.Snapshot, wire.InformedActivate), ("filters",)),
@@ -35,6 +37,64 @@ _FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
 }
 
 
+class _TypeCounter:
+    __slots__ = ("name", "filter_fields", "messages", "size", "filters")
+
+    def __init__(self, kind: type[wire.Message]) -> None:
+        self.name = kind.name
+        self.filter_fields = _FILTERS.get(kind, ())
+        self.messages = self.size = self.filters = 0
+
+
+class Counters:
+    """The datagrams of one direction since the last record."""
+
+    def __init__(self) -> None:
+        self.datagrams = 0
+        self._by_type: dict[type[wire.Message], _TypeCounter] = {}
+        self._sorted: list[_TypeCounter] = []  # by name
+
+    def count(self, messages: tuple[wire.Message, ...], size: int) -> None:
+        """Count a datagram of `size` bytes."""
+        self.datagrams += 1
+        if len(messages) > 1:
+            for message in messages[1:]:
+                length = wire.encoded_size(message)
+                size -= length
+                self._add(message, length)
+        counter = self._by_type.get(type(messages[0]))
+        if counter is None or counter.filter_fields:
+            self._add(messages[0], size)
+        else:  # the usual case of `_add`
+            counter.messages += 1
+            counter.size += size
+
+    def _add(self, message: wire.Message, size: int) -> None:
+        while (kind := type(message)) in _ENVELOPES:
+            message = message.message  # type: ignore[attr-defined]  # every envelope has one
+        counter = self._by_type.get(kind)
+        if counter is None:
+            counter = self._by_type[kind] = _TypeCounter(kind)
+            insort(self._sorted, counter, key=attrgetter("name"))
+        counter.messages += 1
+        counter.size += size
+        for field in counter.filter_fields:
+            counter.filters += len(getattr(message, field))
+
+    def take_rows(self) -> list[dict[str, object]]:
+        """Return a row for each type that was counted, and reset the counters."""
+        rows = []
+        for counter in self._sorted:
+            if counter.messages:
+                row: dict[str, object] = {"type": counter.name, "messages": counter.messages, "bytes": counter.size}
+                if counter.filter_fields:
+                    row["filters"] = counter.filters
+                rows.append(row)
+                counter.messages = counter.size = counter.filters = 0
+        self.datagrams = 0
+        return rows
+
+
 class Traffic:
     """Counts datagrams, and writes a `traffic` record every `traffic_interval`."""
 
@@ -42,14 +102,8 @@ class Traffic:
         self._interval = config.traffic_interval
         self._env = env
         self._schedule = DriftFreeSchedule(env)
-        self._reset()
-
-    def _reset(self) -> None:
-        self._sent: Counters = {}
-        self._received: Counters = {}
+        self.sent, self.received = Counters(), Counters()
         self._dropped: dict[str, int] = {}  # reason -> datagrams
-        self._datagrams_sent = 0
-        self._datagrams_received = 0
 
     def start(self) -> None:
         self._env.call_later(self._schedule.first_delay(self._interval), self._tick)
@@ -60,59 +114,22 @@ class Traffic:
 
     def report(self) -> None:
         """Write a record unless all counters are zero, and reset them."""
-        if not (self._datagrams_sent or self._datagrams_received or self._dropped):
+        sent, received = self.sent.datagrams, self.received.datagrams
+        if not (sent or received or self._dropped):
             return
         self._env.record(
             "traffic",
-            sent=_rows(self._sent),
-            received=_rows(self._received),
+            sent=self.sent.take_rows(),
+            received=self.received.take_rows(),
             dropped=[{"reason": reason, "datagrams": count} for reason, count in sorted(self._dropped.items())],
-            datagrams_sent=self._datagrams_sent,
-            datagrams_received=self._datagrams_received,
+            datagrams_sent=sent,
+            datagrams_received=received,
         )
-        self._reset()
+        self._dropped.clear()
 
     def unreported(self) -> tuple[int, int, dict[str, int]]:
         """Return the datagrams sent, received and dropped (by reason) since the last record."""
-        return self._datagrams_sent, self._datagrams_received, dict(self._dropped)
-
-    def sent(self, messages: tuple[wire.Message, ...], size: int) -> None:
-        self._datagrams_sent += 1
-        _count(self._sent, messages, size)
-
-    def received(self, messages: tuple[wire.Message, ...], size: int) -> None:
-        self._datagrams_received += 1
-        _count(self._received, messages, size)
+        return self.sent.datagrams, self.received.datagrams, dict(self._dropped)
 
     def dropped(self, reason: str, count: int = 1) -> None:
         self._dropped[reason] = self._dropped.get(reason, 0) + count
-
-
-def _count(counters: Counters, messages: tuple[wire.Message, ...], size: int) -> None:
-    if len(messages) > 1:
-        for message in messages[1:]:
-            length = wire.encoded_size(message)
-            size -= length
-            _add(counters, message, length)
-    _add(counters, messages[0], size)
-
-
-def _add(counters: Counters, message: wire.Message, size: int) -> None:
-    kind = type(message)
-    while kind in _ENVELOPES:
-        message = message.message  # type: ignore[attr-defined]  # every envelope has one
-        kind = type(message)
-    row = counters.get(kind)
-    if row is None:
-        row = counters[kind] = [0, 0, 0] if kind in _FILTERS else [0, 0]
-    row[0] += 1
-    row[1] += size
-    if len(row) > 2:
-        row[2] += sum(len(getattr(message, name)) for name in _FILTERS[kind])
-
-
-def _rows(counters: Counters) -> list[dict[str, object]]:
-    return [
-        dict(zip(("type", "messages", "bytes", "filters"), (kind.name, *row)))
-        for kind, row in sorted(counters.items(), key=lambda item: item[0].name)
-    ]

@@ -11,7 +11,7 @@ Constant changes can prevent every comparison, so a link that stays unchecked fo
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Protocol
+from typing import Final, Protocol
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
@@ -20,13 +20,13 @@ from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFil
 from roamcast.node.routing.table import FilterHash, SubscriptionTable, batches
 from roamcast.node.types import LinkId, NodeId
 
-MAX_DIGESTS = 16  # in a HELLO
-MIN_BACKOFF = 5.0  # s between two requests over a link; doubles after each
-MAX_BACKOFF = 20.0  # s; recovery from an attack can take twice this
-MAX_UNCHECKED_BEACONS = 40  # intervals without a matching digest before a request; at least MAX_BACKOFF
-ANY_POSITION = 0xFFFFFFFF  # in a RESYNC that later changes do not invalidate
-MIN_SNAPSHOT_INTERVAL = 2.0  # s, per link
-POSITION_TIMEOUT = 5.0  # s after which a digest is compared although the positions differ
+MAX_DIGESTS: Final = 16  # in a HELLO
+MIN_BACKOFF: Final = 5.0  # s between two requests over a link; doubles after each
+MAX_BACKOFF: Final = 20.0  # s; recovery from an attack can take twice this
+MAX_UNCHECKED_BEACONS: Final = 40  # intervals without a matching digest before a request; at least MAX_BACKOFF
+ANY_POSITION: Final = 0xFFFFFFFF  # in a RESYNC that later changes do not invalidate
+MIN_SNAPSHOT_INTERVAL: Final = 2.0  # s, per link
+POSITION_TIMEOUT: Final = 5.0  # s after which a digest is compared although the positions differ
 
 
 class _Snapshot:
@@ -40,6 +40,8 @@ class _Snapshot:
 
 class _LinkState:
     __slots__ = (
+        "link",
+        "neighbor",
         "position",
         "ahead",
         "behind",
@@ -51,7 +53,8 @@ class _LinkState:
         "snapshot",
     )
 
-    def __init__(self, now: float) -> None:
+    def __init__(self, link: LinkId, neighbor: NodeId, now: float) -> None:
+        self.link, self.neighbor = link, neighbor
         self.position = 0  # channel position after the last message about filters received
         self.ahead = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
         self.behind = -1, 0.0  # the latest position received that a beacon was ahead of, likewise
@@ -86,7 +89,8 @@ class Resync:
         self._channels = channels
         self._table = table
         self._routing = routing
-        self._links: dict[LinkId, _LinkState] = {}
+        self._max_unchecked = max(MAX_UNCHECKED_BEACONS * endpoint.config.hello_interval, MAX_BACKOFF)  # s
+        self._links: dict[tuple[NodeId, NodeId, int], _LinkState] = {}  # by LinkId; a plain tuple is faster to make
         self._rotation: list[LinkId] = []  # the link that has waited longest for a beacon comes first
 
     def remove_link(self, link: LinkId) -> None:
@@ -95,7 +99,7 @@ class Resync:
     def _state(self, link: LinkId) -> _LinkState:
         state = self._links.get(link)
         if state is None:
-            state = self._links[link] = _LinkState(self._env.now())
+            state = self._links[link] = _LinkState(link, link.other_end(self._local), self._env.now())
         return state
 
     def changed(self, link: LinkId) -> None:
@@ -106,15 +110,16 @@ class Resync:
 
     def digests(self) -> list[Digest]:
         """Return the digests for the next beacon, and request snapshots on links unchecked for too long."""
-        announced = self._routing.links
-        overdue = self._env.now() - max(MAX_UNCHECKED_BEACONS * self._endpoint.config.hello_interval, MAX_BACKOFF)
-        for link in [link for link in announced if self._state(link).checked_at < overdue]:
-            self._request(link, ANY_POSITION)
-        links = announced if len(announced) <= MAX_DIGESTS else self._next_in_rotation()
-        return [
-            (link.other_end(self._local), link.link_token, announced[link].position, announced[link].digest)
-            for link in links
-        ]
+        overdue = self._env.now() - self._max_unchecked
+        digests: dict[LinkId, Digest] = {}
+        for link, announced in list(self._routing.links.items()):
+            state = self._state(link)
+            if state.checked_at < overdue:
+                self._request(link, ANY_POSITION)
+            digests[link] = state.neighbor, link.link_token, announced.position, announced.digest
+        if len(digests) <= MAX_DIGESTS:
+            return list(digests.values())
+        return [digests[link] for link in self._next_in_rotation()]
 
     def _next_in_rotation(self) -> list[LinkId]:
         """Return the links for the next beacon, round robin."""
@@ -128,12 +133,12 @@ class Resync:
         for neighbor, link_token, position, digest in digests:
             if neighbor != local:
                 continue
-            link = LinkId.between(node, local, link_token)
+            state = self._links.get((node, local, link_token) if node < local else (local, node, link_token))
+            link = LinkId.between(node, local, link_token) if state is None else state.link
             if link in self._routing.links:
-                self._compare(link, position, digest)
+                self._compare(link, state or self._state(link), position, digest)
 
-    def _compare(self, link: LinkId, position: int, digest: bytes) -> None:
-        state = self._state(link)
+    def _compare(self, link: LinkId, state: _LinkState, position: int, digest: bytes) -> None:
         if self._routing.has_unconfirmed(link):
             return  # the peer does not know the assumed entries yet
         if self._is_in_transit(link, state, position) or self._is_outdated(state, position):

@@ -93,7 +93,7 @@ class Strategy:
         """Called when the node learns its position (m)."""
 
     def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
-        """Called for each beacon of a two-way neighbor."""
+        """Called for a two-way neighbor's first beacon, and for each that may differ from the previous one."""
 
     # ---- ordering of other messages behind subscriptions
     def synchronized_links(self) -> list[LinkId]:

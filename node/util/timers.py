@@ -27,8 +27,8 @@ class DriftFreeSchedule:
     def next_delay(self, interval: float) -> float:
         """Return the delay until `interval` after the previous due time. Missed runs are skipped."""
         now = self._env.now()
-        late = max(now - self._due, 0.0)
-        delay = interval - late if late < interval else interval
+        late = now - self._due
+        delay = interval - late if 0.0 < late < interval else interval
         self._due = now + delay
         return delay
 

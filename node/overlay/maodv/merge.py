@@ -16,7 +16,7 @@ from roamcast.node import wire
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.repair import DENSE_CELL, link_cost, random_backoff
-from roamcast.node.overlay.maodv.state import MAX_PATH, NeighborStatus, TreeNode, TreeState
+from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState
 from roamcast.node.types import NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.fsm import State, Transitions, transition
@@ -80,8 +80,9 @@ class Merge:
         self._statuses.pop(node, None)
 
     def hello_received(self, node: NodeId, hello: wire.Hello) -> None:
-        self._statuses[node] = NeighborStatus(hello.leader, hello.depth, hello.seeking)
-        self._check_neighbor(node)
+        self._statuses[node] = hello
+        if hello.leader != self._tree.leader:
+            self._check_neighbor(node)
 
     def tree_changed(self) -> None:
         """Check all neighbors again if this node's leader has changed."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from enum import auto
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.types import LinkId, NodeId, Route
@@ -31,21 +31,13 @@ TRANSITIONS: Transitions[TreeState] = {
 SEEKING = TreeState.ORPHAN, TreeState.DETACHED
 
 
-class NeighborStatus(NamedTuple):
-    """The tree fields of a neighbor's latest HELLO."""
-
-    leader: NodeId
-    depth: int
-    seeking: bool
-
-
 class TreeNode(Protocol):
     """The interface of `tree.Maodv` for its subprotocols, which only read the attributes."""
 
     state: TreeState
     has_leader: bool  # in state LEADER or MEMBER
     links: dict[NodeId, LinkId]  # by neighbor
-    neighbor_statuses: dict[NodeId, NeighborStatus]  # maintained by `Merge`
+    neighbor_statuses: dict[NodeId, wire.Hello]  # the latest of each neighbor, maintained by `Merge`
     parent: NodeId | None
     leader: NodeId  # the root, even if that is an orphan
     depth: int

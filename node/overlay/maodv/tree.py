@@ -19,7 +19,7 @@ from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.merge import Merge
 from roamcast.node.overlay.maodv.repair import Repair, response_cost
 from roamcast.node.overlay.maodv.reroot import Reroot
-from roamcast.node.overlay.maodv.state import MAX_PATH, SEEKING, TRANSITIONS, NeighborStatus, TreeState
+from roamcast.node.overlay.maodv.state import MAX_PATH, SEEKING, TRANSITIONS, TreeState
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.fsm import transition
@@ -43,7 +43,7 @@ class RootedTree(ABC):
         self._channels, self._listener = ctx.channels, ctx.listener
         self._env, self._config, self.local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
         self.links: dict[NodeId, LinkId] = {}
-        self.neighbor_statuses: dict[NodeId, NeighborStatus] = {}
+        self.neighbor_statuses: dict[NodeId, wire.Hello] = {}
         self.state = TreeState.LEADER
         self.has_leader = True
         self.parent: NodeId | None = None

@@ -456,3 +456,21 @@ def test_neighbor_recovers_from_a_forged_sequence_number():
     air.run(30.0)
     assert a.two_way() == {2: b.local} and table(a)[2].sequence == b.neighbors._sequence
     assert [c["epochs"] for c in a.recorded("identity_conflict")] == [[1, 1]]
+
+
+@pytest.mark.parametrize("min_missed", [1, 3, 12])
+def test_the_shortcut_for_repeated_beacons_keeps_loss_and_timeouts_exact(min_missed):
+    entry, reference = (Neighbor(Peer(2, 1), 1, 0.0, 1.0) for _ in range(2))
+    entry.steady_checksum = 7
+    shortcuts = 0
+    for sequence in (*range(50), *range(52, 400, 4), *range(400, 1200)):
+        reference.count_beacon(sequence, 1.0, min_missed)
+        assert not entry.count_if_repeated(sequence % 16, 8, min_missed)
+        if entry.count_if_repeated(sequence % 16, 7, min_missed):
+            shortcuts += 1
+        else:
+            entry.count_beacon(sequence, 1.0, min_missed)
+        assert (entry.sequence, entry.beacons, entry.loss) == (sequence, reference.beacons, reference.loss)
+        assert (int(entry.probe_after), entry.probes) == probe_schedule(entry.loss)
+        assert int(entry.timeout) == beacons_until_timeout(entry.loss, min_missed)
+    assert shortcuts == 49 + 799

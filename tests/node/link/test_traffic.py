@@ -19,7 +19,7 @@ def test_filters_are_counted_where_messages_carry_any():
     traffic = Traffic(NodeConfig(), SimpleNamespace(record=record))
     some = tuple(filters.parse(text) for text in ("a = 1", "b = 2", "c = 3"))
     rec = wire.Rec(LinkId(1, 2, 7), some[:2], (some[2].hash,))
-    traffic.sent(
+    traffic.sent.count(
         (
             wire.Data(((2, 7, 0),), wire.Sub(some, None)),
             wire.Data(((2, 7, 1),), wire.Sub(some[:1], None)),
@@ -27,7 +27,7 @@ def test_filters_are_counted_where_messages_carry_any():
         ),
         900,
     )
-    traffic.sent(
+    traffic.sent.count(
         (wire.Data(((2, 7, 3),), wire.Unsub((some[0].hash,))), wire.Data(((2, 7, 4),), wire.RecAck(LinkId(1, 2, 7)))),
         200,
     )

@@ -13,7 +13,6 @@ from roamcast.node.overlay.maodv.merge import (
     MAX_OFFERS,
     OFFER_WINDOW,
     OFFERS_PER_WINDOW,
-    NeighborStatus,
     Offer,
 )
 from roamcast.node.overlay.maodv.repair import Candidate
@@ -238,21 +237,25 @@ def offers(core):
     return found
 
 
+def hello(leader, depth, seeking):
+    return wire.Hello(1, 500, (), 0, leader, depth, seeking, ())
+
+
 def test_a_higher_leader_is_joined_only_beyond_the_depth_limit():
     core, other = non_tree_neighbors()
     found = offers(core)
     later = core.tree.leader + 1
-    for heard in (NeighborStatus(later, 1, False), NeighborStatus(later, DEPTH_LIMIT, True)):
+    for heard in (hello(later, 1, False), hello(later, DEPTH_LIMIT, True)):
         core.tree.merge.hello_received(other, heard)
     assert not found
-    core.tree.merge.hello_received(other, NeighborStatus(later, DEPTH_LIMIT, False))
+    core.tree.merge.hello_received(other, hello(later, DEPTH_LIMIT, False))
     assert [message.leader for message in found] == [later]
 
 
 def test_a_leader_change_rechecks_the_neighbors():
     core, other = non_tree_neighbors()
     found = offers(core)
-    core.tree.merge._statuses[other] = NeighborStatus(core.tree.leader + 1, DEPTH_LIMIT, False)
+    core.tree.merge._statuses[other] = hello(core.tree.leader + 1, DEPTH_LIMIT, False)
     core.tree.merge.tree_changed()
     assert not found
     core.tree.merge._leader = None  # as when it had none

@@ -189,7 +189,7 @@ class Host:
     def suspected(self, peer: Peer, tries: int) -> None:
         self.suspicions.append((self.air.time, peer))
 
-    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
+    def hello_received(self, peer: Peer, hello: wire.Hello, digests: list[tuple], repeated: bool) -> None:
         self.hellos.append((peer, hello))
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
