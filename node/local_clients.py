@@ -25,7 +25,7 @@ from roamcast.node.filters import (
 from roamcast.node.interfaces import PUBLISHERS, Advertiser, FilterObserver, LocalNode, Router
 from roamcast.node.location.locator import Locator
 from roamcast.node.types import DEVICE_PREFIX, EventId
-from roamcast.node.wire.events import id_of, record_fields
+from roamcast.node.wire.events import id_text, record_fields
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key
 
 MAX_SEQUENCE = 2**32 - 1
@@ -243,14 +243,13 @@ class LocalClients:
         """Pass an event to the client's callback and record the outcome, unless this node is outside its area."""
         if not self.locator.is_addressed(event.attributes):
             return
-        event_id = id_of(event)
         if self._callbacks[client][recovered](event) is False:
             self._env.record("undelivered", client=client, **record_fields(event))
             return
         self._env.record(
             "delivered",
             client=client,
-            event=str(event_id),
+            event=id_text(event),
             hops=event.hop_count,
             published=event.published,
             recovered=recovered,

@@ -10,19 +10,19 @@ class starves another.
 
 from __future__ import annotations
 
-import heapq
 import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
-from itertools import islice, takewhile
+from itertools import islice
 from operator import attrgetter
+from typing import Final
 
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, size_of
 from roamcast.node.wire.options import options_of
 
-SWEEP_INTERVAL = 5.0  # s between a full store's searches for expired events
+SWEEP_INTERVAL: Final = 5.0  # s between a full store's searches for expired events
 
 Key = tuple[int, int, int]  # an EventId
 
@@ -30,9 +30,10 @@ Key = tuple[int, int, int]  # an EventId
 class StoredEvent:
     """An entry of the store."""
 
-    __slots__ = ("added_at", "event", "expires_at", "links", "pool", "published_at", "serial", "size")
+    __slots__ = ("added_at", "event", "expires_at", "key", "links", "pool", "published_at", "serial", "size")
 
-    def __init__(self, event: AnyEvent, published_at: float) -> None:
+    def __init__(self, key: Key, event: AnyEvent, published_at: float) -> None:
+        self.key = key
         self.event = event
         self.size = size_of(event)  # bytes
         self.published_at = self.expires_at = self.added_at = published_at  # an estimate
@@ -41,10 +42,12 @@ class StoredEvent:
         self.pool: _Pool | None = None  # None after removal
 
 
-class _Pool(OrderedDict[Key, StoredEvent]):
+class _Pool:
     """The entries of one class, oldest first."""
 
-    bytes = 0
+    def __init__(self) -> None:
+        self.entries: OrderedDict[Key, StoredEvent] = OrderedDict()
+        self.bytes = 0
 
 
 class EventStore:
@@ -58,6 +61,7 @@ class EventStore:
         # Gossip alone follows costa-epidemic-reliability, section 5: events in transit never displace local ones.
         self._transit_first = config.recovery != "none" and not config.replay_window and config.carry == "none"
         self._pools = self._transit, self._local, self._retained = _Pool(), _Pool(), _Pool()
+        self._next_expiry = math.inf  # no pool's oldest entry expires earlier
         self._serial = 0
         self._evicted_until = -math.inf  # the latest `added_at` of an evicted entry
         self._swept_at = -math.inf
@@ -81,22 +85,29 @@ class EventStore:
         `published_at` defaults to now. An event without a lifetime stays until `keep` seconds after its publication,
         by default `carry_lifetime`. Adding a stored event again can only prolong its stay and raise its class.
         """
-        now, key = self._now(), event[:3]
+        now, key = self._now(), (event.source, event.epoch, event.sequence)
         entry = self._find(key)
         if entry is not None and (entry.event.published != event.published or entry.expires_at < now):
-            self.remove(key)  # a forgery must not shadow the genuine event
+            self._remove(entry)  # a forgery must not shadow the genuine event
             entry = None
-        entry = entry or StoredEvent(event, now if published_at is None else published_at)
-        keep = self.lifetime(event) or (self._node.config.carry_lifetime if keep is None else keep)
-        entry.expires_at = max(entry.expires_at, entry.published_at + keep)
+        entry = entry or StoredEvent(key, event, now if published_at is None else published_at)
+        if event.options:
+            keep = self.lifetime(event) or keep
+        expires_at = entry.published_at + (self._node.config.carry_lifetime if keep is None else keep)
+        if expires_at > entry.expires_at:
+            entry.expires_at = expires_at
         pool = self._local if local or entry.pool is self._local else self._transit
         if retained or entry.pool is self._retained:
             pool = self._retained
         if entry.pool is None:
-            if entry.expires_at < now or not self._make_room(entry.size, pool, now):
+            if entry.expires_at < now:
+                return None
+            if self._next_expiry < now:
+                self._expire(now)
+            if self.bytes + entry.size > self.max_bytes and not self._make_room(entry.size, pool, now):
                 return None
             self.bytes += entry.size
-        self._append(key, entry, pool)
+        self._append(entry, pool, now)
         return entry
 
     def get(self, event_id: Key) -> StoredEvent | None:
@@ -115,9 +126,15 @@ class EventStore:
 
     def added_since(self, since: float) -> list[StoredEvent]:
         """Return the unexpired entries that were added at or after `since`, oldest first."""
-        recent = [takewhile(lambda entry: entry.added_at >= since, reversed(pool.values())) for pool in self._pools]
-        now, merged = self._now(), heapq.merge(*recent, key=attrgetter("serial"), reverse=True)
-        return [entry for entry in merged if entry.expires_at >= now][::-1]
+        now = self._now()
+        recent: list[StoredEvent] = []
+        for pool in self._pools:
+            for entry in reversed(pool.entries.values()):
+                if entry.added_at < since:
+                    break
+                if entry.expires_at >= now:
+                    recent.append(entry)
+        return sorted(recent, key=attrgetter("serial"))
 
     def check_complete(self, since: float) -> None:
         """Record that the store is too small, if it has evicted an event that was added at or after `since`."""
@@ -127,57 +144,78 @@ class EventStore:
     def release(self, entry: StoredEvent, keep: float) -> None:
         """Turn a retained entry into an ordinary one, which stays for at most `keep` more seconds."""
         entry.expires_at = min(entry.expires_at, self._now() + keep)
-        self._append(entry.event[:3], entry, self._transit)
+        self._append(entry, self._transit, self._now())
 
     def remove(self, event_id: Key) -> None:
         """Remove an event, if it is stored."""
-        entry = self._find(event_id)
-        if entry is not None:
-            self._unlink(event_id, entry)
-            self.bytes -= entry.size
-            for callback in self.on_remove:
-                callback(entry)
+        if entry := self._find(event_id):
+            self._remove(entry)
 
     def remove_link(self, link: LinkId) -> None:
         """Forget which events have crossed a closed link."""
         for pool in self._pools:
-            for entry in pool.values():
+            for entry in pool.entries.values():
                 if entry.links and link in entry.links:
                     entry.links = tuple([other for other in entry.links if other != link])
 
     def _find(self, key: Key) -> StoredEvent | None:
-        return self._transit.get(key) or self._local.get(key) or self._retained.get(key)
+        return self._transit.entries.get(key) or self._local.entries.get(key) or self._retained.entries.get(key)
 
-    def _append(self, key: Key, entry: StoredEvent, pool: _Pool) -> None:
-        self._unlink(key, entry)
+    def _remove(self, entry: StoredEvent) -> None:
+        if entry.pool is not None:
+            self._unlink(entry, entry.pool)
+            self.bytes -= entry.size
+            for callback in self.on_remove:
+                callback(entry)
+
+    def _append(self, entry: StoredEvent, pool: _Pool, now: float) -> None:
+        if entry.pool is not None:
+            self._unlink(entry, entry.pool)
         self._serial += 1
-        entry.pool, entry.serial, entry.added_at = pool, self._serial, self._now()
-        pool[key] = entry
+        entry.pool, entry.serial, entry.added_at = pool, self._serial, now
+        if not pool.entries:
+            self._next_expiry = -math.inf
+        pool.entries[entry.key] = entry
         pool.bytes += entry.size
 
-    def _unlink(self, key: Key, entry: StoredEvent) -> None:
-        if entry.pool is not None:
-            del entry.pool[key]
-            entry.pool.bytes -= entry.size
-            entry.pool = None
+    def _unlink(self, entry: StoredEvent, pool: _Pool) -> None:
+        del pool.entries[entry.key]
+        pool.bytes -= entry.size
+        entry.pool = None
+        self._next_expiry = -math.inf
+
+    def _expire(self, now: float) -> None:
+        """Remove the expired entries at the head of each pool."""
+        next_expiry = math.inf
+        for pool in self._pools:
+            while pool.entries:
+                oldest = next(iter(pool.entries.values()))
+                if oldest.expires_at >= now:
+                    if oldest.expires_at < next_expiry:
+                        next_expiry = oldest.expires_at
+                    break
+                self._remove(oldest)
+        self._next_expiry = next_expiry
 
     def _make_room(self, size: int, target: _Pool, now: float) -> bool:
-        for pool in self._pools:
-            while pool and pool[oldest := next(iter(pool))].expires_at < now:
-                self.remove(oldest)
-        if self.bytes + size > self.max_bytes and now - self._swept_at >= SWEEP_INTERVAL:
+        if now - self._swept_at >= SWEEP_INTERVAL:
             self._swept_at = now  # lifetimes differ, so expired events need not be the oldest
-            for key in [key for pool in self._pools for key, entry in pool.items() if entry.expires_at < now]:
-                self.remove(key)
+            for entry in [entry for pool in self._pools for entry in pool.entries.values() if entry.expires_at < now]:
+                self._remove(entry)
         while self.bytes + size > self.max_bytes:
             self._node.limiter.limit_reached("event_store", self.max_bytes)
-            pool = max(self._pools, key=attrgetter("bytes"))
-            if self._transit_first and (self._transit or target is self._transit):
+            pool = self._local if self._local.bytes > self._transit.bytes else self._transit
+            if self._retained.bytes > pool.bytes:
+                pool = self._retained
+            if self._transit_first and (self._transit.entries or target is self._transit):
                 pool = self._transit
-            if size > self.max_bytes or not pool:
+            if size > self.max_bytes or not pool.entries:
                 return False
-            index = self._node.env.random.randrange(len(pool)) if self._node.config.cache_eviction == "random" else 0
-            key = next(islice(pool, index, None))
-            self._evicted_until = max(self._evicted_until, pool[key].added_at)
-            self.remove(key)
+            candidates = iter(pool.entries.values())
+            if self._node.config.cache_eviction == "random":
+                candidates = islice(candidates, self._node.env.random.randrange(len(pool.entries)), None)
+            entry = next(candidates)
+            if entry.added_at > self._evicted_until:
+                self._evicted_until = entry.added_at
+            self._remove(entry)
         return True

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import NamedTuple, final
 
 NodeId = int  # 0 <= id < 2**32, unique in a network
@@ -39,6 +40,9 @@ class LinkId(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.low}-{self.high}.{self.link_token:08x}"
+
+
+link_text = lru_cache(maxsize=2048)(LinkId.__str__)  # for the records that every event causes
 
 
 class EventId(NamedTuple):

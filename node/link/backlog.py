@@ -14,29 +14,34 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.link.segment import Segment
 
-URGENT = frozenset(
+URGENT: Final = frozenset(
     {wire.Leader, wire.Sub, wire.Unsub, wire.Owned, wire.Resync, wire.Snapshot, wire.Flush, wire.SubFlush}
     | {wire.Loc, wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
     | {wire.History, wire.Outage}
 )
-BACKFILL = frozenset({wire.Late, wire.BackfillOffer, wire.Carried})
-MIN_STANDING_BYTES = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing
-BURST_TOLERANCE = 8  # times the target: how long the delay may stay at twice the target
-RELAPSE_TIME = 8  # times the target
-BACKFILL_TOLERANCE = 6  # times the target of events
+BACKFILL: Final = frozenset({wire.Late, wire.BackfillOffer, wire.Carried})
+MIN_STANDING_BYTES: Final = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing
+BURST_TOLERANCE: Final = 8  # times the target: how long the delay may stay at twice the target
+RELAPSE_TIME: Final = 8  # times the target
+BACKFILL_TOLERANCE: Final = 6  # times the target of events
 
 
-class Waiting(NamedTuple):
-    """One message in the backlog."""
+class Waiting:
+    """One message in the backlogs of one or more channels."""
 
-    segments: list[Segment]
-    size: int  # bytes
-    queued_at: float  # s
+    __slots__ = ("queued_at", "segments", "size")
+
+    def __init__(self, segments: list[Segment], queued_at: float) -> None:
+        self.segments = segments
+        self.queued_at = queued_at  # s
+        self.size = 0  # bytes
+        for segment in segments:
+            self.size += segment.size
 
 
 class DelayControl:
@@ -53,12 +58,12 @@ class DelayControl:
 
     def should_drop(self, delay: float, now: float) -> bool:
         """Return whether to drop the message at the head, which has waited for `delay` seconds."""
-        elapsed = min(now - self._checked_at, delay)
-        self._checked_at = now
+        checked_at, self._checked_at = self._checked_at, now
         if delay <= self._target / 3:
             self._excess = 0.0
-        else:
-            self._excess = max(self._excess + (delay - elapsed / 2 - self._target) * elapsed, 0.0)
+            return False
+        elapsed = min(now - checked_at, delay)
+        self._excess = max(self._excess + (delay - elapsed / 2 - self._target) * elapsed, 0.0)
         relapse = delay > self._target and now - self._dropped_at < RELAPSE_TIME * self._target
         if relapse or self._excess > BURST_TOLERANCE * self._target**2:
             self._excess, self._dropped_at = math.inf, now
@@ -76,7 +81,7 @@ class Backlog:
         self.events: deque[Waiting] = deque()
         self.backfill: deque[Waiting] = deque()
         self.bytes = 0
-        self._queues = (self.events, DelayControl(target)), (self.backfill, DelayControl(BACKFILL_TOLERANCE * target))
+        self._event_control, self._backfill_control = DelayControl(target), DelayControl(BACKFILL_TOLERANCE * target)
 
     def __len__(self) -> int:
         return len(self.events) + len(self.backfill)
@@ -91,15 +96,17 @@ class Backlog:
 
     def pop(self, now: float) -> Waiting | None:
         """Remove and return the next message to send. Overdue ones before it are dropped."""
-        for queue, control in self._queues:
-            while queue:
-                waiting = queue.popleft()
-                self.bytes -= waiting.size
-                overdue = control.should_drop(now - waiting.queued_at, now)
-                if not overdue or self.bytes < MIN_STANDING_BYTES or not waiting.segments[0].droppable:
-                    self._on_sent(now - waiting.queued_at)
-                    return waiting
-                self._on_drop(waiting.segments[0].event_id, "congestion")
+        while self.bytes:
+            control = self._event_control if self.events else self._backfill_control
+            waiting = (self.events or self.backfill).popleft()
+            self.bytes -= waiting.size
+            delay = now - waiting.queued_at
+            overdue = control.should_drop(delay, now)
+            if not overdue or self.bytes < MIN_STANDING_BYTES or not waiting.segments[0].droppable:
+                if delay:
+                    self._on_sent(delay)
+                return waiting
+            self._on_drop(waiting.segments[0].event_id, "congestion")
         return None
 
     def evict(self, backfill_only: bool) -> bool:

@@ -9,33 +9,38 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import AckListener, ChannelOwner
 from roamcast.node.link.backlog import Backlog
-from roamcast.node.link.congestion import MIN_WINDOW_BYTES, TARGET_ROUND_TRIP, CongestionMonitor, CongestionWindow
-from roamcast.node.link.segment import AnyFragment, DataMessage, Segment
+from roamcast.node.link.congestion import (
+    MIN_WINDOW_BYTES,
+    TARGET_ROUND_TRIP,
+    CongestionMonitor,
+    CongestionWindow,
+    clamp,
+)
+from roamcast.node.link.segment import UNICAST_HEADER_BYTES, AnyFragment, DataMessage, Segment
 from roamcast.node.types import LinkId, NodeId
 
-MAX_WINDOW = 64  # sequence numbers in flight: the width of an ACK's `sack`
-SEQUENCE_SPACE = 2**32  # numbers do not wrap; at 1,000 segments per second, the link fails after 50 days
-GRANULARITY = 0.001  # s, G of RFC 6298
-FALSE_FAILURE_PROBABILITY = 2e-4  # of giving up a working link, per segment
+MAX_WINDOW: Final = 64  # sequence numbers in flight: the width of an ACK's `sack`
+SEQUENCE_SPACE: Final = 2**32  # numbers do not wrap; at 1,000 segments per second, the link fails after 50 days
+GRANULARITY: Final = 0.001  # s, G of RFC 6298
+FALSE_FAILURE_PROBABILITY: Final = 2e-4  # of giving up a working link, per segment
 MIN_TRIES, MAX_TRIES = 3, 10
-MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
-ACK_THRESHOLD = 8  # unacknowledged segments that trigger an immediate ACK
-BACKFILL_WINDOW_BYTES = 1800
-CONTROL_ALLOWANCE = 2400  # bytes by which control messages may exceed the congestion window
+MAX_REORDERING: Final = 10.0  # s by which an ACK can arrive after a later one
+ACK_THRESHOLD: Final = 8  # unacknowledged segments that trigger an immediate ACK
+BACKFILL_WINDOW_BYTES: Final = 1800
+CONTROL_ALLOWANCE: Final = 2400  # bytes by which control messages may exceed the congestion window
 # In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
 BUNDLED_WINDOW_BYTES, QUICK_TRIES = 6000, 4
-ACK_MARGIN = 0.03  # s beyond `ack_delay`
-QUICK_ACK_BYTES = 800  # beside this much data an ACK costs little, so it waits less
-ACK_REPEATS = 3  # bundles that carry the same ACK
-MAX_ACK_DELAY = 0xFFFF  # ms
+ACK_MARGIN: Final = 0.03  # s beyond `ack_delay`
+QUICK_ACK_BYTES: Final = 800  # beside this much data an ACK costs little, so it waits less
+ACK_REPEATS: Final = 3  # bundles that carry the same ACK
+MAX_ACK_DELAY: Final = 0xFFFF  # ms
 
 
 class RttEstimator:
@@ -46,7 +51,7 @@ class RttEstimator:
         self.smoothed: float | None = None
         self.variation = 0.0
         self.backed_off = False
-        self.timeout = min(max(config.rto_initial, self._min), self._max)
+        self.timeout = clamp(config.rto_initial, self._min, self._max)
 
     def sample(self, rtt: float) -> None:
         """Add a measured round-trip time. This ends a backoff."""
@@ -56,8 +61,9 @@ class RttEstimator:
         else:
             self.variation += (abs(self.smoothed - rtt) - self.variation) / 4
             self.smoothed += (rtt - self.smoothed) / 8
-        timeout = self.smoothed + max(GRANULARITY, 4 * self.variation)
-        self.timeout = min(max(timeout, self._min), self._max)
+        margin = 4 * self.variation
+        timeout = self.smoothed + (margin if margin > GRANULARITY else GRANULARITY)
+        self.timeout = clamp(timeout, self._min, self._max)
 
     def back_off(self) -> None:
         """Double the timeout until the next sample (RFC 6298, 5.5)."""
@@ -65,17 +71,17 @@ class RttEstimator:
         self.timeout = min(self.timeout * 2, self._max)
 
 
-@dataclass(slots=True, eq=False)
 class SentSegment:
     """A segment that awaits its acknowledgement on one channel."""
 
-    segment: Segment
-    sequence: int
-    sent_at: float = 0.0
-    tries: int = 0
-    first_transmission: int = 0  # a channel numbers all its transmissions
-    last_transmission: int = 0
-    broadcast: bool = False  # whether the first transmission was a broadcast
+    def __init__(self, channel: Channel, segment: Segment, sequence: int) -> None:
+        self.channel = channel
+        self.segment = segment
+        self.sequence = sequence
+        self.sent_at = 0.0
+        self.tries = 0
+        self.first_transmission = self.last_transmission = 0  # a channel numbers all its transmissions
+        self.broadcast = False  # whether the first transmission was a broadcast
 
 
 class Head(NamedTuple):
@@ -98,6 +104,7 @@ class Channel:
         backlog: Backlog,
     ) -> None:
         self.link = link
+        self.link_token = link.link_token
         self.peer = peer
         self.owner = owner
         self.ack_listener: AckListener | None = None  # set only on the channels of roaming devices and contacts
@@ -120,6 +127,7 @@ class Channel:
         self.in_flight: dict[int, SentSegment] = {}  # by ascending sequence number
         self.lost: list[SentSegment] = []  # in flight, and due for retransmission
         self.next_sequence = 0
+        self.acknowledged_position = 0  # the lowest unacknowledged sequence number
         self.queued_bytes = 0  # in `queue` and in flight
         self.control_bytes = 0  # the share of `queued_bytes` that is not droppable
         self.transmissions = 0
@@ -135,7 +143,7 @@ class Channel:
         self.reorder_buffer: dict[int, AnyFragment] = {}  # encoded, to save memory
         self.reassembly = bytearray()
         self.unacknowledged = 0  # segments received since our last ACK
-        self._unacknowledged_bytes = 0
+        self.unacknowledged_bytes = 0
         self._received_at = 0.0
         self.ack_now = False
         self.ack_repeats = 0
@@ -165,10 +173,6 @@ class Channel:
         count = len(self.backlog) + len(self.queue) + len(self.in_flight)
         return self.backlog.bytes + self.queued_bytes + capacity.SEGMENT_OVERHEAD * count
 
-    def acknowledged_position(self) -> int:
-        """Return the lowest unacknowledged sequence number."""
-        return next(iter(self.in_flight), self.next_sequence)
-
     def enqueue(self, segments: list[Segment], size: int) -> None:
         """Queue the segments of one message, `size` bytes in all."""
         self.queue.extend(segments)
@@ -197,8 +201,10 @@ class Channel:
 
     def may_send(self) -> bool:
         """Return whether a new segment waits and the windows admit it. After timeouts, events wait for an ACK."""
-        if not (self.queue or self.backlog.bytes) or self.next_sequence - self.acknowledged_position() >= self._window:
+        if not (self.queue or self.backlog.bytes) or self.next_sequence - self.acknowledged_position >= self._window:
             return False
+        if not self.in_flight:
+            return True
         window = BUNDLED_WINDOW_BYTES if self.bundled else self.congestion.size
         if self.has_control:
             return self._bytes_in_flight < window + CONTROL_ALLOWANCE
@@ -220,21 +226,20 @@ class Channel:
     def take_new(self, now: float, max_bytes: int) -> list[SentSegment]:
         """Number and return the next segment, and further ones up to `max_bytes`. Call `on_sent` for each."""
         taken: list[SentSegment] = []
-        while True:
-            if not self.queue and self.backlog.bytes:
-                self.advance_backlog(now)
+        while self.queue or self.backlog.bytes:
             if not self.queue:
-                return taken
-            max_bytes -= self.queue[0].max_size(1)
+                self.advance_backlog(now)  # never drops the last message
+            max_bytes -= self.queue[0].size + UNICAST_HEADER_BYTES
             if (taken and max_bytes < 0) or (sent := self.take_next()) is None:
-                return taken
+                break
             taken.append(sent)
+        return taken
 
     def take_next(self) -> SentSegment | None:
         """Number and return the first queued segment, if the peer can buffer it. Call `on_sent` for it."""
-        if not self.queue or self.next_sequence - self.acknowledged_position() >= self._window:
+        if not self.queue or self.next_sequence - self.acknowledged_position >= self._window:
             return None
-        sent = self.in_flight[self.next_sequence] = SentSegment(self.queue.popleft(), self.next_sequence)
+        sent = self.in_flight[self.next_sequence] = SentSegment(self, self.queue.popleft(), self.next_sequence)
         self.next_sequence += 1
         self._bytes_in_flight += sent.segment.size
         return sent
@@ -248,25 +253,27 @@ class Channel:
         self.transmissions += 1
         if sent.tries == 0:
             sent.first_transmission, sent.broadcast = self.transmissions, broadcast
-            if sent.sequence == next(iter(self.in_flight)):  # the channel was idle
+            if sent.sequence == self.acknowledged_position:  # the channel was idle
                 self._timer_started_at = self.progress_at = now
         sent.last_transmission, sent.sent_at = self.transmissions, now
         sent.tries += 1
 
     def on_ack(self, cumulative_ack: int, sack: int, now: float, ack_delay: float = 0.0) -> bool:
         """Process an ACK that the peer delayed by `ack_delay`, and detect losses. Return whether it had news."""
-        acked = [
-            n
-            for n in self.in_flight
-            if n < cumulative_ack or (n > cumulative_ack and sack >> (n - cumulative_ack - 1) & 1)
-        ]
+        acked: list[int] = []
+        for n in self.in_flight:
+            if n < cumulative_ack or (n > cumulative_ack and sack >> (n - cumulative_ack - 1) & 1):
+                acked.append(n)
+            elif not sack:
+                break
         if not acked:
             return False
-        rtt, before = None, self._bytes_in_flight
-        latest = max([self.in_flight[sequence].sent_at for sequence in acked])
+        rtt, latest, before = None, -math.inf, self._bytes_in_flight
         for sequence in acked:
             sent = self.in_flight.pop(sequence)
             segment = sent.segment
+            if sent.sent_at > latest:
+                latest = sent.sent_at
             self.queued_bytes -= segment.size
             self._bytes_in_flight -= segment.size
             if not segment.droppable:
@@ -280,18 +287,24 @@ class Channel:
             if sent.tries == 1:  # Karn's rule
                 rtt = now - sent.sent_at
             # The ACK may be for any transmission of the segment, so assume the first.
-            self._newest_acked = max(self._newest_acked, sent.first_transmission)
+            if sent.first_transmission > self._newest_acked:
+                self._newest_acked = sent.first_transmission
         if self._sacked_events:
             self._sacked_events = {n: event for n, event in self._sacked_events.items() if n >= cumulative_ack}
         if rtt is not None:
             self.rtt.sample(rtt)
         self._timer_started_at = self.progress_at = now
         # A single hop does not reorder, so everything sent before an acknowledged transmission is lost.
-        self.lost = [sent for sent in self.in_flight.values() if sent.last_transmission < self._newest_acked]
+        self.lost, unicast_lost = [], False
+        for sent in self.in_flight.values():
+            if sent.last_transmission < self._newest_acked:
+                self.lost.append(sent)
+                unicast_lost = unicast_lost or not sent.broadcast
+        self.acknowledged_position = next(iter(self.in_flight)) if self.in_flight else self.next_sequence
         self._timeouts = 0
         round_trip = now - latest - ack_delay  # a lower bound after a retransmission
         self._monitor.sample(round_trip, now)
-        if round_trip > TARGET_ROUND_TRIP or any(not sent.broadcast for sent in self.lost):
+        if round_trip > TARGET_ROUND_TRIP or unicast_lost:
             self.congestion.on_congestion(latest, now)
         elif before >= self.congestion.size:
             self.congestion.on_acknowledged(before - self._bytes_in_flight)
@@ -307,17 +320,20 @@ class Channel:
         """Return the time of the retransmission timeout, or None if nothing is in flight."""
         return self._timer_started_at + self._timeout() if self.in_flight else None
 
-    def _ack_delay_for(self, size: int) -> float:
+    def ack_delay(self, size: int) -> float:
+        """Return how long the ACK of `size` bytes may wait."""
         return self._ack_delay / 4 if size >= QUICK_ACK_BYTES else self._ack_delay
 
     def _timeout(self) -> float:
-        short = self._ack_delay_for(self._bytes_in_flight) + ACK_MARGIN
+        probe = not self._timeouts and self._bytes_in_flight >= self.congestion.size
+        if not (probe or self.bundled or self.lossy or self.rtt.backed_off):
+            return self.rtt.timeout
+        short = self.ack_delay(self._bytes_in_flight) + ACK_MARGIN
         if self.bundled:
             return min(short * (1 + self._timeouts / 2), self.rtt.timeout)
         queueing = self._monitor.timeout(self._timer_started_at)
         # Backing off does not help against a weak signal. And behind a full window, no later segment can reveal a
         # loss, so the first timeout is a tail loss probe (RFC 8985, section 7).
-        probe = not self._timeouts and self._bytes_in_flight >= self.congestion.size
         if (self.lossy or probe) and queueing < self._ack_delay + ACK_MARGIN:
             return min(self.rtt.timeout, short + queueing)
         return self.rtt.timeout + (queueing if self.rtt.backed_off else 0.0)
@@ -363,17 +379,12 @@ class Channel:
         """Whether buffered segments wait for a missing one."""
         return bool(self.reorder_buffer) and self.next_expected not in self.reorder_buffer
 
-    @property
-    def ack_delay(self) -> float:
-        """How long the next ACK may wait."""
-        return self._ack_delay_for(self._unacknowledged_bytes)
-
     def on_data(self, sequence: int, content: DataMessage, now: float) -> bool:
         """Accept a DATA or FRAGMENT. Return True if it is next in order; otherwise it is buffered or ignored."""
         ahead = sequence - self.next_expected
         self.unacknowledged += 1
         self.ack_repeats = ACK_REPEATS
-        self._unacknowledged_bytes += wire.encoded_size(content)
+        self.unacknowledged_bytes += wire.encoded_size(content)
         self._received_at = now
         in_order = not ahead and sequence not in self.reorder_buffer
         if in_order:
@@ -383,7 +394,7 @@ class Channel:
                 content = wire.Fragment((), True, wire.encode_message(content.message))
             self.reorder_buffer[sequence] = content
         # A duplicate means that our ACK was lost. After a gap, an ACK lets the peer retransmit at once.
-        window_may_be_full = self.unacknowledged >= ACK_THRESHOLD or self._unacknowledged_bytes >= MIN_WINDOW_BYTES
+        window_may_be_full = self.unacknowledged >= ACK_THRESHOLD or self.unacknowledged_bytes >= MIN_WINDOW_BYTES
         if not in_order or window_may_be_full:
             self.ack_now = True
         return in_order
@@ -413,11 +424,12 @@ class Channel:
 
     def take_ack(self, now: float) -> wire.Ack:
         """Return an ACK for everything received so far. The caller must send it."""
-        self.unacknowledged, self._unacknowledged_bytes, self.ack_now = 0, 0, False
-        self.ack_repeats = max(self.ack_repeats - 1, 0)
+        self.unacknowledged, self.unacknowledged_bytes, self.ack_now = 0, 0, False
+        if self.ack_repeats:
+            self.ack_repeats -= 1
         sack = 0
         for sequence in self.reorder_buffer:
             if sequence > self.next_expected:
                 sack |= 1 << (sequence - self.next_expected - 1)
-        delay = min(max(round((now - self._received_at) * 1000), 0), MAX_ACK_DELAY)
-        return wire.Ack(self.peer, self.link.link_token, self.next_expected, sack, delay)
+        delay = round(clamp((now - self._received_at) * 1000, 0.0, MAX_ACK_DELAY))
+        return wire.Ack(self.peer, self.link_token, self.next_expected, sack, delay)

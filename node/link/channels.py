@@ -22,7 +22,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TypeVar
+from typing import Final
 
 from roamcast.node import capacity, wire
 from roamcast.node.interfaces import AckListener, ChannelOwner, HopHandlers, LinkListener, Neighborhood, Radio
@@ -38,6 +38,7 @@ from roamcast.node.link.segment import (
     MAX_BATCH_BYTES,
     MAX_RECIPIENTS,
     RECIPIENT_BYTES,
+    UNICAST_HEADER_BYTES,
     DataMessage,
     Segment,
     aggregate_bytes,
@@ -49,19 +50,17 @@ from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
 HEARD_GRACE, BUNDLED_GRACE = 0.5, 8.0  # s beyond `channel_give_up` for a peer that is still heard
-MAX_BROADCAST_PENALTY = 1.5  # the ratio of the rates up to which bundles pay on a busy channel
-LOSSY_ETX = 1.2
-LONG_QUEUE_BYTES = 2048
-SHORT_QUEUE = 128  # segments
-STEPS_PER_BYTE = 4  # in the work queue, for decoding and handling a message
-MAX_RECENT_RESETS = 64
-RESET_INTERVAL = 0.2  # s between two RESETs for the same link
-IDLE_ACK_INTERVAL = 20.0  # s
-GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing segment may block later ones
+MAX_BROADCAST_PENALTY: Final = 1.5  # the ratio of the rates up to which bundles pay on a busy channel
+LOSSY_ETX: Final = 1.2
+LONG_QUEUE_BYTES: Final = 2048
+SHORT_QUEUE: Final = 128  # segments
+STEPS_PER_BYTE: Final = 4  # in the work queue, for decoding and handling a message
+MAX_RECENT_RESETS: Final = 64
+RESET_INTERVAL: Final = 0.2  # s between two RESETs for the same link
+IDLE_ACK_INTERVAL: Final = 20.0  # s
+GAP_TIMEOUT: Final = 20.0  # s beyond `channel_give_up` for which a missing segment may block later ones
 
-T = TypeVar("T")
-Transmission = tuple[Channel, SentSegment]
-Outgoing = tuple[wire.Message, int, list[Transmission]]  # a message, a bound of its size, and the segments in it
+Outgoing = tuple[wire.Message, int, list[SentSegment]]  # a message, a bound of its size, and the segments in it
 Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean a broadcast
 
 
@@ -88,6 +87,8 @@ class ChannelManager:
         self._pacer = Pacer(monitor)
         self._paced: dict[Channel, None] = {}  # waiting for the pacer's timer
         self._aggregate_bytes = aggregate_bytes(self._config.data_rate)
+        self._base_rate, self._data_rate = self._config.base_rate, self._config.data_rate
+        self._may_bundle = self._data_rate <= MAX_BROADCAST_PENALTY * self._base_rate
         self._stats = QueueStats(
             self._env, self._config.traffic_interval, lambda: sum(len(one.backlog) for one in self._links.values())
         )
@@ -145,8 +146,10 @@ class ChannelManager:
                 if link in self._links:
                     self._overflow(self._links[link], message)
             return
-        kind, first, size = type(message), segments[0], sum(segment.size for segment in segments)
-        unreliable = first.droppable and not self._config.retransmission and not first.is_fragment
+        kind, first, now = type(message), segments[0], self._env.now()
+        waiting, backfill = Waiting(segments, now), kind in BACKFILL
+        size, last_position = waiting.size, SEQUENCE_SPACE - MAX_WINDOW - len(segments)
+        unreliable = not self._config.retransmission and first.droppable and not first.is_fragment
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
@@ -155,20 +158,20 @@ class ChannelManager:
             if unreliable:
                 full = self._unreliable_bytes + size > self._config.channel_queue
             elif first.droppable:
-                full = not channel.make_room(size, kind in BACKFILL)
+                full = not channel.make_room(size, backfill)
             else:
                 full = channel.control_bytes + size > max(capacity.CONTROL_BYTES, self._config.channel_queue)
-            if full or channel.position + len(segments) > SEQUENCE_SPACE - MAX_WINDOW:
+            if full or channel.next_sequence + len(channel.queue) > last_position:
                 self._overflow(channel, message)
                 continue
             if unreliable:
                 self._unreliable.setdefault(first, []).append(channel)
                 self._unreliable_bytes += size
-            elif first.droppable or kind in BACKFILL:
-                channel.backlog.add(Waiting(segments, size, self._env.now()), kind in BACKFILL)
+            elif first.droppable or backfill:
+                channel.backlog.add(waiting, backfill)
             else:
                 while kind not in URGENT and channel.backlog.bytes:
-                    channel.advance_backlog(self._env.now())
+                    channel.advance_backlog(now)
                 channel.enqueue(segments, size)
             self._decoded.append(first)
             self._schedule_flush(channel)
@@ -176,10 +179,13 @@ class ChannelManager:
     def is_congested(self) -> bool:
         """Return whether a backlog is halfway to dropping events, by its delay or by its size."""
         now, config = self._env.now(), self._config
-        return any(
-            2 * channel.backlog.delay(now) > config.queue_delay or 2 * channel.backlog.bytes > config.channel_queue
-            for channel in self._links.values()
-        )
+        for channel in self._links.values():
+            backlog = channel.backlog
+            if backlog.bytes and (
+                2 * backlog.delay(now) > config.queue_delay or 2 * backlog.bytes > config.channel_queue
+            ):
+                return True
+        return False
 
     def accepts_control(self, link: LinkId) -> bool:
         """Return whether the channel can take subscription changes. If not, record that they must wait."""
@@ -204,7 +210,7 @@ class ChannelManager:
     def has_waiting(self, link: LinkId) -> bool:
         """Return whether messages wait for their first transmission."""
         channel = self._links.get(link)
-        return channel is not None and bool(channel.queue or channel.backlog)
+        return channel is not None and bool(channel.queue or channel.backlog.bytes)
 
     def is_drained(self, link: LinkId) -> bool:
         """Return whether the peer has acknowledged all messages."""
@@ -227,7 +233,7 @@ class ChannelManager:
 
     def acknowledged_position(self, link: LinkId) -> int:
         """Return the number of segments that the peer has received without a gap."""
-        return channel.acknowledged_position() if (channel := self._links.get(link)) else 0
+        return channel.acknowledged_position if (channel := self._links.get(link)) else 0
 
     def transmissions(self, link: LinkId) -> tuple[int, int]:
         """Return the number of transmissions so far, and of the retransmissions among them."""
@@ -273,37 +279,46 @@ class ChannelManager:
 
     def _flush(self) -> None:
         self._flush_scheduled = False
-        overflowed, self._overflowed = self._overflowed, {}
-        for channel in overflowed:
-            self._fail(channel, "overflow")
-        ready, self._ready = list(self._ready), {}
-        if any(channel.queued_bytes + channel.backlog.bytes > LONG_QUEUE_BYTES for channel in ready):
-            self._limit_total_memory()
-        ready = self._hand_to_bundler([channel for channel in ready if not channel.closed])
-        outbox: Outbox = {}
-        self._collect_segments(outbox, ready)
+        now = self._env.now()
+        if self._overflowed:
+            overflowed, self._overflowed = self._overflowed, {}
+            for channel in overflowed:
+                self._fail(channel, "overflow")
+        ready = self._take_ready(now)
+        outbox = self._collect_segments(ready, now)
         if self._unreliable:
             self._collect_unreliable(outbox)
-        _collect_acks(outbox, ready, self._env.now())
+        for channel in ready:
+            if channel.unacknowledged:
+                _add_ack(outbox, channel, now)
         for recipients, outgoing in outbox.items():
-            self._transmit(recipients, outgoing)
+            self._transmit(recipients, outgoing, now)
         for channel in ready:
             self._set_retransmit_timer(channel)
-            if channel.may_send():
+            if (channel.queue or channel.backlog.bytes) and channel.may_send():
                 self._send_after_pause(channel)
         while self._decoded:
             self._decoded.pop().message = None
 
-    def _hand_to_bundler(self, ready: list[Channel]) -> list[Channel]:
-        """Decide which channels the bundler serves, and return the others."""
-        config = self._config
-        busy = config.data_rate <= MAX_BROADCAST_PENALTY * config.base_rate and self._monitor.is_busy(self._env.now())
-        for channel in ready:
-            channel.bundled = config.multicast and busy and channel.ack_listener is None
+    def _take_ready(self, now: float) -> list[Channel]:
+        """Return the channels that this flush serves, and hand the others to the bundler."""
+        scheduled, self._ready = self._ready, {}
+        for channel in scheduled:
+            if channel.queued_bytes + channel.backlog.bytes > LONG_QUEUE_BYTES:
+                self._limit_total_memory()
+                break
+        bundling = self._may_bundle and self._monitor.is_busy(now) and self._config.multicast
+        ready: list[Channel] = []
+        for channel in scheduled:
+            if channel.closed:
+                continue
+            channel.bundled = bundling and channel.ack_listener is None
             if channel.bundled:
                 self._bundler.schedule()
                 self._set_retransmit_timer(channel)  # an ACK may leave the bundler nothing to send
-        return [channel for channel in ready if not channel.bundled]
+            else:
+                ready.append(channel)
+        return ready
 
     def _send_after_pause(self, channel: Channel) -> None:
         if not self._paced:
@@ -315,70 +330,91 @@ class ChannelManager:
         for channel in paced:
             self._schedule_flush(channel)
 
-    def _collect_segments(self, outbox: Outbox, ready: Iterable[Channel]) -> None:
-        """Add the retransmissions, and then the new segments."""
-        new: dict[Segment, list[Transmission]] = {}
-        paused = self._pacer.pause(self._env.now()) > 0
+    def _collect_segments(self, ready: list[Channel], now: float) -> Outbox:
+        """Return the retransmissions, and then the new segments."""
+        outbox: Outbox = {}
+        new: dict[Segment, list[SentSegment]] = {}
         for channel in ready:
             if channel.lost:
                 for sent in channel.take_lost():
-                    _add_segment(outbox, sent.segment, [(channel, sent)])
-            if channel.may_send() and (not paused or channel.has_control):
-                for sent in channel.take_new(self._env.now(), self._aggregate_bytes):
-                    new.setdefault(sent.segment, []).append((channel, sent))
-        for segment, transmissions in new.items():
-            for group in self._group_recipients(segment, transmissions):
-                _add_segment(outbox, segment, group)
+                    _add_unicast(outbox, sent)
+            if channel.may_send() and (not self._pacer.pause(now) or channel.has_control):
+                for sent in channel.take_new(now, self._aggregate_bytes):
+                    new.setdefault(sent.segment, []).append(sent)
+        for segment, copies in new.items():
+            group_size = self._group_size(segment, [sent.channel for sent in copies]) if len(copies) > 1 else 1
+            if group_size == 1:
+                for sent in copies:
+                    _add_unicast(outbox, sent)
+            else:
+                for start in range(0, len(copies), group_size):
+                    _add_broadcast(outbox, segment, copies[start : start + group_size])
+        return outbox
 
     def _collect_unreliable(self, outbox: Outbox) -> None:
         for segment, channels in self._unreliable.items():
             assert segment.message is not None
-            targets = [(channel, channel.link.link_token) for channel in channels if not channel.closed]
-            for group in self._group_recipients(segment, targets):
-                message = wire.Once(tuple((channel.peer, token) for channel, token in group), segment.message)
-                peers = tuple(channel.peer for channel, _ in group)
+            targets = [channel for channel in channels if not channel.closed]
+            group_size = self._group_size(segment, targets)
+            for start in range(0, len(targets), group_size):
+                group = targets[start : start + group_size]
+                message = wire.Once(tuple([(channel.peer, channel.link_token) for channel in group]), segment.message)
+                peers = tuple([channel.peer for channel in group])
                 outbox.setdefault(peers, []).append((message, segment.max_size(len(group)), []))
         self._unreliable, self._unreliable_bytes = {}, 0
 
-    def _group_recipients(self, segment: Segment, targets: list[tuple[Channel, T]]) -> list[list[tuple[Channel, T]]]:
-        """Return one group per transmission: a few broadcasts, or a unicast to each recipient."""
-        config, count = self._config, len(targets)
+    def _group_size(self, segment: Segment, channels: list[Channel]) -> int:
+        """Return the number of recipients per transmission, which is 1 unless a broadcast saves airtime."""
+        config, count = self._config, len(channels)
         if count > 1 and config.multicast:
-            losses = [channel.broadcast_loss for channel, _ in targets]
+            losses = [channel.broadcast_loss for channel in channels]
             bystanders = max(len(self._neighbors.two_way) - count, 0)
             if broadcast_is_cheaper(segment.max_size(count), losses, bystanders, config.base_rate, config.data_rate):
-                group_size = min(MAX_RECIPIENTS, (MAX_BATCH_BYTES - segment.max_size(0)) // RECIPIENT_BYTES)
-                return [targets[i : i + group_size] for i in range(0, count, group_size)]
-        return [[target] for target in targets]
+                return min(MAX_RECIPIENTS, (MAX_BATCH_BYTES - segment.max_size(0)) // RECIPIENT_BYTES)
+        return 1
 
-    def _transmit(self, recipients: tuple[NodeId, ...], outgoing: list[Outgoing]) -> None:
+    def _transmit(self, recipients: tuple[NodeId, ...], outgoing: list[Outgoing], now: float) -> None:
         """Pack the messages into datagrams, in order, and send them."""
-        broadcast, now = len(recipients) > 1, self._env.now()
-        send = self._endpoint.broadcast if broadcast else partial(self._endpoint.unicast, recipients[0])
+        broadcast = len(recipients) > 1
         batch: list[wire.Message] = []
-        free_bytes = MAX_BATCH_BYTES
-        for message, size, transmissions in outgoing:
+        free_bytes, total = MAX_BATCH_BYTES, 0
+        for message, size, segments in outgoing:
             if size > free_bytes:
-                send(*batch)
+                self._send_datagram(recipients, batch)
                 batch, free_bytes = [], MAX_BATCH_BYTES
             batch.append(message)
             free_bytes -= size
-            for channel, sent in transmissions:
-                channel.on_sent(sent, now, broadcast)
-        send(*batch)
-        if total := sum([size for _, size, transmissions in outgoing if transmissions]):
-            base_rate, data_rate = self._config.base_rate, self._config.data_rate
+            if segments:
+                total += size
+                for sent in segments:
+                    sent.channel.on_sent(sent, now, broadcast)
+        self._send_datagram(recipients, batch)
+        if total:
+            base_rate, data_rate = self._base_rate, self._data_rate
             airtime = broadcast_cost(total, base_rate) if broadcast else unicast_cost(total, base_rate, data_rate)
             self._monitor.count(total)
             self._pacer.on_sent(airtime, now)
 
+    def _send_datagram(self, recipients: tuple[NodeId, ...], messages: list[wire.Message]) -> None:
+        if len(recipients) > 1:
+            self._endpoint.broadcast(*messages)
+        else:
+            self._endpoint.unicast(recipients[0], *messages)
+
     # ---- receiving --------------------------------------------------------------------------
     def _on_data(self, sender: Peer, message: DataMessage) -> None:
         for node, link_token, sequence in message.recipients:
-            if node == self._local:
-                if channel := self._incoming_channel(sender.node, link_token):
-                    self._receive(channel, sequence, message)
+            if node != self._local:
+                continue
+            channel = self._incoming_channel(sender.node, link_token)
+            if channel is None:
                 return
+            if channel.on_data(sequence, message, self._env.now()):
+                self._deliver(channel, message)
+                if channel.next_expected in channel.reorder_buffer:
+                    self._reordering.submit(self._deliver_buffered(channel), channel)
+            self._schedule_ack(channel)
+            return
         if self.on_overheard is not None and type(message) is wire.Data:
             self.on_overheard(sender.node, message.message)
 
@@ -397,13 +433,13 @@ class ChannelManager:
         channel = self._by_token.get((sender.node, ack.link_token))
         if channel is None or channel.closed:
             return
-        now = self._env.now()
-        if channel.is_out_of_sync(ack.cumulative_ack, ack.sack, now):
+        cumulative_ack, sack, now = ack.cumulative_ack, ack.sack, self._env.now()
+        if channel.is_out_of_sync(cumulative_ack, sack, now):
             self._fail(channel, "out_of_sync")
-        elif channel.on_ack(ack.cumulative_ack, ack.sack, now, ack.delay / 1000):
-            if channel.lost or channel.queue or channel.backlog:
+        elif channel.on_ack(cumulative_ack, sack, now, ack.delay / 1000):
+            if channel.lost or channel.queue or channel.backlog.bytes:
                 self._schedule_flush(channel)
-            else:
+            elif channel.in_flight:
                 self._set_retransmit_timer(channel)
             if channel.ack_listener is not None:
                 channel.ack_listener.acknowledged()
@@ -428,13 +464,6 @@ class ChannelManager:
             return channel
         self._endpoint.dropped("dead_link")
         return None
-
-    def _receive(self, channel: Channel, sequence: int, content: DataMessage) -> None:
-        if channel.on_data(sequence, content, self._env.now()):
-            self._deliver(channel, content)
-            if channel.next_expected in channel.reorder_buffer:
-                self._reordering.submit(self._deliver_buffered(channel), channel)
-        self._schedule_ack(channel)
 
     def _deliver_buffered(self, channel: Channel) -> Job:
         """Deliver the segments behind a filled gap, which can hold a whole table of filters."""
@@ -467,14 +496,16 @@ class ChannelManager:
                 return
             channel.retransmit_timer.cancel()
         channel.retransmit_at = deadline
-        delay = max(deadline - self._env.now(), 0.0)
-        channel.retransmit_timer = self._env.call_later(delay, lambda: self._on_retransmit_timer(channel))
+        delay = deadline - self._env.now()
+        callback = partial(self._on_retransmit_timer, channel)
+        channel.retransmit_timer = self._env.call_later(delay if delay > 0.0 else 0.0, callback)
 
     def _on_retransmit_timer(self, channel: Channel) -> None:
         channel.retransmit_timer = None
-        deadline, now = channel.deadline(), self._env.now()
+        deadline = channel.deadline()
         if deadline is None or channel.closed:
             return
+        now = self._env.now()
         if now < deadline - 1e-9:
             self._set_retransmit_timer(channel)
         elif channel.on_timeout(now, self._aggregate_bytes, self._grace(channel)):
@@ -504,21 +535,26 @@ class ChannelManager:
     def _schedule_ack(self, channel: Channel) -> None:
         if channel.closed:
             return
-        if channel.has_gap:
+        if channel.reorder_buffer and channel.has_gap:
             channel.ack_now = True
             self._set_gap_timer(channel)
         if channel.ack_now:
             self._schedule_flush(channel)
         elif channel.ack_timer is None:
             # Jitter: the receivers of a broadcast are often hidden from each other, so their ACKs would collide.
-            delay = channel.ack_delay * self._env.random.uniform(0.5, 1.0)
-            channel.ack_timer = self._env.call_later(delay, lambda: self._on_ack_timer(channel))
+            delay = channel.ack_delay(channel.unacknowledged_bytes) * (0.5 + 0.5 * self._env.random.random())
+            channel.ack_timer = self._env.call_later(delay, partial(self._on_ack_timer, channel))
 
     def _on_ack_timer(self, channel: Channel) -> None:
         channel.ack_timer = None
         if channel.unacknowledged and not channel.closed:
-            channel.ack_now = True
-            self._schedule_flush(channel)
+            now = self._env.now()
+            sending = self._flush_scheduled or channel.queued_bytes > 0 or channel.backlog.bytes > 0
+            if sending or channel.bundled or (self._may_bundle and self._monitor.is_busy(now)):
+                channel.ack_now = True
+                self._schedule_flush(channel)
+            else:  # nothing could share the datagram
+                self._endpoint.unicast(channel.peer, channel.take_ack(now))
 
     def _set_gap_timer(self, channel: Channel) -> None:
         if channel.gap_timer is None and channel.has_gap:
@@ -542,16 +578,23 @@ class ChannelManager:
         self._set_idle_timer(channel)
 
 
-def _add_segment(outbox: Outbox, segment: Segment, group: list[Transmission]) -> None:
-    recipients = tuple([(channel.peer, channel.link.link_token, sent.sequence) for channel, sent in group])
-    peers = tuple([channel.peer for channel, _ in group])
+def _add_unicast(outbox: Outbox, sent: SentSegment) -> None:
+    channel, segment = sent.channel, sent.segment
+    message = segment.to_message(((channel.peer, channel.link_token, sent.sequence),))
+    outbox.setdefault((channel.peer,), []).append((message, segment.size + UNICAST_HEADER_BYTES, [sent]))
+
+
+def _add_broadcast(outbox: Outbox, segment: Segment, group: list[SentSegment]) -> None:
+    recipients = tuple([(sent.channel.peer, sent.channel.link_token, sent.sequence) for sent in group])
+    peers = tuple([sent.channel.peer for sent in group])
     outbox.setdefault(peers, []).append((segment.to_message(recipients), segment.max_size(len(group)), group))
 
 
-def _collect_acks(outbox: Outbox, ready: Iterable[Channel], now: float) -> None:
-    """Piggyback pending ACKs on other messages to their peers. An ACK goes alone only if it is due."""
-    for channel in ready:
-        if channel.unacknowledged:
-            shared = next((peers for peers in outbox if channel.peer in peers), None) if outbox else None
-            if shared or channel.ack_now:
-                outbox.setdefault(shared or (channel.peer,), []).append((channel.take_ack(now), ACK_BYTES, []))
+def _add_ack(outbox: Outbox, channel: Channel, now: float) -> None:
+    """Piggyback a pending ACK on other messages to the peer. An ACK goes alone only if it is due."""
+    for peers, outgoing in outbox.items():
+        if channel.peer in peers:
+            outgoing.append((channel.take_ack(now), ACK_BYTES, []))
+            return
+    if channel.ack_now:
+        outbox[(channel.peer,)] = [(channel.take_ack(now), ACK_BYTES, [])]

@@ -7,26 +7,36 @@ datagram, so the round trip is the measure of congestion, as in TCP Vegas and LE
 from __future__ import annotations
 
 import math
+from typing import Final
 
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
 
-MAX_SAMPLE = 0.5  # s; a longer round trip is a paused process or a forgery
-DECAY_TIME = 4.0  # s without a sample in which the estimate falls to 1/e
-GRACE_ROUND_TRIPS = 70
+MAX_SAMPLE: Final = 0.5  # s; a longer round trip is a paused process or a forgery
+DECAY_TIME: Final = 4.0  # s without a sample in which the estimate falls to 1/e
+GRACE_ROUND_TRIPS: Final = 70
 BUSY_GRACE, MAX_GRACE = 0.7, 3.0  # s
 IDLE_ROUND_TRIP, MAX_SLOWDOWN = 0.005, 4.0  # s for which the protocols' timers are chosen; factor
 
-MIN_WINDOW_BYTES, INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES = 1800, 3600, 65536
-WINDOW_INCREASE = 500  # bytes per window that is acknowledged
-TARGET_ROUND_TRIP = 0.02  # s
+MIN_WINDOW_BYTES: Final = 1800
+INITIAL_WINDOW_BYTES: Final = 3600
+MAX_WINDOW_BYTES: Final = 65536
+WINDOW_INCREASE: Final = 500  # bytes per window that is acknowledged
+TARGET_ROUND_TRIP: Final = 0.02  # s
 
-PACING_ROUND_TRIP = 0.005  # s at which a node pauses for as long as it has sent
-MAX_PAUSE_RATIO = 4.0
-MIN_PAUSE = 0.001  # s; a host's timers are no finer
+PACING_ROUND_TRIP: Final = 0.005  # s at which a node pauses for as long as it has sent
+MAX_PAUSE_RATIO: Final = 4.0
+MIN_PAUSE: Final = 0.001  # s; a host's timers are no finer
 
-LOAD_INTERVAL = 0.5  # s
-QUIET_TIME = 4.0  # s
+LOAD_INTERVAL: Final = 0.5  # s
+QUIET_TIME: Final = 4.0  # s
 BUSY_LOAD, IDLE_LOAD, QUIET_LOAD = 0.1, 0.05, 0.012  # shares of the time
+
+
+def clamp(value: float, low: float, high: float) -> float:
+    """Return `min(max(value, low), high)`, which takes several times as long."""
+    if value < low:
+        value = low
+    return high if value > high else value
 
 
 class CongestionMonitor:
@@ -64,11 +74,12 @@ class CongestionMonitor:
 
     def sample(self, round_trip: float, now: float) -> None:
         smoothed = self.round_trip(now)
-        self._smoothed = smoothed + (min(max(round_trip, 0.0), MAX_SAMPLE) - smoothed) / 8
+        self._smoothed = smoothed + (clamp(round_trip, 0.0, MAX_SAMPLE) - smoothed) / 8
         self._sampled_at = now
 
     def round_trip(self, now: float) -> float:
-        return self._smoothed * math.exp(min(self._sampled_at - now, 0.0) / DECAY_TIME)
+        age = now - self._sampled_at
+        return self._smoothed * math.exp(-age / DECAY_TIME) if age > 0.0 else self._smoothed
 
     def timeout(self, now: float) -> float:
         """Return how long to wait for an immediate reply."""
@@ -80,7 +91,7 @@ class CongestionMonitor:
 
     def slowdown(self, now: float) -> float:
         """Return the factor, at least 1, by which to lengthen the timers of a handshake over several hops."""
-        return min(max(self.round_trip(now) / IDLE_ROUND_TRIP, 1.0), MAX_SLOWDOWN)
+        return clamp(self.round_trip(now) / IDLE_ROUND_TRIP, 1.0, MAX_SLOWDOWN)
 
 
 class CongestionWindow:
@@ -115,8 +126,10 @@ class Pacer:
         self._resume_at = -math.inf
 
     def on_sent(self, airtime: float, now: float) -> None:
-        ratio = min(self._monitor.round_trip(now) / PACING_ROUND_TRIP, MAX_PAUSE_RATIO)
-        self._resume_at = max(self._resume_at, now) + airtime * ratio
+        ratio = self._monitor.round_trip(now) / PACING_ROUND_TRIP
+        if self._resume_at < now:
+            self._resume_at = now
+        self._resume_at += airtime * (ratio if ratio < MAX_PAUSE_RATIO else MAX_PAUSE_RATIO)
 
     def pause(self, now: float) -> float:
         """Return the time until events may be sent again, or 0."""

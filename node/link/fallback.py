@@ -7,6 +7,7 @@ rate. After a timeout, the endpoint therefore also broadcasts its datagrams for 
 from __future__ import annotations
 
 import math
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
@@ -17,8 +18,8 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 MIN_DURATION, MAX_DURATION = 0.1, 6.4  # s; four times as long each time that unicasts fail again soon after
-AIRTIME = Rate(burst=0.03, per_second=0.03)  # s of copies, because congestion causes timeouts too
-MAX_PEERS = 256
+AIRTIME: Final = Rate(burst=0.03, per_second=0.03)  # s of copies, because congestion causes timeouts too
+MAX_PEERS: Final = 256
 
 
 class RateFallback:
@@ -29,6 +30,7 @@ class RateFallback:
         self._periods: BoundedDict[NodeId, tuple[float, float]] = BoundedDict(MAX_PEERS)  # end and duration, in s
         self._asked_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)
         self._airtime = TokenBucket(AIRTIME, env.now())
+        self._active_until = -math.inf  # s; no node gets copies after this time
 
     def timed_out(self, node: NodeId) -> None:
         """Note that a unicast to the node was not acknowledged."""
@@ -36,14 +38,18 @@ class RateFallback:
         if now >= end and self._config.multicast and self._config.data_rate > self._config.base_rate:
             duration = min(4 * duration, MAX_DURATION) if now - end < MAX_DURATION else MIN_DURATION
             self._periods.put(node, (now + duration, duration))
+            self._active_until = max(self._active_until, now + duration)
 
     def asked(self, node: NodeId) -> None:
         """Note that the node has had a timeout, possibly because our replies are lost."""
-        self._asked_at.put(node, self._env.now())
+        self._asked_at.put(node, now := self._env.now())
+        self._active_until = max(self._active_until, now + self._config.ack_delay + MIN_DURATION)
 
     def marker(self, node: NodeId, messages: tuple[wire.Message, ...]) -> wire.Addressed | None:
         """Return the ADDRESSED to append to these messages for the node, or None for a plain unicast."""
         now = self._env.now()
+        if now > self._active_until:
+            return None
         timed_out = node in self._periods and now < self._periods[node][0]
         if not timed_out and now - self._asked_at.get(node, -math.inf) >= self._config.ack_delay + MIN_DURATION / 2:
             return None

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from roamcast.node.environment import Runtime
 
-MIN_DELAY = 0.005  # s; a real host takes about this long to get to an event
+MIN_DELAY: Final = 0.005  # s; a real host takes about this long to get to an event
 
 
 class QueueStats:

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import carried_event_id
 
-MAX_SEGMENT_BYTES = 1024
-MAX_BATCH_BYTES = wire.MAX_BODY - 2  # more than 23 messages need a longer array header
+MAX_SEGMENT_BYTES: Final = 1024
+MAX_BATCH_BYTES: Final = wire.MAX_BODY - 2  # more than 23 messages need a longer array header
 DATA_HEADER_BYTES, RECIPIENT_BYTES, ACK_BYTES = 7, 16, 30  # upper bounds of the encoded sizes
-MAX_RECIPIENTS = 16  # of one DATA
-MAX_AGGREGATE_TIME = 0.002  # s of airtime; longer frames rarely get past a hidden terminal
-MIN_AGGREGATE_BYTES = 500  # at low rates, the headers of more frames would cost more than the collisions
+UNICAST_HEADER_BYTES: Final = DATA_HEADER_BYTES + RECIPIENT_BYTES
+MAX_RECIPIENTS: Final = 16  # of one DATA
+MAX_AGGREGATE_TIME: Final = 0.002  # s of airtime; longer frames rarely get past a hidden terminal
+MIN_AGGREGATE_BYTES: Final = 500  # at low rates, the headers of more frames would cost more than the collisions
 # Messages whose loss leaves the routing state consistent.
-DROPPABLE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
+DROPPABLE: Final = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 
 AnyFragment = wire.Fragment | wire.EventFragment
 DataMessage = wire.Data | AnyFragment

@@ -13,6 +13,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Collection
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.environment import Runtime
@@ -20,12 +21,12 @@ from roamcast.node.filters import Filter, Index
 from roamcast.node.interfaces import Channels
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId
-from roamcast.node.wire.events import AnyEvent, id_of
+from roamcast.node.wire.events import AnyEvent, id_text
 
 MAX_OFFERED_EVENTS, MAX_OFFERED_BYTES = 32, 16384  # in one offer; the bytes are those of the events
 # A large event can be under way for much longer than an outage, so it is offered even if it is older.
 LARGE_EVENT_BYTES, TRANSFER_TIME = 16384, 30.0  # the latter in s
-OFFER_TIMEOUT = 30.0  # s; an unanswered offer must not block the link forever
+OFFER_TIMEOUT: Final = 30.0  # s; an unanswered offer must not block the link forever
 
 EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
 
@@ -44,7 +45,7 @@ class RecentEvents:
         now: float,
         published_at: float,
         in_link: LinkId | None,
-        links: Collection[LinkId],
+        links: list[LinkId],
     ) -> None:
         """Store an event that arrived over `in_link` and leaves over `links`."""
         if entry := self.store.add(event, published_at, in_link is None, now - published_at + self._window):
@@ -153,10 +154,9 @@ class Backfill:
             batch.append(waiting.popleft())
         transfer.offered, transfer.offered_at = batch, self._env.now()
         if batch:
-            self._channels.send([link], wire.BackfillOffer(tuple(entry.event[:4] for entry in batch)))
+            versions = tuple([(*entry.key, entry.event.published) for entry in batch])
+            self._channels.send([link], wire.BackfillOffer(versions))
 
     def _record(self, link: LinkId, batch: list[StoredEvent], dropped: int) -> None:
         if batch or dropped:
-            self._env.record(
-                "replayed", link=str(link), events=[str(id_of(entry.event)) for entry in batch], left=dropped
-            )
+            self._env.record("replayed", link=str(link), events=[id_text(entry.event) for entry in batch], left=dropped)

@@ -19,17 +19,18 @@ import struct
 from array import array
 from collections import OrderedDict
 from collections.abc import Callable
+from typing import Final
 
 from roamcast.node import capacity
 from roamcast.node.types import Epoch, NodeId
-from roamcast.node.util.containers import SeenSet, update_window
+from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import RateLimiter
 
-WINDOW = 4096  # sequence numbers remembered per (source, epoch)
-MASK = (1 << WINDOW) - 1
-MAX_CONFLICTS = 4096
-STALE_AFTER = 20.0  # s
-PRIME = 65521  # the largest of 16 bits
+WINDOW: Final = 4096  # sequence numbers remembered per (source, epoch)
+MASK: Final = (1 << WINDOW) - 1
+MAX_CONFLICTS: Final = 4096
+STALE_AFTER: Final = 20.0  # s
+PRIME: Final = 65521  # the largest of 16 bits
 
 
 def _incarnation(source: NodeId, epoch: Epoch) -> int:
@@ -58,15 +59,21 @@ class _Window:
         return len(self.checksums) - 1 - (self.bits & (1 << self.highest - sequence) - 1).bit_count()
 
     def add(self, sequence: int, checksum: int) -> int | None:
-        """Add a number and return the growth of `checksums`, or None for a duplicate."""
-        moved = update_window(self.highest, self.bits, sequence, MASK)
-        if moved is None:
-            return None
-        expired = (self.bits >> max(WINDOW - (moved[0] - self.highest), 0)).bit_count()
-        if expired:
-            del self.checksums[:expired]
-        self.highest, self.bits = moved
-        self.checksums.insert(self.index(sequence) + 1, checksum)
+        """Add a number within WINDOW of the highest. Return the growth of `checksums`, or None for a duplicate."""
+        ahead = sequence - self.highest
+        if ahead <= 0:
+            if self.holds(sequence):
+                return None
+            self.bits |= 1 << -ahead
+            self.checksums.insert(self.index(sequence) + 1, checksum)
+            return 1
+        self.highest, self.bits = sequence, self.bits << ahead | 1
+        self.checksums.append(checksum)
+        if self.bits <= MASK:
+            return 1
+        expired = (self.bits >> WINDOW).bit_count()
+        del self.checksums[:expired]
+        self.bits &= MASK
         return 1 - expired
 
 
@@ -116,7 +123,9 @@ class SeenEvents:
     ) -> bool:
         """Remember the event and return True, or return False if it was seen or is below the windows."""
         key = _incarnation(source, epoch)
-        state = self._sources[key] = self._sources.get(key) or _Source(sequence)
+        state = self._sources.get(key)
+        if state is None:
+            state = self._sources[key] = _Source(sequence)
         self._sources.move_to_end(key)
         window = state.window_of(sequence)
         if window is None:

@@ -30,11 +30,12 @@ class Overhearing:
         self._held_bytes = 0
 
     def is_new(self, event: wire.Event) -> bool:
-        return not (self._routed.has(*event[:4]) or version_of(event) in self._held or self.was_delivered(event))
+        routed = self._routed.has(event.source, event.epoch, event.sequence, event.published)
+        return not (routed or version_of(event) in self._held or self.was_delivered(event))
 
     def was_delivered(self, event: AnyEvent, published_at: float | None = None) -> bool:
         """Return whether the local clients have had this event, so that the tree's copy is a duplicate for them."""
-        return self._delivered.has(*event[:4], published_at)
+        return self._delivered.has(event.source, event.epoch, event.sequence, event.published, published_at)
 
     def hold(self, event: wire.Event, published_at: float) -> None:
         """Keep a new event that a local client has subscribed to. `published_at` (s) is an estimate."""

@@ -176,5 +176,13 @@ class SubscriptionTable:
 
     def match(self, attributes: Attributes) -> tuple[list[LinkId], list[str]]:
         """Return the links and the local clients with a matching filter, both sorted."""
-        hops = self.index.match(attributes)
-        return sorted([hop for hop in hops if type(hop) is LinkId]), sorted([hop for hop in hops if type(hop) is str])
+        links: list[LinkId] = []
+        clients: list[str] = []
+        for hop in self.index.match(attributes):
+            if type(hop) is LinkId:
+                links.append(hop)
+            elif type(hop) is str:
+                clients.append(hop)
+        links.sort()
+        clients.sort()
+        return links, clients

@@ -18,8 +18,8 @@ from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.types import LinkId, NodeId
-from roamcast.node.wire.events import AnyEvent, age_of, id_of, record_fields
+from roamcast.node.types import LinkId, NodeId, link_text
+from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields
 
 
 class TreeStrategy(Strategy):
@@ -143,9 +143,9 @@ class TreeStrategy(Strategy):
             record(
                 "forwarded",
                 **{
-                    "event": str(id_of(event)),
-                    "from": None if in_link is None else str(in_link),
-                    "to": [str(link) for link in links],
+                    "event": id_text(event),
+                    "from": None if in_link is None else link_text(in_link),
+                    "to": list(map(link_text, links)),
                     "published": round(event.published, 6),
                 },
             )

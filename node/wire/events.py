@@ -22,9 +22,14 @@ def id_of(event: AnyEvent) -> EventId:
     return EventId(event[0], event[1], event[2])
 
 
+def id_text(event: AnyEvent) -> str:
+    """Return the event's id as records show it."""
+    return f"{event.source}.{event.epoch}.{event.sequence}"
+
+
 def record_fields(event: AnyEvent) -> dict[str, object]:
     """Return the fields that identify an event in a record. The time distinguishes a forgery with the same id."""
-    return {"event": str(id_of(event)), "published": round(event.published, 6)}
+    return {"event": id_text(event), "published": round(event.published, 6)}
 
 
 def carried_event_id(message: wire.Message) -> str | None:
@@ -32,7 +37,7 @@ def carried_event_id(message: wire.Message) -> str | None:
     inner = message.event if type(message) is wire.Late else message
     if type(message) is wire.Gray or type(message) is wire.InColor:
         inner = message.message
-    return str(id_of(inner)) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
+    return id_text(inner) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
 
 
 def version_of(event: AnyEvent) -> EventVersion:

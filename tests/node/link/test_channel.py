@@ -212,9 +212,9 @@ def test_selectively_acknowledged_events_count_as_undelivered():
     send(end, 0.0)
     end.on_ack(1, 0b10, 0.01)  # 0 has come, and 3, which waits there for 1 and 2
     assert end.undelivered_events() == ["1.1.1", "1.1.2", "1.1.3"]
-    assert end.acknowledged_position() == 1
+    assert end.acknowledged_position == 1
     end.on_ack(4, 0, 0.02)
-    assert end.undelivered_events() == [] and end.acknowledged_position() == 4
+    assert end.undelivered_events() == [] and end.acknowledged_position == 4
 
 
 def test_ack_threshold_triggers_an_immediate_ack():
