@@ -181,7 +181,7 @@ class RunDirectory:
         notes = self.manifest["notes"]
         assert isinstance(notes, list)
         notes.append(
-            f"captures that reached run.capture_most and lack all later frames: {shown}; frames and records "
+            f"captures that reached run.capture_limit and lack all later frames: {shown}; frames and records "
             "are not compared"
         )
 

@@ -47,7 +47,7 @@ MAX_LABEL_LENGTH = 80  # characters
 RESERVED = {  # keys that a setting cannot have, with the reason
     **dict.fromkeys(("run.seed", "run.name"), "all settings run the same seeds, under the study's name"),
     **dict.fromkeys(
-        ("run.journal", "run.capture", "run.capture_most"),
+        ("run.journal", "run.capture", "run.capture_limit"),
         "it changes no number, and --keep decides what a sweep records",
     ),
 }

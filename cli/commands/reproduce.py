@@ -67,8 +67,8 @@ OPTIONS = {  # option -> the evaluations that leave it open, its choices, its he
     ),
     "memory": (
         ("dynamic-topology",),
-        ("none", "told"),
-        "whether dispatchers remember the subscriptions sent to neighbors: none, as in the paper's figures, or told, "
+        ("none", "sent"),
+        "whether dispatchers remember the subscriptions sent to neighbors: none, as in the paper's figures, or sent, "
         "as our nodes do (default: none)",
     ),
     "events": (

@@ -50,7 +50,7 @@ class Arguments(argparse.Namespace):
     values: list[str]
     journal: bool
     no_capture: bool
-    capture_most: int | None
+    capture_limit: int | None
     allow_commands: bool
     out: Path | None
     watch: bool
@@ -116,7 +116,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="skip the pcap files, which make up about three quarters of a run directory",
     )
     parser.add_argument(
-        "--capture-most",
+        "--capture-limit",
         type=integer(1024, 10**15, "bytes"),
         metavar="BYTES",
         help="limit each radio's pcap to this size",
@@ -177,7 +177,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
         "run.seed": seed,
         "run.journal": args.journal or None,
         "run.capture": False if args.no_capture else None,
-        "run.capture_most": args.capture_most,
+        "run.capture_limit": args.capture_limit,
         "mininet.cli": args.cli or None,
     }
     given = {key: value for key, value in options.items() if value is not None}

@@ -69,7 +69,7 @@ class RadioModel:
         self._captures: FrameCaptures | None = None
         self._frame_log: FrameLog | None = None
         if plan.scenario.run.capture:
-            self._captures = self._devices.captures(plan.path / "captures", plan.scenario.run.capture_most)
+            self._captures = self._devices.captures(plan.path / "captures", plan.scenario.run.capture_limit)
             self._frame_log = FrameLog(plan.path / "captures" / "medium.jsonl")
         scheduler, stats = self._scheduler, plan.medium
         scheduler.late = lambda seconds: stats.late(seconds, scheduler.time)

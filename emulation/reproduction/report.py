@@ -20,7 +20,7 @@ _TEMPLATES = Path(__file__).resolve().parent / "templates"
 _STYLE = Path(analysis.__file__).resolve().parent / "report/templates/report.css"  # shared with run reports
 MEMORIES = {
     "none": "subscriptions sent to neighbors are not remembered, as in the paper's figures",
-    "told": "subscriptions sent to neighbors are remembered, and only differences are sent",
+    "sent": "subscriptions sent to neighbors are remembered, and only differences are sent",
 }
 EVENTS = {
     "sample": "one in 50 of the thesis's events is published, and losses and duplicates per exchange are scaled up",

@@ -108,7 +108,7 @@ def require_sim(world: str) -> None:
 
 def warnings(scenario: Scenario) -> list[Diagnostic]:
     """Return the scenario's warnings, including those about keys that need a run directory."""
-    unused = [f"run.{key}" for key in ("journal", "capture_most") if getattr(scenario.run, key)]
+    unused = [f"run.{key}" for key in ("journal", "capture_limit") if getattr(scenario.run, key)]
     return [
         *runner.warnings(scenario),
         *(Diagnostic("unused-key", key, "has no effect without a run directory") for key in unused),

@@ -309,7 +309,7 @@ def _key(scenario: dict[str, Any]) -> str:
     drawn = [[name for name, value in event.items() if isinstance(value, dict)] for event in events]
     if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose
         workload["order"] = drawn
-    if mobility.get("model") == "outside":
+    if mobility.get("model") == "plugin":
         mobility["sha256"] = plugins.source_digest(plugins.models()[mobility["name"]])
         if files := list(files_in(mobility.get("parameters"))):
             mobility["files"] = [_digest(name, with_sidecars=True) for name in files]

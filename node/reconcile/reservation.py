@@ -159,7 +159,7 @@ class Reservation:
         state = self.state_of(message.reconfiguration_id)
         if state and link in (state.prev, state.next):
             state.begun |= message.begun
-            self._break(state, "told", link)
+            self._break(state, "neighbor", link)
         elif message.begun:  # this broker has finished, but the sender's entries may be stale
             self._routing.send_snapshot(link, asked=True)
 

@@ -54,25 +54,25 @@ def test_problems_and_notes_of_a_scenario(tmp_path):
         PARK + f"\n[[workload.subscribe]]\nfilter = {TOML}\n",
     ):
         (tmp_path / "evil.toml").write_text(text, encoding="utf-8")
-        told = here("check", "evil.toml", cwd=tmp_path)
-        assert told.returncode == 2 and harmless(told.stdout + told.stderr) and told.stderr.count("\n") == 1
-        assert r"\u001b" in told.stderr
+        result = here("check", "evil.toml", cwd=tmp_path)
+        assert result.returncode == 2 and harmless(result.stdout + result.stderr) and result.stderr.count("\n") == 1
+        assert r"\u001b" in result.stderr
 
 
 @pytest.mark.parametrize("command", ["run", "check", "analyse", "compare", "replay", "dissect", "exec"])
 def test_names_of_files(tmp_path, command):
     name = EVIL.replace("\x00", "") + ".toml"
     for more in [["x"]] if command == "exec" else [[], ["--measure"]] if command == "run" else [[]]:
-        told = here(command, name, *more, cwd=tmp_path)
-        assert told.returncode == 2 and harmless(told.stdout + told.stderr) and r"\u001b[2J" in told.stderr
+        result = here(command, name, *more, cwd=tmp_path)
+        assert result.returncode == 2 and harmless(result.stdout + result.stderr) and r"\u001b[2J" in result.stderr
 
 
 def test_commands_that_a_scenario_names(tmp_path):
     text = PARK.replace("[hosts]", f'[hosts]\ncommand = ["echo", {TOML}]')
     (tmp_path / "evil.toml").write_text(text.replace("[run]", '[run]\nworld = "netns"'), encoding="utf-8")
     for command in ("check", "run"):
-        told = here(command, "evil.toml", cwd=tmp_path)
-        assert harmless(told.stdout + told.stderr) and r"\u001b[2J" in told.stdout + told.stderr
+        result = here(command, "evil.toml", cwd=tmp_path)
+        assert harmless(result.stdout + result.stderr) and r"\u001b[2J" in result.stdout + result.stderr
 
 
 def test_a_capture(tmp_path):
@@ -80,8 +80,8 @@ def test_a_capture(tmp_path):
     wrpcap(
         str(tmp_path / "air.pcap"), [frame(wire.encode(Peer(1, 1), 1, [wire.Data((), event)])), frame(EVIL.encode())]
     )
-    told = here("dissect", "air.pcap", cwd=tmp_path)
-    assert told.returncode == 0 and harmless(told.stdout) and told.stdout.count("\n") == 2
+    result = here("dissect", "air.pcap", cwd=tmp_path)
+    assert result.returncode == 0 and harmless(result.stdout) and result.stdout.count("\n") == 2
 
 
 @pytest.mark.extended
@@ -111,8 +111,8 @@ def test_events_that_programs_send(tmp_path):
         assert roamcast("pub", "--control", "n.sock", f"{evil}={evil}", cwd=tmp_path).returncode == 0
         line = sub.stdout.readline()
         assert harmless(line) and json.loads(line)["attributes"] == {evil: evil}
-        told = roamcast("pub", "--control", "n.sock", evil, cwd=tmp_path)
-        assert told.returncode == 2 and harmless(told.stderr)
+        result = roamcast("pub", "--control", "n.sock", evil, cwd=tmp_path)
+        assert result.returncode == 2 and harmless(result.stderr)
     finally:
         node.terminate()
         node.communicate(timeout=PATIENCE)

@@ -106,8 +106,8 @@ def test_whatever_the_words_nobody_sees_a_traceback(tmp_path, monkeypatch, capsy
         code = main(words)
     except SystemExit as end:  # argparse
         code = end.code
-    told = capsys.readouterr()
-    assert code == 2 and told.out == "" and told.err.strip() and "\x1b" not in told.err
+    printed = capsys.readouterr()
+    assert code == 2 and printed.out == "" and printed.err.strip() and "\x1b" not in printed.err
     assert [file.name for file in tmp_path.iterdir()] == ["walk.toml"]
 
 

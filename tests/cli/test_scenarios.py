@@ -84,9 +84,9 @@ def scenario(tmp_path):
 
 
 def test_check_says_which_commands_a_run_would_start_and_as_whom(scenario):
-    told = here("check", "programs.toml", cwd=scenario)
-    first, second = [line for line in told.stdout.splitlines() if "hosts.command" in line]
-    assert told.returncode == 0
+    result = here("check", "programs.toml", cwd=scenario)
+    first, second = [line for line in result.stdout.splitlines() if "hosts.command" in line]
+    assert result.returncode == 0
     assert first.startswith(
         f'programs.toml: hosts.command: hosts 0 ("ann"), 1 ("ben") would run, as {WHO} on this machine: sh -c '
     )
@@ -96,9 +96,9 @@ def test_check_says_which_commands_a_run_would_start_and_as_whom(scenario):
 
 
 def test_run_refuses_them_without_the_word(scenario):
-    told = here("run", "programs.toml", cwd=scenario)
-    assert told.returncode == 2 and told.stdout == ""
-    assert told.stderr.splitlines()[-1] == (
+    result = here("run", "programs.toml", cwd=scenario)
+    assert result.returncode == 2 and result.stdout == ""
+    assert result.stderr.splitlines()[-1] == (
         "roamcast: programs.toml: hosts.command: read them, and add "
         "--allow-commands if you trust them; nothing was started"
     )
@@ -108,8 +108,8 @@ def test_run_refuses_them_without_the_word(scenario):
 def test_run_refuses_those_of_single_hosts_too(scenario):
     text = (scenario / "programs.toml").read_text()
     (scenario / "programs.toml").write_text(text.replace('\ncommand = ["sh"', "\n#", 1))
-    told = here("run", "programs.toml", cwd=scenario)
-    assert told.returncode == 2 and "host 2" in told.stderr and "hosts 0" not in told.stderr
+    result = here("run", "programs.toml", cwd=scenario)
+    assert result.returncode == 2 and "host 2" in result.stderr and "hosts 0" not in result.stderr
 
 
 @pytest.mark.extended

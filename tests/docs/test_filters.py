@@ -66,11 +66,11 @@ def test_the_grammar_is_the_parsers():
 
 
 def test_the_bounds_are_the_codes():
-    told = {
+    documented = {
         cells[0]: [int(number.replace(",", "")) for number in re.findall(r"[\d,]*\d", cells[1])]
         for cells in rows("Bounds")
     }
-    assert told == {
+    assert documented == {
         "an event's names, values and payload together": [MAX_EVENT],
         "an event": [language.MAX_ATTRIBUTES],
         "a name": [language.MAX_NAME, 8],

@@ -85,7 +85,7 @@ MODELS = {"straight": straight}
 def test_a_models_movement_is_linted(parts, monkeypatch, parameters, expected):
     (parts / "straight.py").write_text(STRAIGHT)
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(parts / "straight.py"))
-    model = {"model": "outside", "name": "straight", "parameters": parameters}
+    model = {"model": "plugin", "name": "straight", "parameters": parameters}
     assert codes(topologies.build({"run": {"duration": 30}, "hosts": {"count": 6}, "mobility": model})) == expected
 
 
@@ -265,7 +265,7 @@ def playing(folder: Path, monkeypatch, trace: Path, tail: str = "") -> topologie
     )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(folder / "play.py"))
     (folder / "x.toml").write_text(
-        '[run]\nduration = 100\n[hosts]\ncount = 3\n[mobility]\nmodel = "outside"\nname = "play"\n'
+        '[run]\nduration = 100\n[hosts]\ncount = 3\n[mobility]\nmodel = "plugin"\nname = "play"\n'
         f'parameters = {{ trace = "{trace}" }}\n{tail}'
     )
     return topologies.load(folder / "x.toml")
@@ -285,7 +285,7 @@ def test_the_cache_key_covers_an_input_folder(tmp_path, monkeypatch):
 def test_names_in_another_order_than_the_models_are_refused(parts, monkeypatch):
     (parts / "straight.py").write_text(STRAIGHT)
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(parts / "straight.py"))
-    model = '[mobility]\nmodel = "outside"\nname = "straight"\nparameters = {names = "ab"}\n'
+    model = '[mobility]\nmodel = "plugin"\nname = "straight"\nparameters = {names = "ab"}\n'
     (parts / "x.toml").write_text(f'[run]\nduration = 30\n[hosts]\nnames = ["a", "b"]\n{model}')
     topologies.load(parts / "x.toml")
     with pytest.raises(topologies.ScenarioError, match='"b" for the model\'s host "a", but the model has another'):

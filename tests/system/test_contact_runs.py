@@ -62,7 +62,7 @@ def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_
     assert not found.tables.read("outcomes")["speed"].drop_null()
 
 
-def test_any_part_of_a_trace_can_be_run_again_and_is_told_from_other_parts(tmp_path):
+def test_any_part_of_a_trace_can_be_run_again_and_is_distinguished_from_other_parts(tmp_path):
     text, paths = "a b 0 100\na b 125 200\nb c 0 200\na c 0 900\n", []
     for start, changes in ((101, [24, 24]), (190, [0, 0, 10, 10]), (300, [])):
         scenario = over_text(tmp_path, text, hosts={"count": 2}, mobility={"trace": "t.contacts", "start": start})

@@ -80,13 +80,13 @@ def test_the_run_directory_is_complete(park):
 def test_traffic_records_reach_to_the_end_and_add_up_to_the_captures(chain, park):
     """To the byte: what each node sent and heard in the whole run, its last second included."""
     for directory in (chain, park):
-        told, datagrams = {}, 0
+        reported, datagrams = {}, 0
         for record in of_kind(directory, "traffic"):
-            sums = told.setdefault(record["node"], [0, 0])
+            sums = reported.setdefault(record["node"], [0, 0])
             for k, way in enumerate(("sent", "received")):
                 sums[k] += sum(row["bytes"] for row in record[way])
             datagrams += record["datagrams_received"]
-        for node, sums in told.items():
+        for node, sums in reported.items():
             seen = [0, 0]
             for _, frame in pcap.read(directory / "captures" / f"{node}.pcap"):
                 seen[frame[8:12] != node.to_bytes(4, "big")] += len(frame) - HEADERS

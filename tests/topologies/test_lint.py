@@ -29,7 +29,7 @@ WARNINGS = [
     ("unused-key", "workload.payload", flow() | {"workload.payload": 9}, {"workload.kinds": 2}),
     ("unused-key", "radio.coherence", LOG | {"radio.shadowing": 0, "radio.coherence": 9}, {"radio.shadowing": 1}),
     ("unused-key", "radio.retries", MININET | {"radio.retries": 1}, {"run.world": "hwsim"}),
-    ("unused-key", "run.capture_most", {"run.capture": False, "run.capture_most": 5000}, {"run.capture": True}),
+    ("unused-key", "run.capture_limit", {"run.capture": False, "run.capture_limit": 5000}, {"run.capture": True}),
     ("misplaced-key", "workload.publish[0].event.until", flow(event={"a": 2, "until": 30}), flow(until=30)),
     ("short-run", "run.duration", {"run.duration": 12}, {"run.duration": 30}),
     ("window-mismatch", "run.window", {"run.window": [0, 60]}, {"run.duration": 70}),

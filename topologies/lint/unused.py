@@ -47,4 +47,4 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
         names = ("data_rate", "retries", "queue", "carrier_sense")
         yield "radio", names, "Roamcast's medium, which Mininet-WiFi replaces with wmediumd"
     if not scenario.run.capture:
-        yield "run", ("capture_most",), "captures (run.capture = false)"
+        yield "run", ("capture_limit",), "captures (run.capture = false)"

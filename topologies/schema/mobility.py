@@ -22,8 +22,8 @@ Position = Annotated[tuple[Coordinate, ...], AsTuple, Field(min_length=2, max_le
 class PluginModel(Section):
     """A mobility model from a plug-in."""
 
-    model: Literal["outside"] = Field(
-        "outside",
+    model: Literal["plugin"] = Field(
+        "plugin",
         description="a model from a [plug-in](../how-to/plugins.md)",
     )
     name: str = Field(min_length=1, max_length=64, description="the model's name")
@@ -118,4 +118,4 @@ if TYPE_CHECKING:
     Mobility = Model | Static | PluginModel | Trace
 else:
     GroupMobility = _union(MODELS | {"static": Static})
-    Mobility = _union(MODELS | {"static": Static, "outside": PluginModel, "trace": Trace})
+    Mobility = _union(MODELS | {"static": Static, "plugin": PluginModel, "trace": Trace})

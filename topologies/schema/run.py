@@ -53,7 +53,7 @@ class Run(Section):
     )
     journal: bool = Field(False, description="keep every broker's inputs, for `roamcast replay`")
     capture: bool = Field(True, description="write each radio's frames to a pcap file")
-    capture_most: Annotated[int, Field(ge=1024)] | None = Field(
+    capture_limit: Annotated[int, Field(ge=1024)] | None = Field(
         None, description="bytes: size limit of each pcap file; by default unlimited"
     )
     ignore_warnings: Annotated[tuple[WarningCode, ...], AsTuple] | None = Field(

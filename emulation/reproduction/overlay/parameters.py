@@ -32,7 +32,7 @@ REPLACEMENTS = {
     "any_two": "any link between any two parts, equally likely",
     "end_any": "one that a random old end finds in any other part",
 }
-MEMORIES = ("told", "none")
+MEMORIES = ("sent", "none")
 ENTRIES = ("taken", "kept")
 NUMBERINGS = ("chance", "root", "leaves")
 FLUSHES = (*config.keys()["flush"].choices, "none")
@@ -54,7 +54,7 @@ class Parameters:
     protocol: str = "strawman"
     strategy: str = "subscription"  # how events find their way
     flush: str = "broadcast"  # how FLUSH spreads; none: informed on its timers alone
-    memory: str = "told"  # remember the subscriptions sent, as the node does; none: literal.py
+    memory: str = "sent"  # remember the subscriptions sent, as the node does; none: literal.py
     entries: str = "taken"  # of a lost link: out of the table at once; kept: when they are processed
     seed: int = 1
     # Table I
@@ -177,7 +177,7 @@ class Parameters:
                 if self.protocol == "path"
                 else (f"strategy {self.strategy!r}, which does not forward subscriptions")
             )
-            raise OverlayError(f"memory: found 'none' with {what}; leave memory at told")
+            raise OverlayError(f"memory: found 'none' with {what}; leave memory at sent")
         if self.entries == "kept" and (self.memory != "none" or self.protocol == "strawman" or self.recovery != "none"):
             raise OverlayError(
                 f"entries: found 'kept' with protocol {self.protocol!r}, memory {self.memory!r}, "

@@ -163,7 +163,7 @@ class WmediumdCarrier:
         if plan.scenario.run.capture:
             header = file_header(ETHERNET)
             self._captures = [
-                AppendOnlyFile(plan.path / "captures" / f"{host}.pcap", header, plan.scenario.run.capture_most)
+                AppendOnlyFile(plan.path / "captures" / f"{host}.pcap", header, plan.scenario.run.capture_limit)
                 for host in range(plan.hosts)
             ]
         self._hosts = {descriptor: host for host, descriptor in enumerate(context.endpoints)}

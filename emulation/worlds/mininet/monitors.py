@@ -75,7 +75,7 @@ class Monitors:
         self.hosts[sock.fileno()] = host
         self._rings[host] = Ring(sock, BLOCKS)
         self.files[host] = AppendOnlyFile(
-            plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_most
+            plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_limit
         )
         plan.poll.register(sock, select.EPOLLIN)
 

@@ -157,7 +157,7 @@ class SimRun:
     def _build(self, directory: RunDirectory) -> ScenarioSimulation:
         scenario, hosts = self._scenario, len(self._movement)
         captures = (
-            directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_most) if scenario.run.capture else None
+            directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_limit) if scenario.run.capture else None
         )
         make_broker: Callable[..., Broker] = Broker
         if scenario.run.journal:

@@ -17,7 +17,7 @@ from roamcast.node.util.containers import BoundedDict
 MAX_CACHED = 256
 FRESH = 60.0  # s after a broker's last datagram for which its address is passed on, and not replaced by a reported one
 
-Contact = tuple[NodeId, Address]
+BrokerAddress = tuple[NodeId, Address]
 
 
 class _Entry(NamedTuple):
@@ -36,7 +36,7 @@ class PeerCache:
         if len(address) == ADDRESS_BYTES:
             self._entries.put(node, _Entry(address, self._env.now()))
 
-    def learn(self, contacts: Iterable[Contact]) -> None:
+    def learn(self, contacts: Iterable[BrokerAddress]) -> None:
         """Store addresses that another broker has reported."""
         for node, address in contacts:
             if node != self._local and len(address) == ADDRESS_BYTES and not self._is_fresh(node):
@@ -45,11 +45,11 @@ class PeerCache:
     def address(self, node: NodeId) -> Address | None:
         return entry.address if (entry := self._entries.get(node)) else None
 
-    def contacts(self, nodes: Iterable[NodeId]) -> tuple[Contact, ...]:
+    def contacts(self, nodes: Iterable[NodeId]) -> tuple[BrokerAddress, ...]:
         """Return these brokers with their addresses, as far as they are known."""
         return tuple((node, self._entries[node].address) for node in nodes if node in self._entries)
 
-    def sample(self, count: int, exclude: Collection[NodeId] = (), fresh: bool = False) -> tuple[Contact, ...]:
+    def sample(self, count: int, exclude: Collection[NodeId] = (), fresh: bool = False) -> tuple[BrokerAddress, ...]:
         """Return up to `count` random brokers; with `fresh`, only those that were heard lately."""
         nodes = [node for node in self._entries if node not in exclude and (not fresh or self._is_fresh(node))]
         return self.contacts(self._env.random.sample(nodes, min(count, len(nodes))))
@@ -65,7 +65,7 @@ class RoutedEndpoint(Endpoint):
         super().__init__(node, epoch, replace(config, multicast=False), *arguments)
         self.cache = PeerCache(self)
         self.neighbors: Collection[NodeId] = ()
-        self._unverified: Contact | None = None  # the sender of the datagram being checked, who may get a challenge
+        self._unverified: BrokerAddress | None = None  # the sender being checked, who may get a challenge
 
     def received(self, datagram: bytes, source: bytes, accept: AcceptSender) -> wire.Datagram | None:
         self._unverified = wire.claimed_sender(datagram), source

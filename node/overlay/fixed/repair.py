@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.overlay import Context
-from roamcast.node.overlay.fixed.endpoint import Contact
+from roamcast.node.overlay.fixed.endpoint import BrokerAddress
 from roamcast.node.overlay.fixed.neighbors import RoutedNeighbors
 from roamcast.node.overlay.maodv.join import MAX_WALK
 from roamcast.node.overlay.maodv.repair import reconfiguration_path
@@ -33,7 +33,7 @@ MAX_DURATION = 15.0  # s after which a search gives up
 
 
 class Candidate(NamedTuple):
-    contact: Contact
+    contact: BrokerAddress
     procedure: str
     depth: int | None = None  # the parent's depth must be lower
     referrals: int = 0
@@ -75,7 +75,7 @@ class Repair:
             candidates += [Candidate(contact, "global", old_depth) for contact in cached]
         self._begin(_Search("repair", candidates, self._env.now(), lost, old_path))
 
-    def merge(self, contact: Contact) -> None:
+    def merge(self, contact: BrokerAddress) -> None:
         """Join the tree of this broker, if this node is an idle leader."""
         if self._search is None and self._tree.state is TreeState.LEADER:
             self._begin(_Search("merge", [Candidate(contact, "merge")], self._env.now()))

@@ -24,7 +24,7 @@ RUNS = {
     "plain": {},
     "keyed": {"node.secret": "emulated"},
     "dsss": {"radio.standard": "802.11b"},
-    "limited": {"run.capture_most": 3000},
+    "limited": {"run.capture_limit": 3000},
     "damaged": {},
 }
 SNIFFED = build.pcap([build.radiotap(1, build.hello(1, 1))], 127)

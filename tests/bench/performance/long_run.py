@@ -34,7 +34,7 @@ def one_round(scenario: Path, out: Path) -> Path:
 def lengthen(run: Path, records: int, frames: int) -> tuple[int, int]:
     """Repeat the round in `run` until it has at least that many records and frames; returns how many it has.
 
-    The captures cover only the first rounds, as under `run.capture_most`. The trace covers the first.
+    The captures cover only the first rounds, as under `run.capture_limit`. The trace covers the first.
     """
     tables = tomllib.loads((run / "scenario.toml").read_text())
     manifest = json.loads((run / "manifest.json").read_text())

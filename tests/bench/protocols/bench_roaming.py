@@ -70,7 +70,7 @@ class Watch:
         self.out: list[float] = []  # s from the loss of the broker's radio to the next attachment
         self.first: list[float] = []
         self.let_in: list[float] = []
-        self.fetched = self.duplicates = self.attached = self.control = self.told = 0
+        self.fetched = self.duplicates = self.attached = self.control = self.announcements = 0
         self.published: dict[str, float] = {}
         self.got: dict[int, dict[str, float]] = {}
         self._waits: dict[int, float] = {}  # device -> since when for its first event
@@ -109,7 +109,7 @@ class Watch:
         elif kind == "traffic":
             self.control += sum(row["messages"] for row in fields["sent"] if row["type"] in CONTROL)
             if t > SETTLED:
-                self.told += sum(row["messages"] for row in fields["sent"] if row["type"] in ("SUB", "UNSUB"))
+                self.announcements += sum(row["messages"] for row in fields["sent"] if row["type"] in ("SUB", "UNSUB"))
 
 
 def measure(speed: float, seeds: range, radio: str) -> str:
@@ -143,7 +143,7 @@ def measure(speed: float, seeds: range, radio: str) -> str:
     return (
         f"| {speed:g} | {moves} | {both(out)} | {both(first)} | "
         f"{1e3 * statistics.median(let_in) if let_in else math.nan:.1f} ms | {each('fetched')} | "
-        f"{each('duplicates')} | {each('control', 'attached')} | {each('told')} | {lost} of {owed} | "
+        f"{each('duplicates')} | {each('control', 'attached')} | {each('announcements')} | {lost} of {owed} | "
         f"{late / owed:.1%} |"
     )
 

@@ -24,7 +24,7 @@ def fake_apt(monkeypatch, tmp_path, says: str) -> None:
         ("E: dpkg was interrupted", "E: dpkg was interrupted"),
     ],
 )
-def test_what_apt_says_is_told_in_a_sentence(monkeypatch, tmp_path, says, means):
+def test_what_apt_says_is_reported_in_a_sentence(monkeypatch, tmp_path, says, means):
     fake_apt(monkeypatch, tmp_path, says)
     with pytest.raises(SetupError, match=means):
         debian.fetch(["thing"], tmp_path / "into")

@@ -26,7 +26,7 @@ def test_texts_numbers_and_truths():
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("words", "message"),
     [
         (["a:=NaN"], "a:=NaN: a number must be finite"),
         (["a:=1e999"], "a:=1e999: a number must be finite"),
@@ -38,10 +38,10 @@ def test_texts_numbers_and_truths():
         (["a=1", "a:=1"], "a: given twice"),
     ],
 )
-def test_words_that_are_no_attribute_are_refused_in_a_short_sentence(words, told):
+def test_words_that_are_no_attribute_are_refused_in_a_short_sentence(words, message):
     with pytest.raises(UserError) as caught:
         parse_attributes(words)
-    assert told in str(caught.value) and len(str(caught.value)) < 300
+    assert message in str(caught.value) and len(str(caught.value)) < 300
 
 
 def test_lines_may_have_a_byte_order_mark_crlf_quotes_or_json():

@@ -76,7 +76,7 @@ def test_what_one_run_is_given_is_used_or_refused(tmp_path, given, said):
 
 
 @pytest.mark.extended
-def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
+def test_a_storm_is_reported_in_a_line(tmp_path, monkeypatch, capsys):
     from roamcast.cli.main import main
 
     monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MAX_ACTIONS", 200)
@@ -85,7 +85,7 @@ def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.extended
-def test_without_reconfigurations_nothing_is_told_by_them(tmp_path):
+def test_without_reconfigurations_nothing_is_reported_by_them(tmp_path):
     small = ("dispatchers=12", "available=12", "patterns=2", "publish=1")
     calm = here("reproduce", "overlay", *small, "rate=0", cwd=tmp_path).stdout
     assert "from 3 s on" in calm and "reconfiguration " not in calm and "involved" not in calm

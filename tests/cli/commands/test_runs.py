@@ -70,8 +70,8 @@ def test_runs_are_listed_oldest_first_and_nothing_else(folder, capsys):
     assert [line.split()[2] for line in out.splitlines()] == ["interrupted", "invalid", "complete", "complete"]
     assert "runs/r2" in roamcast("list", "--older", "1.5", capsys=capsys)[1]
     assert "runs/r1" not in roamcast("list", "--older", "1.5", capsys=capsys)[1]
-    told = json.loads(roamcast("--json", "--invalid", capsys=capsys)[1])
-    assert [(row["path"], row["state"]) for row in told] == [("runs/r4", "interrupted"), ("runs/r3", "invalid")]
+    printed = json.loads(roamcast("--json", "--invalid", capsys=capsys)[1])
+    assert [(row["path"], row["state"]) for row in printed] == [("runs/r4", "interrupted"), ("runs/r3", "invalid")]
 
 
 def test_a_walk_without_a_date_is_listed_by_when_it_was_collected(folder, capsys):
@@ -125,7 +125,7 @@ def test_captures_alone_are_removed(folder, capsys):
 
 
 @pytest.mark.parametrize(
-    ("words", "code", "told"),
+    ("words", "code", "printed"),
     [
         (("remove",), 2, "no runs selected for removal"),
         (("remove", "--keep", "0"), 1, "nothing was removed; answer y, or give --yes"),
@@ -139,10 +139,10 @@ def test_captures_alone_are_removed(folder, capsys):
         (("remove", "--json"), 2, "--json"),
     ],
 )
-def test_what_is_not_clear_removes_nothing(folder, words, code, told, capsys):
+def test_what_is_not_clear_removes_nothing(folder, words, code, printed, capsys):
     before = there(folder)
     found, _, err = roamcast(*words, capsys=capsys)
-    assert found == code and told in err and there(folder) == before
+    assert found == code and printed in err and there(folder) == before
 
 
 def test_a_run_that_goes_on_is_kept(folder, capsys):
@@ -158,5 +158,5 @@ def test_a_run_that_goes_on_is_kept(folder, capsys):
 def test_runs_in_a_subfolder_are_not_passed_over_in_silence(folder, capsys):
     made(folder / "five" / "s1", 1, "complete")  # as `run --seeds --out runs/five` leaves them
     assert main.main(["runs"]) == 0
-    [told] = capsys.readouterr().err.splitlines()
-    assert told.endswith("runs/five: the runs in it are left out; use --folder runs/five to see them")
+    [printed] = capsys.readouterr().err.splitlines()
+    assert printed.endswith("runs/five: the runs in it are left out; use --folder runs/five to see them")

@@ -57,7 +57,7 @@ def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
 
 
 @pytest.mark.parametrize("processes", ["0", "2"])
-def test_what_does_not_run_is_told_with_its_reason_in_one_line(small_suite, processes):
+def test_what_does_not_run_is_reported_with_its_reason_in_one_line(small_suite, processes):
     (small_suite / "tests/test_small.py").write_text(
         "import pytest\n"
         "@pytest.mark.parametrize('number', range(4))\n"
@@ -69,8 +69,8 @@ def test_what_does_not_run_is_told_with_its_reason_in_one_line(small_suite, proc
         "import pytest\npytest.skip('no board', allow_module_level=True)\n"
     )
     done = run_suite(small_suite, "-n", processes)
-    told = [line for line in done.stdout.splitlines() if line.startswith("not run here: ")]
-    assert len(told) == 1 and sorted(told[0].split("; ")) == [
+    printed = [line for line in done.stdout.splitlines() if line.startswith("not run here: ")]
+    assert len(printed) == 1 and sorted(printed[0].split("; ")) == [
         "1 (hwsim: roamcast test --hwsim runs them)",
         "1 (needs namespaces)",
         "1 (no board)",
@@ -122,17 +122,17 @@ def test_a_seed_repeats_the_order_and_the_examples(small_suite):
     (small_suite / "tests/test_small.py").write_text(
         "from hypothesis import given, settings, strategies as st\n"
         "settings.load_profile('default')  # under CI hypothesis takes the same examples whatever the seed\n"
-        "def told(text):\n"
-        "    with open('told.txt', 'a') as file: print(text, file=file)\n"
-        "@given(st.integers())\ndef test_number(number): told(number)\n"
-        "def test_one(): told('one')\ndef test_two(): told('two')\ndef test_three(): told('three')\n"
+        "def log(text):\n"
+        "    with open('log.txt', 'a') as file: print(text, file=file)\n"
+        "@given(st.integers())\ndef test_number(number): log(number)\n"
+        "def test_one(): log('one')\ndef test_two(): log('two')\ndef test_three(): log('three')\n"
     )
     ran = []
     for seed, processes in (("7", "0"), ("7", "0"), ("8", "0"), ("7", "2")):
         done = run_suite(small_suite, "--seed", seed, "-n", processes)
         assert done.returncode == 0, done.stdout
-        ran.append((small_suite / "told.txt").read_text().splitlines())
-        (small_suite / "told.txt").unlink()
+        ran.append((small_suite / "log.txt").read_text().splitlines())
+        (small_suite / "log.txt").unlink()
     assert len(ran[0]) > 50 and ran[0] == ran[1] and ran[0] != ran[2]
     assert sorted(ran[3]) == sorted(ran[0]) != sorted(ran[2])
 

@@ -139,9 +139,11 @@ def test_dissect_prints_one_line_per_frame(capture):
     for k, one in enumerate(frames):
         one.time = 1_767_225_600 + 3600 + k / 8  # an hour into a run in `sim`
     wrpcap(str(ours), frames)
-    told = list(dissect_lines(ours))
-    assert told[0] == "01:00:00.000000 10.0.0.1 > 10.255.255.255 Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
-    assert told[1].startswith("01:00:00.125000 Ether / IP / UDP ") and told[2].startswith(
+    printed = list(dissect_lines(ours))
+    assert (
+        printed[0] == "01:00:00.000000 10.0.0.1 > 10.255.255.255 Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
+    )
+    assert printed[1].startswith("01:00:00.125000 Ether / IP / UDP ") and printed[2].startswith(
         "01:00:00.250000 Ether / ARP "
     )
     ours.write_text("a text")
@@ -156,11 +158,11 @@ def test_a_capture_that_ends_within_a_frame_shows_the_others_and_says_so(tmp_pat
     write(str(path), [frame(wire.encode(ME, number, MESSAGES)) for number in range(3)])
     whole = kept(path.read_bytes())
     path.write_bytes(whole)
-    assert [f"#{number} " in told for number, told in enumerate(dissect_lines(path))] == [True] * 3
+    assert [f"#{number} " in printed for number, printed in enumerate(dissect_lines(path))] == [True] * 3
     path.write_bytes(whole[:-40])
-    told = []
+    printed = []
     with pytest.raises(ValueError, match="ends within a frame"):
-        told.extend(dissect_lines(path))
+        printed.extend(dissect_lines(path))
     path.write_bytes(kept(b"a text"))
     with pytest.raises(ValueError, match="not a capture"):
         list(dissect_lines(path))

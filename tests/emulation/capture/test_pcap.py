@@ -122,7 +122,7 @@ def test_a_capture_that_reaches_its_cap_ends_with_a_whole_frame_and_the_run_says
     (tmp_path / "x.toml").write_text(text)
     runs = {}
     for most in (None, 3000):
-        scenario = topologies.load(tmp_path / "x.toml", {} if most is None else {"run.capture_most": most})
+        scenario = topologies.load(tmp_path / "x.toml", {} if most is None else {"run.capture_limit": most})
         runs[most] = runner.run(scenario, tmp_path / f"run-{most}")
     whole, cut = (list(read(runs[most] / "captures" / "1.pcap")) for most in (None, 3000))
     size = (runs[3000] / "captures" / "1.pcap").stat().st_size

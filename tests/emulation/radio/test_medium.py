@@ -210,13 +210,13 @@ def test_the_truth_of_the_unit_disk_is_the_contacts(seed, hosts, reach):
 def test_truth_records_stand_at_the_instants_of_the_contacts():
     movement = random_waypoint(10, (300.0, 300.0), (1.0, 9.0), (0.0, 5.0), 60.0, seed=3)
     air = Air(movement, range=80.0).run(60.0)
-    told = {(time, kind, fields["from"], fields["to"]) for time, kind, fields in air.records}
+    reported = {(time, kind, fields["from"], fields["to"]) for time, kind, fields in air.records}
     expected = set()
     for time, begins, a, b in contact_changes(movement.contacts(80.0)):
         if time < 60.0:
             kind = "radio_up" if begins else "radio_down"
             expected |= {(time, kind, a, b), (time, kind, b, a)}
-    assert told == expected and len(told) > 50
+    assert reported == expected and len(reported) > 50
 
 
 def test_log_distance_falls_smoothly_with_distance():
@@ -244,13 +244,13 @@ def test_shadowing_is_log_normal_symmetric_and_drifts():
 def test_log_distance_truth_is_its_reception_probability():
     movement = random_waypoint(15, (600.0, 600.0), (1.0, 5.0), (0.0, 5.0), 30.0, seed=2)
     air = Air(movement, model="log_distance").run(29.6)
-    told = air.links()
+    reported = air.links()
     model = air.medium._propagation
     for a in range(15):
         for b in range(15):
             if a != b and abs(model.probability(a, b, 29.6) - LINK_EXISTS) > 0.05:
-                assert ((a, b) in told) == (model.probability(a, b, 29.6) >= LINK_EXISTS)
-    assert len(told) > 10
+                assert ((a, b) in reported) == (model.probability(a, b, 29.6) >= LINK_EXISTS)
+    assert len(reported) > 10
 
 
 def test_the_channel_depends_on_the_moment_and_not_on_what_was_sent_before():

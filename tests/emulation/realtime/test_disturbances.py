@@ -147,10 +147,10 @@ def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
 @pytest.mark.extended
 def test_captures_end_at_their_cap_and_the_run_goes_on(tmp_path):
     out = tmp_path / "run"
-    with running(clique(tmp_path, {}, duration=4), out, "--capture-most", "2000") as process:
+    with running(clique(tmp_path, {}, duration=4), out, "--capture-limit", "2000") as process:
         process.communicate(timeout=TIMEOUT)
     manifest = runs.manifest(out)
     assert manifest["outcome"] == "complete" and manifest["captures_cut"] == 6
-    assert any("run.capture_most" in note for note in manifest["notes"])
+    assert any("run.capture_limit" in note for note in manifest["notes"])
     assert all(500 < (out / "captures" / f"{host}.pcap").stat().st_size <= 2000 for host in range(6))
     assert deliveries(out, 1, after=3)

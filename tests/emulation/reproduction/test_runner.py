@@ -171,7 +171,7 @@ reproduce(slow(), __import__("pathlib").Path({str(out)!r}), (14,), seeds=30)
     assert (len(todo), damaged) == (120 - len(done), 0)
 
 
-def test_figures_and_seeds_that_are_not_there_are_told(tmp_path):
+def test_figures_and_seeds_that_are_not_there_are_reported(tmp_path):
     with pytest.raises(AnalysisError, match="figure 11: section V has 12 to 29"):
         reproduce(DYNAMIC_TOPOLOGY, tmp_path, (11,))
     with pytest.raises(AnalysisError, match="figure fourteen: section V has 12 to 29"):

@@ -66,11 +66,11 @@ def test_of_a_batch_with_a_bad_line_nothing_is_run(tmp_path, line, said):
 
 
 @pytest.mark.extended
-def test_a_result_that_cannot_be_written_is_told_and_leaves_nothing(tmp_path):
+def test_a_result_that_cannot_be_written_is_reported_and_leaves_nothing(tmp_path):
     (tmp_path / "a.json").mkdir()  # where no file can go
-    with pytest.raises(OSError) as told:
+    with pytest.raises(OSError) as caught:
         batch.run({"a": {"rate": -1}}, tmp_path, OVERLAY, print)
-    assert told.value.filename == str(tmp_path / "a.json") and told.value.strerror
+    assert caught.value.filename == str(tmp_path / "a.json") and caught.value.strerror
     assert [path.name for path in tmp_path.iterdir()] == ["a.json"]
 
 

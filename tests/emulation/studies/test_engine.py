@@ -69,11 +69,15 @@ def test_a_run_that_takes_its_process_with_it_is_one_failed_run(at_once):
     given: list[dict] = [{"at": at} for at in range(8)]
     for at, how in ((1, signal.SIGKILL), (4, signal.SIGABRT), (6, "forever")):
         given[at]["how"] = how
-    told = {}
-    engine.run_all(doomed, given, lambda one, result: told.update({one["at"]: result}), at_once)
-    assert [at for at, result in sorted(told.items()) if "failed" in result] == [1, 4, 6] and len(told) == 8
-    assert told[1]["failed"] == told[4]["failed"] == "the process died: it was killed, or the machine ran out of memory"
-    assert told[6]["failed"] == "it took more than 1 s"
+    results = {}
+    engine.run_all(doomed, given, lambda one, result: results.update({one["at"]: result}), at_once)
+    assert [at for at, result in sorted(results.items()) if "failed" in result] == [1, 4, 6] and len(results) == 8
+    assert (
+        results[1]["failed"]
+        == results[4]["failed"]
+        == "the process died: it was killed, or the machine ran out of memory"
+    )
+    assert results[6]["failed"] == "it took more than 1 s"
 
 
 def broken(given: dict) -> dict:

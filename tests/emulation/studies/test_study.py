@@ -242,7 +242,7 @@ def test_a_study_is_no_scenario(tmp_path, command):
 def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch):
     """The same names, other content: what a sweep has kept is not taken for it."""
     (tmp_path / "x.toml").write_text(
-        '[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\nmodel = "outside"\nname = '
+        '[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\nmodel = "plugin"\nname = '
         '"still"\n[workload]\nlog = "log.csv"\n'
     )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "still.py"))

@@ -158,6 +158,6 @@ def test_the_signals_of_wmediumd_follow_its_path_loss(mininet):
 
 @pytest.mark.parametrize("world", ["hwsim", "mininet"])
 def test_the_cap_applies_to_both_captures(tmp_path, world):
-    run = run_in(tmp_path, world, duration=7, capture_most=1024)
+    run = run_in(tmp_path, world, duration=7, capture_limit=1024)
     sizes = [path.stat().st_size for path in run.glob("captures/*.pcap")]
     assert runs.manifest(run)["captures_cut"] == len(sizes) == 6 and max(sizes) <= 1024

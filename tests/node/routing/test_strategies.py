@@ -102,13 +102,13 @@ def test_hierarchical_tables_equal_those_from_scratch(forwarding, history):
     class Subtrees(histories.History):
         """A node announces its subtree's filters, and only to its parent."""
 
-        def told(self, node, to, forwarding):
+        def announced_to(self, node, to, forwarding):
             if self.world.script.parent(node) != to:
                 return {}
             needed = dict(self.local(node))
             for other in self.world.neighbors(node):
                 if other != to:
-                    needed |= self.told(other, node, forwarding)
+                    needed |= self.announced_to(other, node, forwarding)
             return histories.forwarded(needed, forwarding)
 
     histories.run(history, Strawman, forwarding, make=Subtrees, strategy=HierarchicalForwarding)

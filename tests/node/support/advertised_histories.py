@@ -79,8 +79,8 @@ class AdvertisedHistory(History):
         beyond = [self.advertised(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
         return forwarded(reduce(dict.__or__, beyond, own), forwarding)
 
-    def told(self, node, to, forwarding):
-        beyond = [self.told(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
+    def announced_to(self, node, to, forwarding):
+        beyond = [self.announced_to(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
         advertisements = [
             one for far in self.world.side(to, node) for client in CLIENTS for one in self.advertisements(far, client)
         ]

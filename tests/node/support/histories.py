@@ -226,10 +226,10 @@ class History:
             return {one.hash: one for one in own}
         return {key: wanted for client in CLIENTS for key, wanted in self.own(node, client).items()}
 
-    def told(self, node, to, forwarding):
+    def announced_to(self, node, to, forwarding):
         """What `node` should have told its tree neighbor `to`, by hash."""
         beyond = [other for other in self.world.neighbors(node) if other != to]
-        wanted = reduce(dict.__or__, [self.told(other, node, forwarding) for other in beyond], self.local(node))
+        wanted = reduce(dict.__or__, [self.announced_to(other, node, forwarding) for other in beyond], self.local(node))
         return forwarded(wanted, forwarding)
 
     def check_delivered(self):
@@ -262,7 +262,7 @@ class History:
             assert set(core.routing.links) == set(links.values()), f"links of {node}"
             for other, link in links.items():
                 held = dict(core.routing.table.filters_of(link))
-                wanted = self.told(other, node, forwarding)
+                wanted = self.announced_to(other, node, forwarding)
                 assert held == wanted, f"{node} holds {in_words(held)} of {other}, not {in_words(wanted)}"
                 far = self.world.cores[other].routing.links[link]
                 assert far.as_sent() == held, f"{other} to {node}"

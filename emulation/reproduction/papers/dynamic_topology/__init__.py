@@ -26,7 +26,7 @@ def normalize(given: Params) -> Params:
     """Normalize `memory`, which applies neither to the protocol path nor to event forwarding."""
     if given.get("protocol") == "strawman":
         return strawman(given)
-    if given.get("memory") == "told" or given.get("protocol") == "path" or given.get("strategy") == "event":
+    if given.get("memory") == "sent" or given.get("protocol") == "path" or given.get("strategy") == "event":
         return {name: value for name, value in given.items() if name != "memory"}
     return given
 
@@ -46,9 +46,9 @@ STYLES = {
     "notified": Style("#b91c1c", "D", "Notified deferred unsubscription"),
     "informed": Style("#1d4ed8", "o", "Informed link activation"),
     "path": Style("#047857", "^", "Reconfiguration path"),
-    "timed, told": Style("#fbbf24", "s", "Timed, told is remembered"),
-    "notified, told": Style("#f87171", "D", "Notified, told is remembered"),
-    "informed, told": Style("#60a5fa", "o", "Informed, told is remembered"),
+    "timed, sent": Style("#fbbf24", "s", "Timed, with memory"),
+    "notified, sent": Style("#f87171", "D", "Notified, with memory"),
+    "informed, sent": Style("#60a5fa", "o", "Informed, with memory"),
     "timed, kept": Style("#92400e", "s", "Timed, entries kept"),
     "notified, kept": Style("#7f1d1d", "D", "Notified, entries kept"),
     "informed, kept": Style("#1e3a8a", "o", "Informed, entries kept"),

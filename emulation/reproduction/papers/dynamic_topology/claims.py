@@ -26,7 +26,7 @@ from roamcast.emulation.reproduction.verdicts import (
 )
 
 DEFERRED, CONFINED = ("timed", "notified"), ("informed", "path")
-TOLD, KEPT = (
+SENT, KEPT = (
     "sent subscriptions are remembered, as in our nodes",
     "entries of a lost link stay in the table until they are processed",
 )
@@ -403,8 +403,8 @@ CLAIMS: tuple[Claim, ...] = (
     ("14", f"... (read: of informed the {KEPT})", best_of_scale([("14c", "informed, kept")])),
     (
         "14",
-        f"... (ours: {TOLD})",
-        best_of_scale(over({"14b": ("path",), "14c": ("timed, told", "notified, told", "informed, told")})),
+        f"... (ours: {SENT})",
+        best_of_scale(over({"14b": ("path",), "14c": ("timed, sent", "notified, sent", "informed, sent")})),
     ),
     (
         "14",
@@ -418,8 +418,8 @@ CLAIMS: tuple[Claim, ...] = (
     ),
     (
         "14",
-        f"... (ours: {TOLD})",
-        gap_of_deferred([("14c", "informed, told"), ("14b", "path")], over({"14c": ("timed, told", "notified, told")})),
+        f"... (ours: {SENT})",
+        gap_of_deferred([("14c", "informed, sent"), ("14b", "path")], over({"14c": ("timed, sent", "notified, sent")})),
     ),
     ("14", "the two deferred protocols are virtually indistinguishable, and so are informed and path", alike),
     ("15", "with random trees the overhead is higher for all protocols", costlier),
@@ -440,7 +440,7 @@ CLAIMS: tuple[Claim, ...] = (
     ("17", "... informed 40 %", everyone("informed", 40)),
     ("17", f"... informed 40 % (read: {KEPT})", everyone("informed, kept", 40, "17c")),
     *(
-        ("17", f"... {name} {stated} % (ours: {TOLD})", everyone(f"{name}, told", stated, "17c"))
+        ("17", f"... {name} {stated} % (ours: {SENT})", everyone(f"{name}, sent", stated, "17c"))
         for name, stated in (("timed", 20), ("notified", 20), ("informed", 40))
     ),
     ("18", "the cost rises with the rate, and falls again beyond a point", rises_and_falls),
@@ -452,10 +452,10 @@ CLAIMS: tuple[Claim, ...] = (
         for more, names in (
             ("", (*DEFERRED, "informed")),
             (f"; {KEPT}", ("timed, kept", "notified, kept", "informed, kept")),
-            (f"; ours: {TOLD}", ("timed, told", "notified, told", "informed, told")),
+            (f"; ours: {SENT}", ("timed, sent", "notified, sent", "informed, sent")),
         )
     ),
-    ("18", f"... (ours: {TOLD})", never_above("18 own parts", ("timed, told", "notified, told", "informed, told"))),
+    ("18", f"... (ours: {SENT})", never_above("18 own parts", ("timed, sent", "notified, sent", "informed, sent"))),
     ("19", "a marked step down at T_u = t_rep", step("19a", (*DEFERRED, "informed"), 0.09, 0.11, up=False)),
     ("19", "a second one, up, for informed at T_u = T_s + t_rep", step("19a", ("informed",), 0.24, 0.26, up=True)),
     (
@@ -493,7 +493,7 @@ CLAIMS: tuple[Claim, ...] = (
     ),
     ("24", "... 1:10 for informed", in_all("informed", 10)),
     ("24", f"... 1:10 for informed (read: {KEPT})", in_all("informed, kept", 10)),
-    ("24", f"... 1:10 for informed (ours: {TOLD})", in_all("informed, told", 10)),
+    ("24", f"... 1:10 for informed (ours: {SENT})", in_all("informed, sent", 10)),
     ("24", "... 1:2 for strawman (read: rates while links are replaced, from 3 to 7 s)", ratio("strawman", 2)),
     ("24", "... 1:10 for informed (likewise)", ratio("informed", 10)),
     ("25", "at 50 pub/s a step down at T_u = t_rep too", step("25a", DEFERRED, 0.09, 0.11, up=False)),
@@ -506,6 +506,6 @@ CLAIMS: tuple[Claim, ...] = (
     ("28", "informed and path are largely independent of the number of patterns", flat("28a")),
     ("29", "informed and path are largely independent of the density of subscribers", flat("29a")),
     ("abstract", "up to 50 % less for the deferred", up_to(DEFERRED, 50)),
-    ("abstract", f"... (ours: {TOLD})", up_to(("timed, told", "notified, told"), 50, ("14c", "17c"))),
+    ("abstract", f"... (ours: {SENT})", up_to(("timed, sent", "notified, sent"), 50, ("14c", "17c"))),
     ("abstract", "up to 80 % less for the others", up_to(CONFINED, 80)),
 )

@@ -26,13 +26,13 @@ def read(reading: str, *protocols: str, **overrides: object) -> tuple[Series, ..
 
 READINGS = {
     "literal": {"memory": "none"},
-    "told": {"memory": "told"},
+    "sent": {"memory": "sent"},
     "kept": {"memory": "none", "entries": "kept"},
     "timers": {"flush": "none"},
     "timers, kept": {"flush": "none", "memory": "none", "entries": "kept"},
 }
-HELD = ("timed", "notified", "informed")  # what depends on the memory of what was told
-BESIDE = read("told", *HELD) + read("kept", *HELD)
+HELD = ("timed", "notified", "informed")  # what depends on the memory of what was sent
+BESIDE = read("sent", *HELD) + read("kept", *HELD)
 RULES = ("uniform", "shared", "seeker")
 TREES = ("balanced", "recursive", "labelled", "kruskal")
 SCALE = ("dispatchers", (50, 100, 150, 200, 300, 400, 500))
@@ -364,7 +364,7 @@ PANELS: tuple[Panel, ...] = (
         tuple(one._replace(quantity=f"{one.quantity} in all") for one in against_traffic(3))
         + tuple(
             one._replace(quantity="overhead in all")
-            for how in ("told", "kept")
+            for how in ("sent", "kept")
             for one in read(how, "informed", rate=3)
         ),
         drawn=False,

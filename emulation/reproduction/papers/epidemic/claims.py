@@ -33,7 +33,7 @@ def closed(tables: Tables, panel: str, name: str, x: Swept) -> float:
     return 100 * (after - before) / (bound - before) if bound > before else 0.0
 
 
-def told_all(tables: Tables, panel: str, x: Swept, names: tuple[str, ...] = ALGORITHMS) -> str:
+def summary(tables: Tables, panel: str, x: Swept, names: tuple[str, ...] = ALGORITHMS) -> str:
     return ", ".join(f"{name.replace('_', ' ')} {format_point(at(tables, panel, name, x))}" for name in names)
 
 
@@ -50,7 +50,7 @@ def improves(tables: Tables) -> Finding:
     loss = BASE["loss"]
     shares = {name: closed(tables, "loss-delivery", name, loss) for name in ALGORITHMS[1:]}
     return (
-        f"delivered at {loss}: {told_all(tables, 'loss-delivery', loss)}; of the events lost without recovery, they "
+        f"delivered at {loss}: {summary(tables, 'loss-delivery', loss)}; of the events lost without recovery, they "
         "recover " + ", ".join(f"{name.replace('_', ' ')} {share:.0f} %" for name, share in shares.items()),
         holds(max(shares.values()) > 50),
     )
@@ -60,8 +60,8 @@ def limited(tables: Tables) -> Finding:
     loss = BASE["loss"]
     found = {name: at(tables, "loss-bits", name, loss).mean for name in ALGORITHMS[1:]}
     return (
-        f"overhead bits at {loss}, as % of event bits: {told_all(tables, 'loss-bits', loss, ALGORITHMS[1:])}; in "
-        f"kbit per gossip round and dispatcher: {told_all(tables, 'loss-round', loss, ALGORITHMS[1:])}",
+        f"overhead bits at {loss}, as % of event bits: {summary(tables, 'loss-bits', loss, ALGORITHMS[1:])}; in "
+        f"kbit per gossip round and dispatcher: {summary(tables, 'loss-round', loss, ALGORITHMS[1:])}",
         holds(min(found.values()) < 100),
     )
 
@@ -72,7 +72,7 @@ def neither_alone(tables: Tables) -> Finding:
     push, both = (at(tables, "loss-delivery", name, loss).mean for name in ("push", "combined"))
     alone = [at(tables, "loss-delivery", name, loss).mean for name in PULLS]
     return (
-        f"delivered at {loss}: {told_all(tables, 'loss-delivery', loss, (*PULLS, 'combined', 'push'))}",
+        f"delivered at {loss}: {summary(tables, 'loss-delivery', loss, (*PULLS, 'combined', 'push'))}",
         holds(max(alone) < min(push, both) - ALIKE),
     )
 

@@ -40,7 +40,7 @@ from roamcast.emulation.reproduction.overlay import Parameters
         ({"strategy": "event", "protocol": "path"}, "no subscription tables to reconcile"),
     ],
 )
-def test_bad_parameters_are_told(values, said):
+def test_bad_parameters_are_reported(values, said):
     with pytest.raises(overlay.OverlayError, match=said):
         Parameters.of(values)
 

@@ -152,14 +152,14 @@ def test_once_all_has_settled_every_event_is_delivered(protocol, reading, replac
 @settings(max_examples=examples(15))
 def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
     """It has nothing pending, so whoever is told anything was not told before."""
-    told, literal = (
+    ours, literal = (
         overlay.run(Parameters.of(SMALL | {"seed": seed, "rate": rate, "core": core, "memory": memory}))
-        for memory in ("told", "none")
+        for memory in ("sent", "none")
     )
     assert (
-        told["sent"] == literal["sent"]
-        and told["messages"] == literal["messages"]
-        and told["wrong"] == literal["wrong"]
+        ours["sent"] == literal["sent"]
+        and ours["messages"] == literal["messages"]
+        and ours["wrong"] == literal["wrong"]
     )
 
 
@@ -242,7 +242,7 @@ def test_random_is_the_older_name_of_recursive():
 @pytest.mark.parametrize(
     "values, said",
     [
-        ({"memory": "nothing"}, "memory: found 'nothing'; one of told, none"),
+        ({"memory": "nothing"}, "memory: found 'nothing'; one of sent, none"),
         ({"entries": "lost"}, "entries: found 'lost'; one of taken, kept"),
         ({"tree": "prim"}, "tree: found 'prim'; one of balanced, random, recursive, labelled, kruskal"),
         ({"replacement": "any"}, "replacement: found 'any'; one of uniform, shared, seeker, any_two, end_any"),
@@ -252,7 +252,7 @@ def test_random_is_the_older_name_of_recursive():
             ({"flush": "none", "protocol": protocol}, f"flush: found 'none' with protocol '{protocol}'; informed alone")
             for protocol in ("strawman", "timed", "notified", "path")
         ),
-        ({"entries": "kept", "protocol": "timed"}, "entries: found 'kept' with protocol 'timed', memory 'told'"),
+        ({"entries": "kept", "protocol": "timed"}, "entries: found 'kept' with protocol 'timed', memory 'sent'"),
         ({"entries": "kept", "memory": "none"}, "entries: found 'kept' with protocol 'strawman'"),
         (
             {"entries": "kept", "memory": "none", "protocol": "timed", "recovery": "push"},
@@ -260,6 +260,6 @@ def test_random_is_the_older_name_of_recursive():
         ),
     ],
 )
-def test_readings_that_shut_each_other_out_are_told(values, said):
+def test_readings_that_shut_each_other_out_are_reported(values, said):
     with pytest.raises(overlay.OverlayError, match=said):
         Parameters.of(values)

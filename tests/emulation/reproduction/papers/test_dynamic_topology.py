@@ -70,9 +70,9 @@ def test_figures_are_12_to_29_and_their_parameters_exist():
     from roamcast.emulation.reproduction.overlay import Parameters
 
     assert DYNAMIC_TOPOLOGY.figures == tuple(range(12, 30))
-    told = DYNAMIC_TOPOLOGY.options | {"memory": "told"}
+    sent = DYNAMIC_TOPOLOGY.options | {"memory": "sent"}
     for panel, options in (
-        (panel, given) for panel in DYNAMIC_TOPOLOGY.panels for given in (DYNAMIC_TOPOLOGY.options, told)
+        (panel, given) for panel in DYNAMIC_TOPOLOGY.panels for given in (DYNAMIC_TOPOLOGY.options, sent)
     ):
         for x in panel.sweep[1]:
             for series in panel.series:
@@ -97,7 +97,7 @@ def test_readings_are_of_the_runs_that_they_change():
             DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker", "memory": memory}
         )
 
-    literal, as_nodes = runs("none"), runs("told")
+    literal, as_nodes = runs("none"), runs("sent")
     assert as_nodes == required_runs(
         DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker"}
     )
@@ -166,9 +166,9 @@ def test_verdicts_on_readings_can_go_either_way():
     totals = filled("24 totals", events={1.0: 1000.0}, strawman={1.0: 500.0}, informed={1.0: 300.0})
     assert claims.in_all("strawman", 2)(totals) == ("500 to 1000 messages in the run: 1:2.0", "agrees")
     assert claims.in_all("informed", 10)(totals)[1] == "differs"
-    gap = claims.gap_of_deferred([("14c", "informed, kept")], [("14c", "timed, told")])
-    assert gap(filled("14c", informed__kept={50: 70.0, 100: 72.0}, timed__told={50: 50.0, 100: 52.0}))[1] == "agrees"
-    assert gap(filled("14c", informed__kept={50: 70.0}, timed__told={50: 66.0}))[1] == "differs"
+    gap = claims.gap_of_deferred([("14c", "informed, kept")], [("14c", "timed, sent")])
+    assert gap(filled("14c", informed__kept={50: 70.0, 100: 72.0}, timed__sent={50: 50.0, 100: 52.0}))[1] == "agrees"
+    assert gap(filled("14c", informed__kept={50: 70.0}, timed__sent={50: 66.0}))[1] == "differs"
 
 
 def test_only_rec_that_carry_patterns_are_counted_where_it_says_so():

@@ -212,7 +212,7 @@ def test_from_the_runs_of_both_simulators_to_the_page(tmp_path):
     assert (again.done, again.damaged, again.tables.points) == (1, 1, found.tables.points)
 
 
-def test_a_figure_that_is_none_is_told_with_those_there_are(tmp_path):
+def test_a_figure_that_is_none_is_reported_with_those_there_are(tmp_path):
     done = here("reproduce", "epidemic", "--figure", "14", "--out", tmp_path / "out", cwd=tmp_path)
     assert done.returncode == 2
     assert (

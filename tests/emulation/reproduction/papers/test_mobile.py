@@ -130,7 +130,7 @@ def test_a_run_without_a_loss_involves_nobody_and_is_no_point():
 
 
 @pytest.mark.extended
-def test_a_batch_that_cannot_be_is_refused_and_a_wrong_run_is_told(tmp_path):
+def test_a_batch_that_cannot_be_is_refused_and_a_wrong_run_is_reported(tmp_path):
     assert here("run", cwd=tmp_path).returncode == 2
     assert here("run", "--batch", "-", cwd=tmp_path).returncode == 2
     lines = tmp_path / "batch"

@@ -166,10 +166,10 @@ def test_generic_netlink_of_this_kernel_answers():
 
 
 class Radios:
-    """`told`: (time, sender, cookie, tries, acknowledged); `got`: (receiver, frame, signal)."""
+    """`tx_status`: (time, sender, cookie, tries, acknowledged); `got`: (receiver, frame, signal)."""
 
     def __init__(self, movement, kind=UnitDiskRadio, **table) -> None:
-        self.clock, self.told, self.got = Clock(), [], []
+        self.clock, self.tx_status, self.got = Clock(), [], []
         table["links"] = tuple(RadioLink(**{"from": a, "to": b, "loss": loss}) for a, b, loss in table.get("links", ()))
         self.medium = Medium(
             self.clock,
@@ -184,7 +184,7 @@ class Radios:
 
     def report(self, frame: RadioFrame) -> None:
         cookie = int.from_bytes(frame.sent.cookie, sys.byteorder)
-        self.told.append((self.clock.now(), frame.sender, cookie, frame.tries, frame.acknowledged))
+        self.tx_status.append((self.clock.now(), frame.sender, cookie, frame.tries, frame.acknowledged))
 
     def send(self, at: float, sender: int, to: int | None, cookie: int = 1) -> None:
         data = data_frame(sender, to)
@@ -202,14 +202,14 @@ def test_every_frame_is_reported_once_with_its_tries():
     air.send(3.0, 1, None, 13)
     air.send(4.0, 0, 2, 14)  # out of reach
     air.clock.run(5.0)
-    assert [told[1:] for told in air.told] == [
+    assert [tx_status[1:] for tx_status in air.tx_status] == [
         (1, 11, 1, True),
         (0, 12, 4, False),
         (1, 13, 1, False),
         (0, 14, 4, False),
     ]
     assert sorted(receiver for receiver, _, _ in air.got) == [0, 2, 2]
-    airtime = air.told[2][0] - 3.0
+    airtime = air.tx_status[2][0] - 3.0
     assert airtime == pytest.approx(20e-6 + 4e-6 * -(-(22 + 8 * (len(data_frame(1, None)) + 4)) // 24))
 
 
@@ -220,7 +220,7 @@ def test_what_is_in_hand_or_queued_when_a_radio_goes_off_is_reported_as_lost():
     air.clock.call_at(1.0 + 1e-6, lambda: air.medium.host_down(0))
     air.send(2.0, 0, None, 9)  # its radio is off
     air.clock.run(3.0)
-    assert [(told[2], told[4]) for told in air.told] == [
+    assert [(tx_status[2], tx_status[4]) for tx_status in air.tx_status] == [
         (3, False),
         (4, False),
         (0, False),

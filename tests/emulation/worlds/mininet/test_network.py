@@ -164,9 +164,9 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     driver = min((pid for pid, words in inside.items() if b"serve(socket" in words), key=runs.inner_pid)
     assert len(inside) >= 2 + 2 * 3  # supervisor, the process in the medium's place; stations and nodes
     os.kill({"caller": process.pid, "supervisor": supervisor, "stations": driver}[victim], signal.SIGKILL)
-    told, output = process.communicate(timeout=TIMEOUT)
+    stdout, output = process.communicate(timeout=TIMEOUT)
     assert process.returncode == (-9 if victim == "caller" else 1), output
-    assert victim != "stations" or "Mininet-WiFi's process was killed" in told
+    assert victim != "stations" or "Mininet-WiFi's process was killed" in stdout
     end = time.monotonic() + TIMEOUT
     while left := [pid for pid in inside if os.path.exists(f"/proc/{pid}")]:
         assert time.monotonic() < end, left

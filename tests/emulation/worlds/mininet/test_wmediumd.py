@@ -22,22 +22,22 @@ from tests.support import runs
 @given(times=st.lists(st.floats(0.0, 120.0), min_size=1, max_size=12))
 def test_places_are_those_of_the_trace_at_any_time_however_late(name, times):
     movement = _movement(name)
-    told, told_by = np.full((len(movement), 3), np.nan), wmediumd.PositionUpdates(movement)
+    reported, updates = np.full((len(movement), 3), np.nan), wmediumd.PositionUpdates(movement)
     for t in times:  # in any order, with any gaps: nothing adds up
-        for host, *place in told_by.moved(t):
-            told[host] = place
+        for host, *place in updates.moved(t):
+            reported[host] = place
         at = probe.places(movement, t)
-        assert np.abs(told[:, : at.shape[1]] - at).max() <= wmediumd.MIN_STEP
-    assert told_by.moved(times[-1]) == []
+        assert np.abs(reported[:, : at.shape[1]] - at).max() <= wmediumd.MIN_STEP
+    assert updates.moved(times[-1]) == []
 
 
 def test_no_two_stations_are_put_in_the_same_place():
     meet = [Trajectory(np.array([0.0, 1.0]), np.array([[x, 0.0], [0.0, 0.0]])) for x in (0.0, 0.04, *range(1, 26))]
-    moves, told = wmediumd.PositionUpdates(Movement([str(k) for k in range(27)], meet, 2.0)), {}
+    moves, reported = wmediumd.PositionUpdates(Movement([str(k) for k in range(27)], meet, 2.0)), {}
     for t in (0.0, 0.5, 1.0):
-        told |= {host: place for host, *place in moves.moved(t)}
-        assert len({"{:.1f} {:.1f} {:.1f}".format(*place) for place in told.values()}) == 27
-    assert np.abs(list(told.values())).max() < 0.31
+        reported |= {host: place for host, *place in moves.moved(t)}
+        assert len({"{:.1f} {:.1f} {:.1f}".format(*place) for place in reported.values()}) == 27
+    assert np.abs(list(reported.values())).max() < 0.31
 
 
 _movements: dict = {}

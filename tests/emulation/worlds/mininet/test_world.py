@@ -197,9 +197,9 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     wmediumd = next(pid for pid, command in inside.items() if command.startswith("wmediumd"))
     assert sum("mininet:sta" in command for command in inside.values()) == 3 and len(radios()) >= 3
     os.kill({"caller": process.pid, "supervisor": supervisor, "wmediumd": wmediumd}[victim], signal.SIGKILL)
-    told, output = process.communicate(timeout=TIMEOUT)
+    stdout, output = process.communicate(timeout=TIMEOUT)
     assert process.returncode == (-9 if victim == "caller" else 1), output
-    assert victim != "wmediumd" or "wmediumd has ended" in told
+    assert victim != "wmediumd" or "wmediumd has ended" in stdout
     gone(lambda: [pid for pid in inside if os.path.exists(f"/proc/{pid}")])
 
 
