@@ -1,8 +1,8 @@
 """Runs a node on a real Linux host. All of the node's I/O is here.
 
-process          daemon, environment, settings, epoch, checks, gpsd
+process          daemon, environment, reactor, timerfd, settings, epoch, checks, gpsd
 network          udp, gateway, routed, interface, send_buffer, rssi, netlink, wifi_setup
-local programs   control, control_protocol, status
+local programs   control, control_connection, control_protocol, status
 files            logs, log_compaction, record_kinds, journal, journal_replay, keyfile, roster, files
 """
 

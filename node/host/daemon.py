@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 import signal
 from collections.abc import Awaitable, Callable
-from contextlib import closing
+from contextlib import ExitStack, closing
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -146,29 +146,31 @@ async def serve(
     *tasks: Callable[[], Awaitable[None]],
     started: Callable[[], object] = lambda: None,
     receiver: Receiver | None = None,
+    stop: trio.Event | None = None,
 ) -> None:
-    """Run the broker and `tasks` until SIGTERM or SIGINT. Calls `started` once the signal handlers are set.
+    """Run the broker and `tasks` until `stop` is set or, without it, until SIGTERM or SIGINT.
 
-    `receiver` takes the datagrams in front of the broker.
+    Calls `started` once the signal handlers are set. `receiver` takes the datagrams in front of the broker. If this is
+    cancelled, the node ends without a word to its neighbors.
     """
     env.tick()
     broker.start()
-    with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
+    with ExitStack() as stack:
+        if stop is None:
+            signals = stack.enter_context(trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT))
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(env.run_timers)
-            nursery.start_soon(env.receive_datagrams, receiver or broker)
-            nursery.start_soon(env.commit_records)
+            nursery.start_soon(env.run, receiver or broker)
             async with trio.open_nursery() as programs:
                 for program in (*tasks, *([control.serve] if control is not None else [])):
                     programs.start_soon(program)
                 started()
-                await anext(signals)
+                await (anext(signals) if stop is None else stop.wait())
                 programs.cancel_scope.cancel()  # programs leave before the node does
             env.tick()
-            for client in control.interrupted if control is not None else ():
+            for client in control.connections if control is not None else ():
                 broker.detach(client)  # at the time of the stop, so that the analysis sees no deliberate unsubscription
             broker.stop()
-            nursery.cancel_scope.cancel()
+            env.callbacks.close()
 
 
 def make_broker(settings: Settings, env: HostEnvironment, journal: JournalFile | None = None) -> Broker:

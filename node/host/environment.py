@@ -1,9 +1,8 @@
-"""The `Environment` of a real host: trio's clock, a timer heap, the UDP transport and the record log."""
+"""The `Environment` of a real host: the monotonic clock, the reactor's timers, the UDP transport and the record log."""
 
 from __future__ import annotations
 
 import hashlib
-import heapq
 import random
 import time
 from collections.abc import Callable
@@ -16,6 +15,7 @@ from roamcast.node.host import print_status
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
+from roamcast.node.host.reactor import Callback, CallbackGroup
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.status import Totals
 from roamcast.node.link.endpoint import COUNTER_LIMIT
@@ -57,18 +57,11 @@ def machine_clock() -> str | None:
         return None
 
 
-class _Timer:
-    __slots__ = ("action",)
-
-    def __init__(self, action: Callable[[], None]) -> None:
-        self.action: Callable[[], None] | None = action
-
-    def cancel(self) -> None:
-        self.action = None
-
-
 class HostEnvironment:
-    """Passes timers and datagrams to a broker or device, one input at a time."""
+    """Passes timers and datagrams to a broker or device, one input at a time. Create it inside `trio.run`.
+
+    now() counts from `origin` on the monotonic clock, or else from `settings.began`, or else from this moment.
+    """
 
     def __init__(
         self,
@@ -76,6 +69,7 @@ class HostEnvironment:
         transport: UdpTransport | GatewayTransport,
         epoch: Epoch,
         records: RecordLog | None = None,
+        origin: float | None = None,
     ) -> None:
         self.epoch = epoch
         self.transport = transport
@@ -84,30 +78,30 @@ class HostEnvironment:
         self.broadcast = transport.broadcast
         self.unicast = transport.unicast
         self.source = transport.source
-        ahead = max(time.time() - trio.current_time() for _ in range(5))  # the reading that was delayed least
-        self._offset = -trio.current_time() if settings.began is None else ahead - settings.began
-        self._now = min(trio.current_time() + self._offset, 0.0)  # it must not go back if `began` lies ahead
+        self.callbacks = CallbackGroup(self._before_timer)
+        if origin is None:
+            ahead = max(time.time() - time.monotonic() for _ in range(5))  # the reading that was delayed least
+            origin = time.monotonic() if settings.began is None else settings.began - ahead
+        self._origin: float = origin
+        self._now = min(time.monotonic() - origin, 0.0)  # it must not go back if the origin lies ahead
         self._wall_offset: float | None = None  # wall clock minus now(), as last recorded
-        self._heap: list[tuple[float, int, _Timer]] = []
         self.totals = Totals()
         self.logs_neighbors = False  # on standard error
         self._neighbor_lines = TokenBucket(NEIGHBOR_LINES, self._now)
         self._warnings: set[str] = set()
-        self._timer_count = 0  # breaks ties between equal deadlines
-        self._sleep: trio.CancelScope | None = None  # ends when the next timer is due
         self.limiter = RateLimiter(self)  # not the broker's, whose state must follow from the journal
-        self.on_timer: Callable[[float], object] = lambda seconds: None  # observes the lateness of timers
+        self.on_timer: Callable[[float], object] | None = None  # observes the lateness of timers
 
     def tick(self) -> float:
         """Advance now() and return it. Call this before each input; time stands still while the input is handled."""
-        self._now = trio.current_time() + self._offset
+        self._now = time.monotonic() - self._origin
         # `collect` dates a sleep of the machine by this record, so it must come before those of the input
         if self._wall_offset is not None and abs(time.time() - self._now - self._wall_offset) > CLOCK_TOLERANCE:
             self._record_clock()
         return self._now
 
     def _record_clock(self) -> None:
-        self._now, wall = trio.current_time() + self._offset, time.time()  # read both clocks together
+        self._now, wall = time.monotonic() - self._origin, time.time()  # read both clocks together
         self._wall_offset = wall - self._now
         self.record("clock", wall=round(wall, 6))
 
@@ -172,54 +166,35 @@ class HostEnvironment:
             self._warnings.add(warning)
             print_status(f"{warning} (further cases appear only in the records)")
 
-    def call_later(self, delay: float, action: Callable[[], None]) -> _Timer:
-        timer = _Timer(action)
-        self._timer_count += 1
-        heapq.heappush(self._heap, (self._now + delay, self._timer_count, timer))
-        if self._sleep is not None and self._heap[0][2] is timer:
-            self._sleep.deadline = self._now + delay - self._offset
-        if len(self._heap) > 1024 and self._timer_count % 1024 == 0:  # cancelled ones do not pile up
-            self._heap = [entry for entry in self._heap if entry[2].action is not None]
-            heapq.heapify(self._heap)
-        return timer
+    def call_later(self, delay: float, action: Callable[[], None]) -> Callback:
+        return self.callbacks.call_at(self._origin + self._now + delay, action)
 
-    async def receive_datagrams(self, broker: Receiver) -> None:
-        """Pass received datagrams to the broker or device, until cancelled."""
-        while True:
-            await self.transport.wait()
-            if not self.transport.read(self, broker):
-                await trio.sleep(0.01)
+    def _before_timer(self, due: float) -> None:
+        now = self.tick()
+        if self.on_timer is not None:
+            self.on_timer(self._origin + now - due)
 
-    async def run_timers(self) -> None:
-        """Run timers as they fall due, until cancelled."""
-        while True:
-            due = self._heap[0][0] - self._offset if self._heap else float("inf")
-            if due > trio.current_time():
-                with trio.CancelScope(deadline=due) as self._sleep:
-                    await trio.sleep_forever()
-                self._sleep = None
-            else:
-                await trio.lowlevel.checkpoint()
-            self._run_due()
+    async def run(self, receiver: Receiver) -> None:
+        """Pass datagrams to `receiver` and commit the records, until cancelled or until `callbacks` is closed.
 
-    def _run_due(self) -> None:
-        """Run the timers that are due now. Timers set meanwhile wait until the other tasks have run."""
-        limit = trio.current_time() + self._offset
-        while self._heap and self._heap[0][0] <= limit:
-            deadline, _, timer = heapq.heappop(self._heap)
-            action, timer.action = timer.action, None
-            if action is not None:
-                self.on_timer(self.tick() - deadline)
-                action()
+        Raises the error of a timer or a datagram that failed. No timer fires afterwards.
+        """
+        self.transport.listen(self, receiver)
+        self.call_later(SYNC_INTERVAL, self._commit_records)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self.records.run_commits)
+            await self.callbacks.run()
+            nursery.cancel_scope.cancel()
 
-    async def commit_records(self) -> None:
-        await self.records.commit_periodically(SYNC_INTERVAL)
+    def _commit_records(self) -> None:
+        self.records.commit_soon()
+        self.call_later(SYNC_INTERVAL, self._commit_records)
 
     async def watch_clock(self) -> None:
         """Record the machine's monotonic clock once, and the wall clock periodically and after each step."""
         if (machine := machine_clock()) is not None:
-            zero = max(time.monotonic() - self.tick() for _ in range(5))  # the reading that was delayed least
-            self.record("machine_clock", machine=machine, zero=round(zero, 6))
+            self.tick()
+            self.record("machine_clock", machine=machine, zero=round(self._origin, 6))
         while True:
             self._record_clock()
             await trio.sleep(CLOCK_INTERVAL)

@@ -85,7 +85,7 @@ class _Sync:
 
     def __init__(self) -> None:
         self.done = trio.Event()
-        self.requested = self.ok = False
+        self.ok = False
 
 
 class RecordLog:
@@ -132,30 +132,32 @@ class RecordLog:
         if not self.flush() or self._file is None:
             return False
         sync = self._next_sync
-        sync.requested = True
         self._sync_requested.set()
         await sync.done.wait()
         return sync.ok
 
-    async def commit_periodically(self, interval: float) -> None:
-        """Commit every `interval` seconds, and at once when a task waits in `synced`."""
+    def commit_soon(self) -> None:
+        """Start the periodic commit. This log only flushes, and so wakes no task."""
+        self.flush()
+
+    async def run_commits(self) -> None:
+        """Commit whenever `synced` or `commit_soon` asks for it, until cancelled."""
         try:
             while True:
-                with trio.move_on_after(interval):
-                    await self._sync_requested.wait()
+                await self._sync_requested.wait()
                 self._sync_requested = trio.Event()
                 sync, self._next_sync = self._next_sync, _Sync()
                 try:
-                    sync.ok = await self.commit(sync.requested)
+                    sync.ok = await self.commit()
                 finally:
                     sync.done.set()
         finally:
             self.flush()
 
-    async def commit(self, requested: bool = False) -> bool:
-        """Flush, and sync in a thread if `requested`. Return whether the records are on disk."""
+    async def commit(self) -> bool:
+        """Flush, and sync in a thread. Return whether the records are on disk."""
         self.flush()
-        return requested and await trio.to_thread.run_sync(self._sync_file)
+        return await trio.to_thread.run_sync(self._sync_file)
 
     def _sync_file(self) -> bool:
         try:
@@ -265,7 +267,10 @@ class FieldRecordLog(RecordLog):
                 self._append_lines([self._line(checksum.KIND, self._now, crc=self._crc)])
                 self._unchecked_since, self._synced = None, False
 
-    async def commit(self, requested: bool = True) -> bool:
+    def commit_soon(self) -> None:
+        self._sync_requested.set()
+
+    async def commit(self) -> bool:
         """Flush, rotate if the file is full, and sync in a thread. Return whether the records are on disk."""
         self.flush()
         if self._synced and (self._journal is None or self._journal.synced):

@@ -264,9 +264,7 @@ class RoamingClient:
         self._device.attach(CLIENT_NAME, self._deliver, partial(self._deliver, recovered=True))
         async with trio.open_nursery() as nursery:
             self._cancel_scope = nursery.cancel_scope
-            nursery.start_soon(env.run_timers)
-            nursery.start_soon(env.receive_datagrams, self._device)
-            nursery.start_soon(env.commit_records)
+            nursery.start_soon(env.run, self._device)
             nursery.start_soon(env.watch_clock)
             nursery.start_soon(self._transport.follow, env.tick)
             self._started.set()

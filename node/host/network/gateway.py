@@ -37,7 +37,6 @@ class GatewayTransport:
         # While a datagram is handled:
         self._reading = self._transports[0]
         self._sender: NodeId | None = None
-        self._broker: Receiver
 
     def close(self) -> None:
         self._resources.close()
@@ -73,36 +72,23 @@ class GatewayTransport:
         return wire.replace_mac(datagram, wire.MacContext(keys.sending_key, transport.source(), destination))
 
     # ---- receiving
-    async def wait(self) -> None:
-        async def wait_for(transport: UdpTransport) -> None:
-            await transport.wait()
-            nursery.cancel_scope.cancel()
-
-        async with trio.open_nursery() as nursery:
-            for transport in self._transports:
-                nursery.start_soon(wait_for, transport)
-
-    def read(self, env: InputClock, broker: Receiver) -> bool:
-        self._broker, ok = broker, True
+    def listen(self, env: InputClock, broker: Receiver) -> None:
         for transport in self._transports:
-            self._reading = transport
-            ok &= transport.read(env, self)
-        return ok
+            transport.listen(env, _InterfaceReceiver(self, transport, broker))
 
-    def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
+    def dispatch(self, via: UdpTransport, broker: Receiver, datagram: bytes, signal: int | None, source: bytes) -> bool:
+        """Pass a datagram to the broker, and learn the sender's interface. Return whether it was accepted."""
+        self._reading = via
         self._sender = node = wire.claimed_sender(datagram)
         transport, first_source = self._first_source.get(node, (self._reading, source))
         if transport is not self._reading and self.keys() is None:
             source = first_source  # without a key, a second address would look like a duplicate id (link/binding.py)
-        accepted = self._broker.datagram_received(datagram, signal, source)
+        accepted = broker.datagram_received(datagram, signal, source)
         self._sender = None
         if accepted:
             self._routes.put(node, self._reading)
             self._first_source.put(node, (transport, source))
         return accepted
-
-    def is_established(self, node: NodeId, /) -> bool:
-        return self._broker.is_established(node)
 
     # ---- the interfaces
     def describe(self) -> str:
@@ -119,3 +105,16 @@ class GatewayTransport:
         async with trio.open_nursery() as nursery:
             for transport in self._transports:
                 nursery.start_soon(transport.follow, tick)
+
+
+class _InterfaceReceiver:
+    """Tells the gateway on which interface a datagram has arrived."""
+
+    def __init__(self, gateway: GatewayTransport, transport: UdpTransport, broker: Receiver) -> None:
+        self._gateway, self._transport, self._broker = gateway, transport, broker
+
+    def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
+        return self._gateway.dispatch(self._transport, self._broker, datagram, signal, source)
+
+    def is_established(self, node: NodeId, /) -> bool:
+        return self._broker.is_established(node)

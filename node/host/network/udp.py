@@ -13,10 +13,8 @@ import socket
 import struct
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
+from functools import lru_cache
 from typing import Protocol
-
-import trio
 
 from roamcast.node import schema
 from roamcast.node.host import DaemonError, print_status
@@ -31,6 +29,7 @@ from roamcast.node.host.network.interface import (
 )
 from roamcast.node.host.network.rssi import SignalMonitor, stations
 from roamcast.node.host.network.send_buffer import SendBufferGuard, resolve_address
+from roamcast.node.host.reactor import READ, TIME_SLICE, CallbackGroup
 from roamcast.node.host.record_kinds import RECEIVE_QUEUE
 from roamcast.node.host.settings import Settings
 from roamcast.node.types import Address, NodeId
@@ -41,7 +40,6 @@ MAX_ADDRESSES = 1024  # more than a node has established peers
 RECEIVE_BYTES = 2048  # more than the largest datagram, so that an oversized one is detected
 READ_BATCH = 256  # datagrams read from the socket per time slice
 MAX_QUEUED = 1024  # received datagrams; further ones are dropped
-TIME_SLICE = 0.01  # s of handling datagrams before timers and local programs run
 MAX_ECHOES = 2048  # own broadcasts that the kernel may still loop back
 SAMPLE = 32  # sender and receiver record one datagram in this many, to align their clocks
 IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
@@ -50,6 +48,7 @@ _FAMILY_NAMES = {"ipv4": "IPv4", "ipv6": "IPv6 link-local"}
 _HEADER = schema.header().layout
 
 
+@lru_cache(MAX_ADDRESSES)
 def source(address: str, from_port: int, to_port: int) -> bytes:
     """Encode a datagram's source as the MAC covers it: the IP address and both ports."""
     return _packed(address) + struct.pack("!HH", from_port, to_port)
@@ -61,6 +60,7 @@ def _packed(address: str) -> bytes:
 
 class InputClock(Protocol):
     limiter: RateLimiter
+    callbacks: CallbackGroup
 
     def tick(self) -> float:
         """Advance time, as before each input."""
@@ -78,7 +78,7 @@ class UdpTransport:
     """Sends and receives on one interface. Raises DaemonError if the interface or port is unusable."""
 
     def __init__(self, settings: Settings, needs_address: bool = True) -> None:
-        self.address = ""
+        self.address = self.broadcast_address = ""
         self.samples_sent = True  # record some sent datagrams
         self.unsent = 0  # datagrams
         self.refused = 0  # of those, for a socket error or a full buffer
@@ -96,6 +96,8 @@ class UdpTransport:
         self._signals = SignalMonitor(self._resolve) if settings.config.make_before_break == "on" else None
         self._buffer_guard = SendBufferGuard()
         self._scope: tuple[int, ...] = ()
+        self._ancillary: list[tuple[int, int, bytes]] = []
+        self._listener: tuple[InputClock, Receiver] | None = None
         self._state = interface_state(self.interface, self._family)
         if needs_address or self._state is None or self._state.address:
             self._check(self._state)
@@ -103,6 +105,8 @@ class UdpTransport:
         self._socket = self._open()
 
     def close(self) -> None:
+        if self._listener is not None:
+            self._listener[0].callbacks.unwatch(self._socket.fileno())
         self._socket.close()
 
     # ---- sending
@@ -141,7 +145,7 @@ class UdpTransport:
     def _send(self, datagram: bytes, address: str, port: int | None = None) -> bool:
         """Return whether the kernel accepted the datagram."""
         try:
-            self._socket.sendmsg([datagram], [self._packet_info()], 0, (address, port or self._port, *self._scope))
+            self._socket.sendmsg([datagram], self._ancillary, 0, (address, port or self._port) + self._scope)
         except OSError as error:
             if not self.unsent and not isinstance(error, BlockingIOError):
                 print_status(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
@@ -157,33 +161,44 @@ class UdpTransport:
         return socket.IPPROTO_IP, IP_PKTINFO, struct.pack("I4s4s", 0, _packed(self.address), bytes(4))
 
     # ---- receiving
-    async def wait(self) -> None:
-        """Wait until there is something to read, or the interface has changed."""
+    def listen(self, env: InputClock, broker: Receiver) -> None:
+        """Pass received datagrams to the broker from now on."""
+        self._listener = env, broker
+        env.callbacks.watch(self._socket.fileno(), READ, self._on_readable)
+
+    def _on_readable(self) -> None:
+        if not self._queue:  # or else the next time slice is scheduled already
+            self._read_slice()
+
+    def _read_slice(self) -> None:
+        assert self._listener is not None
+        env, broker = self._listener
+        self.read(env, broker)
         if self._queue:
-            await trio.lowlevel.checkpoint()
-            return
-        with suppress(trio.ClosedResourceError):
-            await trio.lowlevel.wait_readable(self._socket)
+            env.callbacks.call_soon(self._read_slice)
 
-    def read(self, env: InputClock, broker: Receiver) -> bool:
-        """Pass received datagrams to the broker for one time slice. Return False after a socket error."""
-        ok = self._fetch(env)
+    def read(self, env: InputClock, broker: Receiver) -> None:
+        """Pass received datagrams to the broker for one time slice."""
+        self._fetch(env)
+        queue = self._queue
         end = env.tick() + TIME_SLICE
-        while self._queue and env.tick() <= end:
-            self._sender_address, source_port, datagram = self._queue.popleft()
+        while queue:
+            self._sender_address, source_port, datagram = queue.popleft()
             self._dispatch(broker, datagram, self._source_of(self._sender_address, source_port))
-        return ok
+            if queue and env.tick() > end:
+                break
 
-    def _fetch(self, env: InputClock) -> bool:
-        """Queue the socket's datagrams, except echoes of own broadcasts. Return False after an error."""
+    def _fetch(self, env: InputClock) -> None:
+        """Queue the socket's datagrams, except echoes of own broadcasts."""
         for _ in range(READ_BATCH):
             try:
-                datagram, (address, source_port, *_) = self._socket.recvfrom(RECEIVE_BYTES)
+                datagram, sender = self._socket.recvfrom(RECEIVE_BYTES)
             except BlockingIOError:
-                return True
-            except OSError:
+                return
+            except OSError:  # about an earlier datagram that this node sent
                 self.unsent += 1
-                return False
+                return
+            address, source_port = sender[0], sender[1]
             if self._is_echo(address, source_port, datagram):
                 continue
             self.received += 1
@@ -192,7 +207,6 @@ class UdpTransport:
             else:
                 env.tick()
                 env.limiter.limit_reached(RECEIVE_QUEUE, MAX_QUEUED)
-        return True
 
     def _is_echo(self, address: str, port: int, datagram: bytes) -> bool:
         return address == self.address and port == self._port and hash(datagram) in self._echoes
@@ -254,11 +268,15 @@ class UdpTransport:
             self._record_state(self._state, tick)
             while True:
                 await monitor.wait()
-                state = interface_state(self.interface, self._family)
-                if state != self._state:
-                    self._changed(state, tick)
+                self.refresh(tick)
         finally:
             monitor.close()
+
+    def refresh(self, tick: Callable[[], object]) -> None:
+        """Read the interface's state, and adopt and record a change."""
+        state = interface_state(self.interface, self._family)
+        if state != self._state:
+            self._changed(state, tick)
 
     def _changed(self, state: InterfaceState | None, tick: Callable[[], object]) -> None:
         before, self._state = self._state, state
@@ -272,9 +290,10 @@ class UdpTransport:
                 print_status(f"{error}; trying again later")
                 self._state = before
                 return
-            trio.lowlevel.notify_closing(self._socket)
-            self._socket.close()
+            self.close()
             self._socket = sock
+            if self._listener is not None:
+                self.listen(*self._listener)
             print_status(f"{name} is back" + (f" with the address {state.address}" if state.address else ""))
             self.warn()
         elif state.up != before.up:
@@ -294,6 +313,7 @@ class UdpTransport:
             self.address = state.address
             self.broadcast_address = self._broadcast or state.broadcast or ""
             self._scope = (0, state.number) if self._family == "ipv6" else ()  # flow label, scope id
+            self._ancillary = [self._packet_info()]
 
     def _record_state(self, state: InterfaceState | None, tick: Callable[[], object]) -> None:
         if self.record is not None:

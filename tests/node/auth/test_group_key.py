@@ -10,7 +10,6 @@ from itertools import cycle
 from types import SimpleNamespace
 
 import pytest
-import trio
 
 from roamcast.emulation.devices import device_key
 from roamcast.node import wire
@@ -282,17 +281,11 @@ def test_the_radio_keeps_the_order_of_datagrams_and_yields_to_timers():
                     far.sendto(datagram, ("127.0.0.1", port))
         radio.read(clock, broker)
         assert handled == [b"0", b"1"]
-        while len(handled) < 41:
-            trio.run(_waited, radio)
+        for _ in range(20):
             radio.read(clock, broker)
         assert handled[2:] == [b"%d" % number for number in range(2, 40)] + [b"probe"]
     finally:
         radio.close()
-
-
-async def _waited(radio):
-    with trio.fail_after(10.0):
-        await radio.wait()
 
 
 # ---- restarts -----------------------------------------------------------------------------------------

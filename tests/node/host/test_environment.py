@@ -29,9 +29,10 @@ def test_a_stall_between_two_readings_at_start_does_not_shift_a_nodes_clock(monk
 
     async def incarnation(radio):
         with monkeypatch.context() as patch:
-            patch.setattr(time, "time", wall)
+            machine = SimpleNamespace(time=wall, monotonic=clock.current_time)
+            patch.setattr("roamcast.node.host.environment.time", machine)
             port = HostEnvironment(Settings(node=1, began=990.0), radio, 1)
-        assert port.tick() == pytest.approx(10.0 + clock.current_time())
+            assert port.tick() == pytest.approx(10.0 + clock.current_time())
 
     with closing(UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
         trio.run(incarnation, radio, clock=clock)

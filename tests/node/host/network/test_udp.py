@@ -5,12 +5,12 @@ from __future__ import annotations
 import itertools
 import json
 import select
+import time
 from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
 import trio
-import trio.testing
 
 from roamcast.node.host import DaemonError
 from roamcast.node.host.environment import HostEnvironment
@@ -35,32 +35,32 @@ def send(radio: UdpTransport, count: int) -> None:
 
 
 def test_slow_datagrams_and_slow_timers_do_not_starve_each_other(radio):
-    clock, kinds = trio.testing.MockClock(), []
+    kinds = []
 
     async def run() -> None:
         port = HostEnvironment(Settings(1), radio, 1)
 
         def handle(kind: str) -> None:
             kinds.append(kind)
-            clock.jump(2 * TIME_SLICE)
+            time.sleep(1.1 * TIME_SLICE)
             port.tick()
-            if kind == "timer" and kinds.count("datagram") < 20:
+            if kinds.count("datagram") == 20:
+                port.callbacks.close()
+            elif kind == "timer":
                 port.call_later(0.0, lambda: handle("timer"))
 
         send(radio, 20)
         port.call_later(0.0, lambda: handle("timer"))
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(port.run_timers)
-            nursery.start_soon(port.receive_datagrams, SimpleNamespace(datagram_received=lambda *_: handle("datagram")))
-            await trio.testing.wait_all_tasks_blocked()
-            nursery.cancel_scope.cancel()
+        with trio.fail_after(PATIENCE):
+            await port.run(SimpleNamespace(datagram_received=lambda *_: handle("datagram")))
 
-    trio.run(run, clock=clock)
+    trio.run(run)
     assert kinds.count("datagram") == 20 and max(len(list(same)) for _, same in itertools.groupby(kinds)) <= 2
 
 
 def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, monkeypatch, tmp_path):
     monkeypatch.setattr("roamcast.node.host.network.udp.MAX_QUEUED", 3)
+    monkeypatch.setattr("roamcast.node.host.network.udp.TIME_SLICE", PATIENCE)
     received, path = [], tmp_path / "records"
 
     async def run() -> None:
@@ -69,7 +69,7 @@ def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, mo
         radio.read(port, SimpleNamespace(datagram_received=lambda datagram, *_: received.extend(datagram)))
         port.records.close()
 
-    trio.run(run, clock=trio.testing.MockClock())
+    trio.run(run)
     record = json.loads(path.read_text())
     assert received == [0, 1, 2] and record["name"] == "receive_queue" and is_host_record(record)
 

@@ -1,0 +1,365 @@
+"""One connection to the control socket: carries out a program's requests, and writes the replies and events."""
+
+from __future__ import annotations
+
+import socket
+from collections import deque
+from functools import partial
+from itertools import islice
+from time import monotonic
+from typing import TYPE_CHECKING, Any, cast
+
+from roamcast.node import wire
+from roamcast.node.auth.signatures import SIGNATURE_BYTES
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import Filter, FilterError, parse
+from roamcast.node.filters.language import Attributes, check_attributes
+from roamcast.node.filters.nested import flatten, unflatten
+from roamcast.node.host import control_protocol
+from roamcast.node.host.control_protocol import MAX_LINE_BYTES, PROTOCOL, encode
+from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE
+from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES
+from roamcast.node.local_clients import ClientError
+from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
+from roamcast.node.location.geometry import Position
+from roamcast.node.roaming.device import Device
+from roamcast.node.routing import flooding
+from roamcast.node.schema.config import FLOODING_STRATEGIES
+from roamcast.node.types import LinkId, Peer
+from roamcast.node.wire.events import id_of
+from roamcast.node.wire.options import EventOptions, options_of
+
+if TYPE_CHECKING:
+    from roamcast.node.host.control import ControlServer
+
+MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
+MIN_QUEUED_EVENTS, HARD_QUEUE_BYTES = 8, 3 << 20  # a burst of large events may exceed it, up to this size
+BATCH_BYTES = 65536  # read or written at a time
+MAX_ERROR_LENGTH = 1000  # characters; an error quotes the request, which escapes can make five times as long
+UNSUBSCRIBE_BATCH = 16
+SETTLE_POLL = 0.02  # s
+LINGER = 1.0  # s for which a program may still read after it has sent an overlong line
+
+
+class Connection:
+    """Attaches a program to the broker as client `name`. Raises ClientError if the broker refuses it.
+
+    Every request that the program has sent is carried out in order, even if it has left since. All output of one pass
+    of the reactor shares one write.
+    """
+
+    def __init__(self, name: str, sock: socket.socket, control: ControlServer) -> None:
+        self._name = name
+        self._socket = sock
+        self._control = control
+        self._callbacks = control.callbacks
+        self._broker = control.broker
+        self._tick = control.tick
+        self._records = control.records
+        self._requests: deque[bytes] = deque()  # complete lines
+        self._partial = b""  # the start of the next line
+        self._at_eof = False
+        self._reply_pending = False  # later requests wait for it
+        self._queue: deque[bytes | int] = deque()  # lines, and counts of the events dropped between them
+        self._queued_bytes = 0
+        self._blocked = False  # the socket's buffer is full
+        self._events = 0  # for which the reactor watches the socket
+        self._scheduled = False  # `_flush`
+        self._lost = 0  # events, since the connection began
+        self._closing = False  # the program takes no more events
+        self._closed = False
+        self._filters: dict[Filter, None] = {}  # subscribed
+        self._broker.attach(name, self._deliver, partial(self._deliver, recovered=True))
+        local = self._broker.local
+        self._enqueue(encode({"roamcast": PROTOCOL, "node": local.node, "epoch": local.epoch, "client": name}))
+
+    def status(self) -> dict[str, Any]:
+        return {"client": self._name, "bytes": self._queued_bytes, "lost": self._lost}
+
+    def disconnect(self) -> None:
+        self._closing = self._closed = True
+        self._watch(0)
+        self._socket.close()
+
+    def _end(self) -> None:
+        if not self._closed:
+            self._closing = self._closed = True
+            self._watch(0)
+            self._detach()
+
+    def _detach(self) -> None:
+        """Withdraw the subscriptions in batches, so that the node keeps running meanwhile."""
+        for subscription in list(islice(self._filters, UNSUBSCRIBE_BATCH)):
+            del self._filters[subscription]
+            self._tick()
+            self._broker.unsubscribe(self._name, subscription)
+        if self._filters:
+            self._callbacks.call_soon(self._detach)
+            return
+        self._tick()
+        self._broker.detach(self._name)
+        del self._control.connections[self._name]
+        self._socket.close()
+
+    def _watch(self, events: int) -> None:
+        self._events = events
+        if events:
+            self._callbacks.watch(self._socket.fileno(), events, self._on_ready)
+        else:
+            self._callbacks.unwatch(self._socket.fileno())
+
+    # ---- requests
+    def _on_ready(self) -> None:
+        self._blocked = False
+        if not self._requests and not self._at_eof and self._takes_requests():
+            self._receive()
+        end = monotonic() + TIME_SLICE
+        while self._requests and self._takes_requests():
+            self._handle(self._requests.popleft())
+            if self._requests and monotonic() > end:
+                break
+        self._flush_soon()
+
+    def _takes_requests(self) -> bool:
+        """The limit is backpressure on a program that does not read its replies."""
+        return not self._reply_pending and self._queued_bytes <= HARD_QUEUE_BYTES
+
+    def _receive(self) -> None:
+        try:
+            data = self._socket.recv(BATCH_BYTES)
+        except BlockingIOError:
+            return
+        except OSError:
+            data = b""
+        if not data:
+            if self._partial.strip():
+                data = b"\n"  # the last request needs no newline
+            else:
+                self._at_eof = self._closing = True
+        lines = data.split(b"\n")
+        lines[0] = self._partial + lines[0]
+        self._partial = lines.pop()
+        self._requests.extend(lines)
+        if len(self._partial) > MAX_LINE_BYTES:
+            self._refuse(f"found a line of more than {MAX_LINE_BYTES} bytes; send shorter lines (the connection ends)")
+            self._at_eof = self._closing = True
+            self._callbacks.call_at(monotonic() + LINGER, self._end)
+
+    def _handle(self, raw: bytes) -> None:
+        self._reply_pending = True
+        try:
+            request = _parse_request(raw)
+            self._tick()
+            if request["do"] == "publish":
+                self._commit(self._publish(request), request.get("synced", False))
+            elif request["do"] == "settle":
+                self._settle(monotonic() + request["within"], {})
+            elif "filter" in request:
+                self._reply(self._execute(request) | {"filter": str(request["filter"])})
+            else:
+                self._reply(self._execute(request))
+        except (control_protocol.ProtocolError, ClientError, FilterError) as error:
+            self._refuse(_abridged(str(error)))
+
+    def _reply(self, fields: dict[str, Any]) -> None:
+        self._reply_pending = False
+        self._enqueue(encode({"ok": True, **fields}))
+
+    def _refuse(self, error: str) -> None:
+        self._reply({"ok": False, "error": error})
+
+    def _execute(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Pass a request to the broker, and return the fields of the reply."""
+        operation = request["do"]
+        if operation == "subscribe":
+            subscription = self._broker.subscribe(self._name, request["filter"])
+            self._filters[subscription] = None
+            return {}
+        if operation == "unsubscribe":
+            self._broker.unsubscribe(self._name, request["filter"])
+            return {"held": self._filters.pop(request["filter"], "") is None}
+        if operation == "advertise":
+            self._broker.advertise(self._name, request["filter"])
+            return {"routed": self._broker.config.advertisements == "on"}
+        if operation == "unadvertise":
+            return {"held": self._broker.unadvertise(self._name, request["filter"])}
+        if operation == "position":
+            self._broker.set_position(Position(*parse_point([request["x"], request["y"]])))
+            return {}
+        return self._control.status()
+
+    def _publish(self, request: dict[str, Any]) -> dict[str, Any]:
+        attributes = flatten(control_protocol.decode_attributes(request["attributes"]))
+        attributes |= destination_attributes(request.get("area"), request.get("radius"))
+        payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
+        stamped = dict(self._broker.clients.locator.stamp(attributes))
+        _refuse_oversized(self._broker.config, self._broker.local, stamped, payload)
+        if request.get("synced") and (self._records is None or not self._records.enabled):
+            raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
+        options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
+        event = str(self._broker.publish(self._name, attributes, payload, options))
+        return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
+
+    def _commit(self, reply: dict[str, Any], synced: bool) -> None:
+        """Write a publication's record, and reply."""
+        if synced:
+            self._control.sync_records(partial(self._synced, reply))
+        elif self._records is None or self._records.flush():
+            self._reply(reply)
+        else:
+            self._reply(reply | {"recorded": False})
+
+    def _synced(self, reply: dict[str, Any], ok: bool) -> None:
+        if ok:
+            self._reply(reply | {"synced": True})
+        else:
+            self._refuse(f"event {reply['event']} is published, but its record is not on disk; see the node's log")
+
+    def _settle(self, deadline: float, targets: dict[LinkId, int]) -> None:
+        """Reply once every tree neighbor has acknowledged the current subscriptions, or at the deadline."""
+        broker = self._broker
+        if isinstance(broker, Device):
+            raise ClientError("this host is a roaming client, which cannot settle; subscribe without it")
+        routing = broker.tree_routing
+        for link in routing.links:
+            if link not in targets and not routing.holds_back(link):
+                targets[link] = broker.links.sent_position(link)
+        settled = all(
+            link in targets and broker.links.acknowledged_position(link) >= targets[link] for link in routing.links
+        )
+        now = monotonic()
+        if settled or self._closing or now >= deadline:
+            self._reply({"settled": settled, "neighbors": len(routing.links)})
+        else:
+            self._callbacks.call_at(min(now + SETTLE_POLL, deadline), partial(self._settle, deadline, targets))
+
+    # ---- output
+    def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
+        """Queue an event for the program. Return False if it is dropped."""
+        if self._closing:
+            return False
+        options = options_of(event)
+        attributes, location = split_location(event.attributes)
+        raw = encode(
+            {
+                "event": str(id_of(event)),
+                "attributes": control_protocol.encode_attributes(unflatten(attributes)),
+                "payload": control_protocol.encode_bytes(event.payload),
+                "hops": event.hop_count,
+                "published": event.published,
+                "recovered": recovered,
+                **({"retain": options.key, "clear": options.clear} if options.key else {}),
+                **location,
+            }
+        )
+        if self._queued_bytes + len(raw) > min(max(MAX_QUEUED_BYTES, MIN_QUEUED_EVENTS * len(raw)), HARD_QUEUE_BYTES):
+            self._count_lost()
+            return False
+        self._enqueue(raw)
+        return True
+
+    def denied(self, subscription: Filter) -> None:
+        """Report a subscription that the device's broker has denied, unless the queue is full."""
+        if self._queued_bytes <= MAX_QUEUED_BYTES:
+            self._enqueue(encode({"denied": str(subscription)}))
+
+    def _count_lost(self) -> None:
+        """Count a dropped event at its position in the queue."""
+        self._lost += 1
+        if self._queue and isinstance(self._queue[-1], int):
+            self._queue[-1] += 1
+            return
+        self._control.limiter.limit_reached(CLIENT_QUEUE_BYTES, MAX_QUEUED_BYTES, f"client {self._name}")
+        self._queue.append(1)
+        self._flush_soon()
+
+    def _enqueue(self, raw: bytes) -> None:
+        self._queue.append(raw)
+        self._queued_bytes += len(raw)
+        self._flush_soon()
+
+    def _flush_soon(self) -> None:
+        if not self._scheduled:
+            self._scheduled = True
+            self._callbacks.call_soon(self._flush)
+
+    def _flush(self) -> None:
+        """Write as much as the socket takes, and decide what to wait for next."""
+        self._scheduled = False
+        if self._closed:
+            return
+        while self._queue and not self._blocked:
+            self._write(self._next_batch())
+        events = WRITE if self._blocked else 0
+        if self._at_eof:
+            if not self._queue:
+                self._end()
+        elif self._takes_requests():
+            if self._requests:
+                self._callbacks.call_soon(self._on_ready)
+                events = 0
+            else:
+                events |= READ
+        if events != self._events:
+            self._watch(events)
+
+    def _write(self, batch: bytes) -> None:
+        if self._records is not None:
+            self._records.flush()  # record a delivery before the program sees it
+        try:
+            sent = self._socket.send(batch)
+        except BlockingIOError:
+            sent = 0
+        except OSError:
+            sent, self._closing = len(batch), True
+        self._queued_bytes -= sent
+        if sent < len(batch):
+            self._queue.appendleft(batch[sent:])
+            self._blocked = True
+
+    def _next_batch(self) -> bytes:
+        """Dequeue about BATCH_BYTES of lines. One write per line would not keep up with a busy radio."""
+        lines: list[bytes] = []
+        size = 0
+        while self._queue and size < BATCH_BYTES:
+            line = self._queue.popleft()
+            if isinstance(line, int):
+                line = encode({"lost": line, "lost_in_all": self._lost})
+                self._queued_bytes += len(line)
+            lines.append(line)
+            size += len(line)
+        return b"".join(lines)
+
+
+def _parse_request(raw: bytes) -> dict[str, Any]:
+    """Decode a request and parse its filter. Raises ProtocolError and FilterError."""
+    request = control_protocol.decode(raw)
+    control_protocol.check_request(request)
+    return (
+        request | {"filter": restrict(parse(request["filter"]), request.get("area"))}
+        if "filter" in request
+        else request
+    )
+
+
+def _abridged(error: str) -> str:
+    """Shorten a long error in the middle, because its end has the advice."""
+    half = MAX_ERROR_LENGTH // 2
+    return error if len(error) <= MAX_ERROR_LENGTH else f"{error[:half]} ... {error[-half:]}"
+
+
+def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, object], payload: bytes) -> None:
+    """Raise ClientError if the event is too large to forward, or FilterError if its attributes are invalid."""
+    check_attributes(attributes)
+    floods = config.strategy in FLOODING_STRATEGIES
+    limit, origin = (
+        (flooding.MAX_EVENT_BYTES, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
+    )
+    if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
+        return
+    signature = bytes(SIGNATURE_BYTES if config.signatures else 0)
+    event = wire.Event(*local, 2**32 - 1, 0.1, 1, cast(Attributes, attributes), b"", signature)
+    size = wire.encoded_size(wire.Flood(event)) if floods else len(wire.encode_message(event))
+    size += len(payload) + 2 * bool(payload)  # and its length
+    if size > limit:
+        raise ClientError(f"found an event of {size} bytes with its header; expected at most {limit} ({origin})")

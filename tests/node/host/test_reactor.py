@@ -1,0 +1,106 @@
+"""The reactor: order, fairness, and groups that pause and fail alone."""
+
+from __future__ import annotations
+
+import socket
+from functools import partial
+from time import monotonic
+
+import pytest
+import trio
+
+from roamcast.node.host.reactor import MIN_SWEEP_SIZE, READ, CallbackGroup
+
+
+def run(main) -> None:
+    async def limited() -> None:
+        with trio.fail_after(20):
+            await main()
+
+    trio.run(limited)
+
+
+async def passes(seconds: float = 0.0) -> None:
+    """Wait until the reactor has run everything that is due within `seconds`."""
+    group = CallbackGroup()
+    group.call_at(monotonic() + seconds, group.close)
+    await group.run()
+
+
+def test_timers_fire_in_order_and_never_early():
+    fired, lateness = [], []
+
+    async def main() -> None:
+        group = CallbackGroup(lambda due: lateness.append(monotonic() - due))
+        group.call_at(monotonic() + 3600, partial(fired.append, "far"))
+        await passes()  # the reactor now sleeps for an hour
+        now = monotonic()
+        for name, delay in (("c", 0.02), ("a", 0.01), ("b", 0.01)):
+            group.call_at(now + delay, partial(fired.append, name))
+        group.call_at(now, partial(fired.append, "cancelled")).cancel()
+        await passes(0.02)
+
+    run(main)
+    assert fired == ["a", "b", "c"] and min(lateness) >= 0
+
+
+def test_cancelled_timers_do_not_pile_up():
+    async def main() -> None:
+        group = CallbackGroup()
+        group.call_at(monotonic(), group.close)
+        for _ in range(3 * MIN_SWEEP_SIZE):
+            group.call_at(monotonic() + 3600, print).cancel()
+        assert len(group._reactor._timers) <= MIN_SWEEP_SIZE
+        await group.run()
+
+    run(main)
+
+
+def test_endless_callbacks_starve_neither_timers_nor_tasks():
+    async def main() -> None:
+        def again() -> None:
+            group.call_soon(again)
+
+        group = CallbackGroup()
+        again()
+        await passes(0.01)
+
+    run(main)
+
+
+def test_an_error_ends_only_its_group():
+    fired = []
+
+    async def main() -> None:
+        failing, other = CallbackGroup(), CallbackGroup()
+        failing.call_soon(lambda: 1 / 0)
+        failing.call_soon(partial(fired.append, "failing"))
+        other.call_soon(partial(fired.append, "other"))
+        with pytest.raises(ZeroDivisionError):
+            await failing.run()
+        failing.resume()
+        await passes()
+
+    run(main)
+    assert fired == ["other"]
+
+
+def test_a_paused_group_catches_up():
+    fired = []
+
+    async def main() -> None:
+        group = CallbackGroup()
+        group.call_soon(partial(fired.append, "deferred"))
+        group.call_at(monotonic(), partial(fired.append, "timer"))
+        group.watch(near.fileno(), READ, lambda: fired.append(near.recv(100).decode()))
+        group.pause()
+        far.send(b"socket")
+        await passes()
+        assert not fired
+        group.resume()
+        await passes()
+
+    near, far = socket.socketpair()
+    with near, far:
+        run(main)
+    assert fired == ["socket", "timer", "deferred"]
