@@ -164,6 +164,8 @@ def _garbled(value: Any, damage: Damage) -> Any:
         return damage.rng.randbytes(len(value))
     if isinstance(value, bool):
         return not value
+    if isinstance(value, wire.Message):
+        return type(value)(*_garbled(value.astuple(), damage))
     if isinstance(value, tuple):
         return tuple.__new__(type(value), [_garbled(field, damage) for field in value])
     return value

@@ -56,7 +56,8 @@ class Endpoint:
         self.fallback = RateFallback(config, env)
         self.counter = 0  # datagrams sent by this incarnation
         self.running = False
-        self._decode = decode  # the simulator passes a caching decoder
+        self._decode = decode
+        self._cache = decode if isinstance(decode, wire.DecodeCache) else None  # in the simulator
         self.keys = keys or Keyring.from_passphrase(config.secret)
         self.keyed = self.keys is not None
         self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key)
@@ -97,7 +98,7 @@ class Endpoint:
                 wire.verify(datagram, self.keys, source, self.local.node)
                 if self._salt:
                     plain = wire.decrypt(datagram, self.keys)
-            decoded = self._decode(plain, self.keyed)
+            decoded = self._decode(plain, self.keyed) if self._cache is None else self._cache.decode(plain, self.keyed)
         except wire.Malformed as error:
             self.dropped(error.reason)
             return None
@@ -174,4 +175,6 @@ class Endpoint:
             return None
         self.counter += 1
         self.traffic.sent.count(messages, len(datagram))
+        if self._cache is not None:
+            self._cache.add(datagram, self.local, self.counter, messages)
         return datagram

@@ -10,6 +10,7 @@ import cbor2
 NESTED = 4  # steps of an array or a map
 _STRINGS, _CONTAINERS = (2, 3), (4, 5)  # major types (RFC 8949, section 3.1)
 _CONTAINER_HEADS = bytes(range(0x80, 0xC0))
+_ERRORS = (cbor2.CBORError, ValueError, TypeError, OverflowError)
 
 
 class _NoTags(Mapping[int, NoReturn]):
@@ -57,10 +58,10 @@ def exceeds(encoded: bytes, limit: int) -> bool:
     return len(encoded) + (NESTED - 1) * containers > limit and steps(encoded, limit) > limit
 
 
-def loads(encoded: bytes, max_depth: int) -> Any:
-    """Decode a value. Raises only NotCbor and NotCanonical."""
+def first_value(encoded: bytes, max_depth: int) -> Any:
+    """Decode the value at the start of the input, in any form. Raises only NotCbor."""
     try:
-        value = cbor2.loads(
+        return cbor2.loads(
             encoded,
             max_depth=max_depth,
             allow_indefinite=False,
@@ -68,8 +69,16 @@ def loads(encoded: bytes, max_depth: int) -> Any:
             strict_hashable_types=True,
             semantic_decoders=_NO_TAGS,
         )
+    except _ERRORS as error:
+        raise NotCbor(str(error)) from None
+
+
+def loads(encoded: bytes, max_depth: int) -> Any:
+    """Decode a value. Raises only NotCbor and NotCanonical."""
+    value = first_value(encoded, max_depth)
+    try:
         reencoded = cbor2.dumps(value)
-    except (cbor2.CBORError, ValueError, TypeError, OverflowError) as error:
+    except _ERRORS as error:
         raise NotCbor(str(error)) from None
     if reencoded != encoded:
         raise NotCanonical

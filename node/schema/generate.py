@@ -1,4 +1,4 @@
-"""Generates Python from the schemas, for editors and type checkers.
+"""Generates Python from the schemas: the message classes and the configuration keys.
 
     python -m roamcast.node.schema.generate    # rewrites outdated files and prints their paths
 
@@ -27,26 +27,45 @@ _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
 _MESSAGES = '''\
 """Written by `python -m roamcast.node.schema.generate` from schema/messages.toml; do not edit."""
 
+from __future__ import annotations
+
 from collections.abc import Mapping
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, Final, final
 
 from roamcast.node.filters.language import Filter, Value
 from roamcast.node.types import Epoch, NodeId
+from roamcast.node.wire.message import Message
 
 __all__ = [
     "Message",
 {names}
 ]
 
-class Message(tuple[Any, ...]):
-    code: ClassVar[int]
-    name: ClassVar[str]
-    family: ClassVar[str]
-    scope: ClassVar[str]
 
-CLASSES: Mapping[str, type[Message]]
+{classes}
 
-{classes}'''
+CLASSES: Final[dict[str, type[Message]]] = {{cls.name: cls for cls in Message.__subclasses__()}}
+'''
+
+
+_CLASS = '''\
+@final
+class {table.class_name}(Message):
+    """{table.doc}"""
+
+    __slots__ = {names}
+    _fields: ClassVar = {names}
+    code: ClassVar = {table.code}
+    name: ClassVar = "{table.name}"
+    family: ClassVar = "{table.family}"
+    scope: ClassVar = "{table.scope}"
+
+    def __init__(self{parameters}) -> None:
+{assignments}        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return {values}
+'''
 
 
 _KEYS = '''\
@@ -66,7 +85,7 @@ class Keys:
 
 def files() -> dict[Path, str]:
     """Return the expected text of each generated file."""
-    return {NODE / "wire" / "messages.pyi": _messages(), FOLDER / "config_types.py": _keys()}
+    return {NODE / "wire" / "messages.py": _messages(), FOLDER / "config_types.py": _keys()}
 
 
 def _keys() -> str:
@@ -86,28 +105,23 @@ def _messages() -> str:
     tables = messages().values()
     return _MESSAGES.format(
         names="\n".join(f'    "{table.class_name}",' for table in tables),
-        classes="\n".join(_class(table) for table in tables),
+        classes="\n\n".join(_class(table) for table in tables),
     )
 
 
 def _class(table: MessageSchema) -> str:
-    """Return the stub of a message: two classes, because a NamedTuple cannot have a second base."""
-    fields = [
-        f"    {field.name}: {_python(field.type)}{' = ...' * field.omissible}"
-        + "  # type: ignore[assignment]" * hasattr(tuple, field.name)  # `index` and `count` hide tuple methods
-        + f"  # {_unit(field)}{field.doc}"
-        for field in table.fields
-    ]
-    return "\n".join(
-        [
-            f"class _{table.class_name}(NamedTuple):",
-            *(fields or ["    pass"]),
-            "",
-            f"class {table.class_name}(_{table.class_name}, Message):",
-            f'    """{table.doc}"""',
-            "",
-        ]
+    fields = table.fields
+    return _CLASS.format(
+        table=table,
+        names=_tuple([f'"{field.name}"' for field in fields]),
+        parameters="".join(f", {field.name}: {_python(field.type)}" + ' = b""' * field.omissible for field in fields),
+        assignments="".join(f"        self.{f.name}: Final = {f.name}  # {_unit(f)}{f.doc}\n" for f in fields),
+        values=_tuple([f"self.{field.name}" for field in fields]),
     )
+
+
+def _tuple(items: list[str]) -> str:
+    return f"({items[0]},)" if len(items) == 1 else f"({', '.join(items)})"
 
 
 def _unit(item: Field | config.Key) -> str:

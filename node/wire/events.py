@@ -19,7 +19,7 @@ _VERSION = struct.Struct("!IIId")
 
 def id_of(event: AnyEvent) -> EventId:
     """Return the event's id."""
-    return EventId(event[0], event[1], event[2])
+    return EventId(event.source, event.epoch, event.sequence)
 
 
 def id_text(event: AnyEvent) -> str:
@@ -42,7 +42,7 @@ def carried_event_id(message: wire.Message) -> str | None:
 
 def version_of(event: AnyEvent) -> EventVersion:
     """Return the id and publication time as a compact key. A forger can predict the id, but not the time."""
-    return _VERSION.pack(*event[:4])
+    return _VERSION.pack(event.source, event.epoch, event.sequence, event.published)
 
 
 def age_of(published_at: float, now: float) -> int:

@@ -1,55 +1,2702 @@
-"""The message classes, built from schema/messages.toml at import.
-
-Each is a named tuple whose name is the message's in camel case (RELAY_ACK becomes RelayAck). messages.pyi declares
-them with types; regenerate it with `python -m roamcast.node.schema.generate`.
-"""
+"""Written by `python -m roamcast.node.schema.generate` from schema/messages.toml; do not edit."""
 
 from __future__ import annotations
 
-from collections import namedtuple
-from typing import ClassVar
+from collections.abc import Mapping
+from typing import Any, ClassVar, Final, final
 
-from roamcast.node import schema
+from roamcast.node.filters.language import Filter, Value
+from roamcast.node.types import Epoch, NodeId
+from roamcast.node.wire.message import Message
+
+__all__ = [
+    "Message",
+    "Hello",
+    "Data",
+    "Fragment",
+    "Ack",
+    "Reset",
+    "Beat",
+    "News",
+    "Missed",
+    "Mprs",
+    "Challenge",
+    "Reply",
+    "Sub",
+    "Unsub",
+    "Event",
+    "Late",
+    "BackfillOffer",
+    "BackfillRequest",
+    "History",
+    "Outage",
+    "Contact",
+    "CarryOffer",
+    "CarryRequest",
+    "Carried",
+    "EventFragment",
+    "Resync",
+    "Snapshot",
+    "Owned",
+    "Switch",
+    "ForTable",
+    "Ping",
+    "Pong",
+    "AdoptRequest",
+    "AdoptReply",
+    "Relatives",
+    "OtherTree",
+    "Recolor",
+    "Recolored",
+    "AskPlace",
+    "Pointer",
+    "Placed",
+    "Propose",
+    "Proposed",
+    "InColor",
+    "Settings",
+    "Adv",
+    "Unadv",
+    "Loc",
+    "AdvResync",
+    "AdvSnapshot",
+    "Relay",
+    "RelayAck",
+    "Leader",
+    "Rreq",
+    "Rrep",
+    "Join",
+    "Grant",
+    "Refuse",
+    "Activate",
+    "Replaced",
+    "Offer",
+    "Leave",
+    "Probe",
+    "Turn",
+    "Scout",
+    "Spare",
+    "TakeSpare",
+    "Fading",
+    "Flush",
+    "SubFlush",
+    "Routed",
+    "InformedActivate",
+    "Reserve",
+    "Reserved",
+    "Rec",
+    "RecAck",
+    "Broken",
+    "PathRefused",
+    "Addressed",
+    "StrategyControl",
+    "StrategyEvent",
+    "Flood",
+    "TaggedEvent",
+    "PushGossip",
+    "GossipRequest",
+    "GossipAnswer",
+    "SubscriberPull",
+    "PublisherPull",
+    "Counters",
+    "Patterns",
+    "PatternDigest",
+    "Part",
+    "Once",
+    "Attach",
+    "Attached",
+    "Alive",
+    "Served",
+    "MoveOut",
+    "MovedOut",
+    "Want",
+    "Unwant",
+    "Denied",
+    "MoveIn",
+    "Ready",
+    "Settled",
+    "HandOut",
+    "Publish",
+    "Stop",
+    "StopFlood",
+    "Handed",
+    "Fetch",
+    "CostBroadcast",
+    "CostRequest",
+    "Lock",
+    "Begin",
+    "Relayed",
+    "Separator",
+    "End",
+    "Unlock",
+    "Abort",
+    "Gray",
+    "Zone",
+    "Dreq",
+    "Prep",
+    "Nrep",
+]
 
 
-class Message:
-    """The base class of all messages."""
+@final
+class Hello(Message):
+    """A node's beacon: the neighbors that it hears and its position in its tree."""
+
+    __slots__ = ("sequence", "interval", "heard", "heard_count", "leader", "depth", "seeking", "digests")
+    _fields: ClassVar = ("sequence", "interval", "heard", "heard_count", "leader", "depth", "seeking", "digests")
+    code: ClassVar = 1
+    name: ClassVar = "HELLO"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, sequence: int, interval: int, heard: tuple[tuple[NodeId, Epoch], ...], heard_count: int, leader: NodeId, depth: int, seeking: bool, digests: tuple[tuple[NodeId, int, int, bytes], ...]) -> None:
+        self.sequence: Final = sequence  # increases by one per beacon
+        self.interval: Final = interval  # ms: time to the next beacon, before jitter
+        self.heard: Final = heard  # neighbors heard, with their epochs
+        self.heard_count: Final = heard_count  # total number of neighbors heard; if they do not all fit, the list rotates from beacon to beacon
+        self.leader: Final = leader  # leader of the sender's tree; an orphan fragment names its root
+        self.depth: Final = depth  # hops from the leader along the tree
+        self.seeking: Final = seeking  # the fragment has no leader at present
+        self.digests: Final = digests  # tree neighbor, link token, channel position, digest of the filters sent up to that position
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.sequence, self.interval, self.heard, self.heard_count, self.leader, self.depth, self.seeking, self.digests)
+
+
+@final
+class Data(Message):
+    """One message in the reliable channels of one or several tree links, unicast or broadcast."""
+
+    __slots__ = ("recipients", "message")
+    _fields: ClassVar = ("recipients", "message")
+    code: ClassVar = 2
+    name: ClassVar = "DATA"
+    family: ClassVar = "links"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipients: tuple[tuple[NodeId, int, int], ...], message: Message) -> None:
+        self.recipients: Final = recipients  # neighbor, token of the link, sequence number in its channel
+        self.message: Final = message  # the message carried
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipients, self.message)
+
+
+@final
+class Fragment(Message):
+    """A fragment of a message too large for one datagram; each fragment has its own sequence number."""
+
+    __slots__ = ("recipients", "last", "data")
+    _fields: ClassVar = ("recipients", "last", "data")
+    code: ClassVar = 3
+    name: ClassVar = "FRAGMENT"
+    family: ClassVar = "links"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipients: tuple[tuple[NodeId, int, int], ...], last: bool, data: bytes) -> None:
+        self.recipients: Final = recipients  # as in DATA
+        self.last: Final = last  # the message is complete with this fragment
+        self.data: Final = data  # a slice of the encoded message
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipients, self.last, self.data)
+
+
+@final
+class Ack(Message):
+    """Cumulative and selective acknowledgement for one channel. It names its recipient because it may be piggybacked on a broadcast."""
+
+    __slots__ = ("recipient", "link_token", "cumulative_ack", "sack", "delay")
+    _fields: ClassVar = ("recipient", "link_token", "cumulative_ack", "sack", "delay")
+    code: ClassVar = 4
+    name: ClassVar = "ACK"
+    family: ClassVar = "links"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipient: NodeId, link_token: int, cumulative_ack: int, sack: int, delay: int) -> None:
+        self.recipient: Final = recipient  # the peer of the channel
+        self.link_token: Final = link_token  # token of the link
+        self.cumulative_ack: Final = cumulative_ack  # next sequence number expected; all lower ones have arrived
+        self.sack: Final = sack  # bit i: cumulative_ack + 1 + i has also arrived (a sender keeps at most 64 in flight)
+        self.delay: Final = delay  # ms: time since the latest segment arrived, which the peer subtracts from the round trip
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipient, self.link_token, self.cumulative_ack, self.sack, self.delay)
+
+
+@final
+class Reset(Message):
+    """The sender has no link with this token; the reply to a message from a dead incarnation."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 5
+    name: ClassVar = "RESET"
+    family: ClassVar = "links"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # token of the dead link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
+
+
+@final
+class Beat(Message):
+    """A beacon that reports no change since the previous one."""
+
+    __slots__ = ("sequence", "checksum")
+    _fields: ClassVar = ("sequence", "checksum")
+    code: ClassVar = 6
+    name: ClassVar = "BEAT"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, sequence: int, checksum: int) -> None:
+        self.sequence: Final = sequence  # beacon sequence number, modulo 16
+        self.checksum: Final = checksum  # first two bytes of the BLAKE2s hash of the equivalent HELLO with sequence 0
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.sequence, self.checksum)
+
+
+@final
+class News(Message):
+    """A beacon that carries only changes; a null field is unchanged since the previous beacon."""
+
+    __slots__ = ("sequence", "heard", "tree_state", "digests", "checksum")
+    _fields: ClassVar = ("sequence", "heard", "tree_state", "digests", "checksum")
+    code: ClassVar = 7
+    name: ClassVar = "NEWS"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, sequence: int, heard: tuple[tuple[NodeId, Epoch], ...] | None, tree_state: tuple[NodeId, int, bool] | None, digests: tuple[tuple[NodeId, int, int, bytes], ...] | None, checksum: int) -> None:
+        self.sequence: Final = sequence  # as in BEAT
+        self.heard: Final = heard  # as in HELLO; the complete list
+        self.tree_state: Final = tree_state  # leader, depth and seeking, as in HELLO
+        self.digests: Final = digests  # as in HELLO
+        self.checksum: Final = checksum  # as in BEAT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.sequence, self.heard, self.tree_state, self.digests, self.checksum)
+
+
+@final
+class Missed(Message):
+    """Piggybacked on a beacon: the sender missed updates from these neighbors, so their next beacon is a HELLO."""
+
+    __slots__ = ("nodes",)
+    _fields: ClassVar = ("nodes",)
+    code: ClassVar = 8
+    name: ClassVar = "MISSED"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, nodes: tuple[NodeId, ...]) -> None:
+        self.nodes: Final = nodes  # neighbors whose beacons do not match their known state
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.nodes,)
+
+
+@final
+class Mprs(Message):
+    """Piggybacked on a beacon under MPR flooding: the sender's multipoint relays."""
+
+    __slots__ = ("nodes",)
+    _fields: ClassVar = ("nodes",)
+    code: ClassVar = 11
+    name: ClassVar = "MPRS"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, nodes: tuple[NodeId, ...]) -> None:
+        self.nodes: Final = nodes  # neighbors that are to repeat the sender's FLOOD messages
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.nodes,)
+
+
+@final
+class Challenge(Message):
+    """With a group key: asks a peer to show that its datagrams are fresh. In a broadcast, it challenges all nodes in range."""
+
+    __slots__ = ("nonce",)
+    _fields: ClassVar = ("nonce",)
+    code: ClassVar = 9
+    name: ClassVar = "CHALLENGE"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, nonce: bytes) -> None:
+        self.nonce: Final = nonce  # fresh, and unpredictable without the key
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.nonce,)
+
+
+@final
+class Reply(Message):
+    """The answer to a CHALLENGE. The sender's latest beacon follows it, because the challenger had to drop that beacon. A CHALLENGE piggybacked on a beacon is answered on a beacon."""
+
+    __slots__ = ("nonce",)
+    _fields: ClassVar = ("nonce",)
+    code: ClassVar = 10
+    name: ClassVar = "REPLY"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, nonce: bytes) -> None:
+        self.nonce: Final = nonce  # nonce of the CHALLENGE
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.nonce,)
+
+
+@final
+class Sub(Message):
+    """Subscribes, over this link, to events that match these filters."""
+
+    __slots__ = ("filters", "since")
+    _fields: ClassVar = ("filters", "since")
+    code: ClassVar = 20
+    name: ClassVar = "SUB"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[Filter, ...], since: int | None) -> None:
+        self.filters: Final = filters  # the new filters
+        self.since: Final = since  # 10 ms: how far back to backfill matching events that may have been missed; null: future events only
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters, self.since)
+
+
+@final
+class Unsub(Message):
+    """Withdraws the subscriptions to these filters over this link."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 21
+    name: ClassVar = "UNSUB"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[bytes, ...]) -> None:
+        self.filters: Final = filters  # hashes of filters sent earlier
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class Event(Message):
+    """A published event on its way along the tree."""
+
+    __slots__ = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "signature", "options")
+    _fields: ClassVar = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "signature", "options")
+    code: ClassVar = 22
+    name: ClassVar = "EVENT"
+    family: ClassVar = "events"
+    scope: ClassVar = "link"
+
+    def __init__(self, source: NodeId, epoch: Epoch, sequence: int, published: float, hop_count: int, attributes: Mapping[str, Value], payload: bytes, signature: bytes = b"", options: bytes = b"") -> None:
+        self.source: Final = source  # the publisher's broker
+        self.epoch: Final = epoch  # its boot epoch
+        self.sequence: Final = sequence  # counts the events of (source, epoch)
+        self.published: Final = published  # s: publication time by the source's clock
+        self.hop_count: Final = hop_count  # links crossed so far
+        self.attributes: Final = attributes  # the values that filters match against
+        self.payload: Final = payload  # opaque application data
+        self.signature: Final = signature  # with node.signatures: the number of a group key, the first byte of the source's public key, and its Ed25519 signature
+        self.options: Final = options  # a CBOR array: the lifetime in s or null, the key of a retained value or false, whether to clear that value, and its revision
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.source, self.epoch, self.sequence, self.published, self.hop_count, self.attributes, self.payload, self.signature, self.options)
+
+
+@final
+class Late(Message):
+    """Backfill: an earlier event, sent again for subscribers that may have missed it while the tree changed."""
+
+    __slots__ = ("age", "event")
+    _fields: ClassVar = ("age", "event")
+    code: ClassVar = 25
+    name: ClassVar = "LATE"
+    family: ClassVar = "events"
+    scope: ClassVar = "link"
+
+    def __init__(self, age: int, event: Message) -> None:
+        self.age: Final = age  # ms: approximate time since publication
+        self.event: Final = event  # EVENT or TAGGED_EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.age, self.event)
+
+
+@final
+class BackfillOffer(Message):
+    """Backfill: the ids of cached events that the receiver may have missed. It answers with BACKFILL_REQUEST."""
+
+    __slots__ = ("events",)
+    _fields: ClassVar = ("events",)
+    code: ClassVar = 26
+    name: ClassVar = "BACKFILL_OFFER"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, events: tuple[tuple[NodeId, Epoch, int, float], ...]) -> None:
+        self.events: Final = events  # source, epoch, sequence and publication time, as in EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.events,)
+
+
+@final
+class BackfillRequest(Message):
+    """Backfill: selects the events of the last BACKFILL_OFFER that the sender has not seen. They follow as LATE."""
+
+    __slots__ = ("wanted",)
+    _fields: ClassVar = ("wanted",)
+    code: ClassVar = 27
+    name: ClassVar = "BACKFILL_REQUEST"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, wanted: int) -> None:
+        self.wanted: Final = wanted  # bit i: the event at index i of the offer
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.wanted,)
+
+
+@final
+class History(Message):
+    """The first message on a new tree link. It lets the receiver compute how long the two were in different trees."""
+
+    __slots__ = ("leaders", "outages")
+    _fields: ClassVar = ("leaders", "outages")
+    code: ClassVar = 200
+    name: ClassVar = "HISTORY"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, leaders: tuple[tuple[NodeId, int], ...], outages: tuple[tuple[int, int], ...]) -> None:
+        self.leaders: Final = leaders  # a recent leader of the sender, and the seconds since the sender last followed it
+        self.outages: Final = outages  # seconds since the start and since the end of a recent OUTAGE
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.leaders, self.outages)
+
+
+@final
+class Outage(Message):
+    """Spreads from a new link that has joined two trees after a long time apart."""
+
+    __slots__ = ("duration", "hop_count")
+    _fields: ClassVar = ("duration", "hop_count")
+    code: ClassVar = 201
+    name: ClassVar = "OUTAGE"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, duration: int, hop_count: int) -> None:
+        self.duration: Final = duration  # s: how far back their events may differ
+        self.hop_count: Final = hop_count  # links crossed so far
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.duration, self.hop_count)
+
+
+@final
+class Contact(Message):
+    """Carrying: asks a radio neighbor to open a channel for CARRY_OFFER, or accepts that. RESET closes the channel."""
+
+    __slots__ = ("link_token", "accepted")
+    _fields: ClassVar = ("link_token", "accepted")
+    code: ClassVar = 202
+    name: ClassVar = "CONTACT"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, accepted: bool) -> None:
+        self.link_token: Final = link_token  # token of the channel
+        self.accepted: Final = accepted  # this is the answer
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.accepted)
+
+
+@final
+class CarryOffer(Message):
+    """Carrying: stored events that the sender has not yet offered to this neighbor, which answers with CARRY_REQUEST."""
+
+    __slots__ = ("events",)
+    _fields: ClassVar = ("events",)
+    code: ClassVar = 203
+    name: ClassVar = "CARRY_OFFER"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, events: tuple[tuple[NodeId, Epoch, int, float, int, Mapping[str, Value]], ...]) -> None:
+        self.events: Final = events  # the first four fields of EVENT; with spray and wait the sender's copies and the attributes, otherwise 0 and none
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.events,)
+
+
+@final
+class CarryRequest(Message):
+    """Carrying: selects events of the last CARRY_OFFER. They follow as CARRIED."""
+
+    __slots__ = ("wanted",)
+    _fields: ClassVar = ("wanted",)
+    code: ClassVar = 204
+    name: ClassVar = "CARRY_REQUEST"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, wanted: int) -> None:
+        self.wanted: Final = wanted  # bit i: the event at index i of the offer
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.wanted,)
+
+
+@final
+class Carried(Message):
+    """A stored event, copied to a radio neighbor."""
+
+    __slots__ = ("age", "copies", "event")
+    _fields: ClassVar = ("age", "copies", "event")
+    code: ClassVar = 205
+    name: ClassVar = "CARRIED"
+    family: ClassVar = "events"
+    scope: ClassVar = "link"
+
+    def __init__(self, age: int, copies: int, event: Message) -> None:
+        self.age: Final = age  # ms: approximate time since publication
+        self.copies: Final = copies  # spray and wait: the copies that the receiver takes over
+        self.event: Final = event  # EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.age, self.copies, self.event)
+
+
+@final
+class EventFragment(Message):
+    """A FRAGMENT of a message of the family events, so that records and captures count its bytes as such."""
+
+    __slots__ = ("recipients", "last", "data")
+    _fields: ClassVar = ("recipients", "last", "data")
+    code: ClassVar = 206
+    name: ClassVar = "EVENT_FRAGMENT"
+    family: ClassVar = "events"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipients: tuple[tuple[NodeId, int, int], ...], last: bool, data: bytes) -> None:
+        self.recipients: Final = recipients  # as in DATA
+        self.last: Final = last  # as in FRAGMENT
+        self.data: Final = data  # as in FRAGMENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipients, self.last, self.data)
+
+
+@final
+class Resync(Message):
+    """The digest in a HELLO disagrees with the filters held for this link: answer with SNAPSHOT."""
+
+    __slots__ = ("position",)
+    _fields: ClassVar = ("position",)
+    code: ClassVar = 23
+    name: ClassVar = "RESYNC"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, position: int) -> None:
+        self.position: Final = position  # channel position of the comparison; the request is void if filters were sent after it, unless it is 2^32 - 1
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.position,)
+
+
+@final
+class Snapshot(Message):
+    """One part of the full set of filters sent over this link; the complete set replaces the receiver's copy."""
+
+    __slots__ = ("index", "last", "filters")
+    _fields: ClassVar = ("index", "last", "filters")
+    code: ClassVar = 24
+    name: ClassVar = "SNAPSHOT"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, index: int, last: bool, filters: tuple[Filter, ...]) -> None:
+        self.index: Final = index  # counts from 0; a gap voids the snapshot
+        self.last: Final = last  # the snapshot is complete with this part
+        self.filters: Final = filters  # in the order of their hashes
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.index, self.last, self.filters)
+
+
+@final
+class Owned(Message):
+    """Simple forwarding: names the subscriber of each filter, so that equal filters remain separate subscriptions."""
+
+    __slots__ = ("owners", "message")
+    _fields: ClassVar = ("owners", "message")
+    code: ClassVar = 113
+    name: ClassVar = "OWNED"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, owners: tuple[bytes, ...], message: Message) -> None:
+        self.owners: Final = owners  # per filter, a hash of the subscriber's broker and name; empty if unknown
+        self.message: Final = message  # SUB or SNAPSHOT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.owners, self.message)
+
+
+@final
+class Switch(Message):
+    """From the root down the tree: discard the older of the two routing tables and rebuild it."""
+
+    __slots__ = ("tag",)
+    _fields: ClassVar = ("tag",)
+    code: ClassVar = 111
+    name: ClassVar = "SWITCH"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, tag: int) -> None:
+        self.tag: Final = tag  # names the new table; drawn by the root, at least 2
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.tag,)
+
+
+@final
+class ForTable(Message):
+    """A control message for one of the wrapper's two routing tables, or for the table of one color."""
+
+    __slots__ = ("tag", "message")
+    _fields: ClassVar = ("tag", "message")
+    code: ClassVar = 112
+    name: ClassVar = "FOR_TABLE"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, tag: int, message: Message) -> None:
+        self.tag: Final = tag  # as in SWITCH; 0 and 1 name the older and the newer table at the time the link opened; or the color
+        self.message: Final = message  # a message of the inner strategy
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.tag, self.message)
+
+
+@final
+class Ping(Message):
+    """Fixed network: asks a seed or a cached broker which tree it is in."""
+
+    __slots__ = ("request", "leader")
+    _fields: ClassVar = ("request", "leader")
+    code: ClassVar = 140
+    name: ClassVar = "PING"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, leader: NodeId | None) -> None:
+        self.request: Final = request  # returned in the PONG
+        self.leader: Final = leader  # of the sender's tree; null during a repair
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.leader)
+
+
+@final
+class Pong(Message):
+    """The answer to PING."""
+
+    __slots__ = ("request", "leader", "contacts")
+    _fields: ClassVar = ("request", "leader", "contacts")
+    code: ClassVar = 141
+    name: ClassVar = "PONG"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, leader: NodeId | None, contacts: tuple[tuple[NodeId, bytes], ...]) -> None:
+        self.request: Final = request  # as in PING
+        self.leader: Final = leader  # as in PING
+        self.contacts: Final = contacts  # some brokers that the sender has heard lately, each with its IPv4 address and port
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.leader, self.contacts)
+
+
+@final
+class AdoptRequest(Message):
+    """Fixed network: a root asks to become the receiver's child."""
+
+    __slots__ = ("request", "depth", "lost")
+    _fields: ClassVar = ("request", "depth", "lost")
+    code: ClassVar = 142
+    name: ClassVar = "ADOPT_REQUEST"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, depth: int | None, lost: NodeId | None) -> None:
+        self.request: Final = request  # returned in the ADOPT_REPLY
+        self.depth: Final = depth  # global repair: the new parent's depth must be lower
+        self.lost: Final = lost  # the former parent
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.depth, self.lost)
+
+
+@final
+class AdoptReply(Message):
+    """The answer to ADOPT_REQUEST. After accept, the two are neighbors, and JOIN follows."""
+
+    __slots__ = ("request", "answer", "referrals", "path")
+    _fields: ClassVar = ("request", "answer", "referrals", "path")
+    code: ClassVar = 143
+    name: ClassVar = "ADOPT_REPLY"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, answer: str, referrals: tuple[tuple[NodeId, bytes], ...], path: tuple[NodeId, ...]) -> None:
+        self.request: Final = request  # as in ADOPT_REQUEST
+        self.answer: Final = answer  # accept, reject, busy, up or down
+        self.referrals: Final = referrals  # with up or down: the broker to ask next
+        self.path: Final = path  # with accept: the sender's root path
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.answer, self.referrals, self.path)
+
+
+@final
+class Relatives(Message):
+    """Fixed network, from a parent: the brokers to ask if it fails."""
+
+    __slots__ = ("ancestors", "children")
+    _fields: ClassVar = ("ancestors", "children")
+    code: ClassVar = 144
+    name: ClassVar = "RELATIVES"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, ancestors: tuple[tuple[NodeId, bytes], ...], children: tuple[tuple[NodeId, bytes], ...]) -> None:
+        self.ancestors: Final = ancestors  # of the sender, nearest first
+        self.children: Final = children  # of the sender
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.ancestors, self.children)
+
+
+@final
+class OtherTree(Message):
+    """Fixed network, up to the root: a tree with a lower leader id was found."""
+
+    __slots__ = ("leader", "contact", "hop_count")
+    _fields: ClassVar = ("leader", "contact", "hop_count")
+    code: ClassVar = 145
+    name: ClassVar = "OTHER_TREE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, leader: NodeId, contact: tuple[NodeId, bytes], hop_count: int) -> None:
+        self.leader: Final = leader  # of that tree
+        self.contact: Final = contact  # one of its brokers
+        self.hop_count: Final = hop_count  # links crossed so far
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.leader, self.contact, self.hop_count)
+
+
+@final
+class Recolor(Message):
+    """From the root down the colored tree, once per lease: move on by one color. The thesis calls it REC."""
+
+    __slots__ = ("color", "depth", "exchanges")
+    _fields: ClassVar = ("color", "depth", "exchanges")
+    code: ClassVar = 160
+    name: ClassVar = "RECOLOR"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, color: int, depth: int, exchanges: tuple[tuple[int, bool], ...]) -> None:
+        self.color: Final = color  # of the new tree: 0, 1 or 2
+        self.depth: Final = depth  # of the receiver
+        self.exchanges: Final = exchanges  # to apply to the new tree: token and first_below, as in PROPOSED
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.color, self.depth, self.exchanges)
+
+
+@final
+class Recolored(Message):
+    """A child acknowledges RECOLOR. The thesis calls it ACK."""
 
     __slots__ = ()
-    code: ClassVar[int]
-    name: ClassVar[str]  # as in messages.toml, for records and tables
-    family: ClassVar[str]
-    scope: ClassVar[str]  # "hop" or "link"
+    _fields: ClassVar = ()
+    code: ClassVar = 161
+    name: ClassVar = "RECOLORED"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
 
-    # As tuples, messages of two types with the same fields would be equal.
-    def __eq__(self, other: object) -> bool:
-        return type(self) is type(other) and tuple.__eq__(self, other)
+    def __init__(self) -> None:
+        self.encoded = b""
 
-    def __ne__(self, other: object) -> bool:
-        return not self == other
-
-    def __hash__(self) -> int:
-        return hash((self.code, *self))
+    def astuple(self) -> tuple[Any, ...]:
+        return ()
 
 
-def _class(table: schema.MessageSchema) -> type[Message]:
-    defaults = [b"" for field in table.fields if field.omissible]
-    fields = namedtuple(table.class_name, [field.name for field in table.fields], defaults=defaults)
-    return type(
-        table.class_name,
-        (Message, fields),
-        {
-            "__slots__": (),
-            "__module__": __name__,
-            "__doc__": table.doc,
-            "code": table.code,
-            "name": table.name,
-            "family": table.family,
-            "scope": table.scope,
-        },
-    )
+@final
+class AskPlace(Message):
+    """The sender is not in the colored tree and asks to become the receiver's child. The answer is PLACED or POINTER."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 162
+    name: ClassVar = "ASK_PLACE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # of the link, if it is granted
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
 
 
-CLASSES = {name: _class(table) for name, table in schema.messages().items()}  # by their key in messages.toml
-globals().update({cls.__name__: cls for cls in CLASSES.values()})
-__all__ = ["Message", *(cls.__name__ for cls in CLASSES.values())]
+@final
+class Pointer(Message):
+    """The sender has reached its maximum number of children."""
+
+    __slots__ = ("link_token", "child")
+    _fields: ClassVar = ("link_token", "child")
+    code: ClassVar = 163
+    name: ClassVar = "POINTER"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, child: NodeId | None) -> None:
+        self.link_token: Final = link_token  # as in ASK_PLACE
+        self.child: Final = child  # the node to ask next; null if the sender is too deep, or not in the tree
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.child)
+
+
+@final
+class Placed(Message):
+    """Over a new link: the receiver is now the sender's child in the trees of all three colors."""
+
+    __slots__ = ("color", "depth", "exchanged")
+    _fields: ClassVar = ("color", "depth", "exchanged")
+    code: ClassVar = 164
+    name: ClassVar = "PLACED"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, color: int, depth: int, exchanged: bool) -> None:
+        self.color: Final = color  # of the new tree
+        self.depth: Final = depth  # of the receiver
+        self.exchanged: Final = exchanged  # the last RECOLOR announced an exchange
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.color, self.depth, self.exchanged)
+
+
+@final
+class Propose(Message):
+    """Along a path of the new colored tree: link its two ends, and remove one of its links."""
+
+    __slots__ = ("color", "cycle", "old", "link_token", "first_below")
+    _fields: ClassVar = ("color", "cycle", "old", "link_token", "first_below")
+    code: ClassVar = 165
+    name: ClassVar = "PROPOSE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, color: int, cycle: tuple[NodeId, ...], old: int, link_token: int, first_below: bool) -> None:
+        self.color: Final = color  # of the new tree
+        self.cycle: Final = cycle  # the path, from the initiator
+        self.old: Final = old  # the link to remove joins cycle[old] and cycle[old + 1]
+        self.link_token: Final = link_token  # of the new link
+        self.first_below: Final = first_below  # cycle[old] is the child of cycle[old + 1]; set by cycle[old]
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.color, self.cycle, self.old, self.link_token, self.first_below)
+
+
+@final
+class Proposed(Message):
+    """Up the new colored tree to the root: all brokers of a cycle have accepted a PROPOSE."""
+
+    __slots__ = ("color", "link_token", "first_below", "hop_count")
+    _fields: ClassVar = ("color", "link_token", "first_below", "hop_count")
+    code: ClassVar = 166
+    name: ClassVar = "PROPOSED"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, color: int, link_token: int, first_below: bool, hop_count: int) -> None:
+        self.color: Final = color  # of the new tree
+        self.link_token: Final = link_token  # as in PROPOSE
+        self.first_below: Final = first_below  # as in PROPOSE
+        self.hop_count: Final = hop_count  # links crossed so far
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.color, self.link_token, self.first_below, self.hop_count)
+
+
+@final
+class InColor(Message):
+    """An event that follows the tree and the tables of one color."""
+
+    __slots__ = ("color", "message")
+    _fields: ClassVar = ("color", "message")
+    code: ClassVar = 167
+    name: ClassVar = "IN_COLOR"
+    family: ClassVar = "events"
+    scope: ClassVar = "link"
+
+    def __init__(self, color: int, message: Message) -> None:
+        self.color: Final = color  # the current color at its publisher
+        self.message: Final = message  # EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.color, self.message)
+
+
+@final
+class Settings(Message):
+    """The sender's routing settings, once per link, so that the receiver can report a difference."""
+
+    __slots__ = ("values",)
+    _fields: ClassVar = ("values",)
+    code: ClassVar = 114
+    name: ClassVar = "SETTINGS"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, values: tuple[str, ...]) -> None:
+        self.values: Final = values  # strategy, forwarding, advertisements; with leases also lease, refresh, and hierarchical or root; with strategy subscription also recovery, reconcile, optimize, make_before_break and location_tables, without defaults at the end
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.values,)
+
+
+@final
+class Adv(Message):
+    """Announces that publishers behind this link may publish events that match these filters."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 120
+    name: ClassVar = "ADV"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[Filter, ...]) -> None:
+        self.filters: Final = filters  # the new advertisements
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class Unadv(Message):
+    """Withdraws these advertisements over this link."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 121
+    name: ClassVar = "UNADV"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[bytes, ...]) -> None:
+        self.filters: Final = filters  # hashes of advertisements sent earlier
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class Loc(Message):
+    """Announces where the brokers behind this link are, for the peer's location table."""
+
+    __slots__ = ("box",)
+    _fields: ClassVar = ("box",)
+    code: ClassVar = 127
+    name: ClassVar = "LOC"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, box: tuple[int, int, int, int] | None) -> None:
+        self.box: Final = box  # m: x_min, y_min, x_max, y_max, each in zigzag encoding (0, -1, 1 as 0, 1, 2); null if no broker has a position
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.box,)
+
+
+@final
+class AdvResync(Message):
+    """Like RESYNC, for advertisements, whose digest a HELLO lists under the link's inverted token."""
+
+    __slots__ = ("position",)
+    _fields: ClassVar = ("position",)
+    code: ClassVar = 122
+    name: ClassVar = "ADV_RESYNC"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, position: int) -> None:
+        self.position: Final = position  # channel position of the comparison; the request is void if advertisements were sent after it, unless it is 2^32 - 1
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.position,)
+
+
+@final
+class AdvSnapshot(Message):
+    """Like SNAPSHOT, for advertisements."""
+
+    __slots__ = ("index", "last", "filters")
+    _fields: ClassVar = ("index", "last", "filters")
+    code: ClassVar = 123
+    name: ClassVar = "ADV_SNAPSHOT"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "link"
+
+    def __init__(self, index: int, last: bool, filters: tuple[Filter, ...]) -> None:
+        self.index: Final = index  # counts from 0; a gap voids the snapshot
+        self.last: Final = last  # the snapshot is complete with this part
+        self.filters: Final = filters  # in the order of their hashes
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.index, self.last, self.filters)
+
+
+@final
+class Relay(Message):
+    """One hop of a multi-hop message; retransmitted until RELAY_ACK arrives or the sender gives up."""
+
+    __slots__ = ("number", "message")
+    _fields: ClassVar = ("number", "message")
+    code: ClassVar = 28
+    name: ClassVar = "RELAY"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, number: int, message: Message) -> None:
+        self.number: Final = number  # counts the messages that the sender relays to this neighbor
+        self.message: Final = message  # the relayed message
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.number, self.message)
+
+
+@final
+class RelayAck(Message):
+    """Acknowledges the RELAY with this number."""
+
+    __slots__ = ("number",)
+    _fields: ClassVar = ("number",)
+    code: ClassVar = 29
+    name: ClassVar = "RELAY_ACK"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, number: int) -> None:
+        self.number: Final = number  # number of the RELAY
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.number,)
+
+
+@final
+class Leader(Message):
+    """The leader's beacon on its way down the tree: each node sends its position to its children."""
+
+    __slots__ = ("leader", "epoch", "sequence", "depth", "seeking", "path")
+    _fields: ClassVar = ("leader", "epoch", "sequence", "depth", "seeking", "path")
+    code: ClassVar = 30
+    name: ClassVar = "LEADER"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, leader: NodeId, epoch: Epoch, sequence: int, depth: int, seeking: bool, path: tuple[NodeId, ...]) -> None:
+        self.leader: Final = leader  # root of the tree, or of the orphan fragment while seeking
+        self.epoch: Final = epoch  # the leader's boot epoch
+        self.sequence: Final = sequence  # increases by one per beacon from (leader, epoch)
+        self.depth: Final = depth  # depth of the sender
+        self.seeking: Final = seeking  # the root is an orphan looking for a new link
+        self.path: Final = path  # root path: the sender, its parent and so on
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.leader, self.epoch, self.sequence, self.depth, self.seeking, self.path)
+
+
+@final
+class Rreq(Message):
+    """An orphan's route request: broadcast within its fragment and once across a non-tree link, then relayed up the tree. Or relayed to a likely parent."""
+
+    __slots__ = ("reconfiguration_id", "request", "attempt", "depth", "former", "route", "crossing")
+    _fields: ClassVar = ("reconfiguration_id", "request", "attempt", "depth", "former", "route", "crossing")
+    code: ClassVar = 31
+    name: ClassVar = "RREQ"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int] | None, request: int, attempt: int, depth: int, former: tuple[NodeId, ...], route: tuple[NodeId, ...], crossing: int | None) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link: lower id, higher id, token
+        self.request: Final = request  # request number at the requester, which is first in `route`
+        self.attempt: Final = attempt  # attempt number within this repair, from 1; the depth rule applies to the first
+        self.depth: Final = depth  # depth of the requester before the loss
+        self.former: Final = former  # root path of the requester before the loss, itself first, then the far old end
+        self.route: Final = route  # nodes visited so far, the requester first and the sender last
+        self.crossing: Final = crossing  # index in `route` of the node after the non-tree link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.request, self.attempt, self.depth, self.former, self.route, self.crossing)
+
+
+@final
+class Rrep(Message):
+    """Route reply; retraces the hops of its request."""
+
+    __slots__ = ("request", "route", "crossing", "depth", "path", "seeking", "cost")
+    _fields: ClassVar = ("request", "route", "crossing", "depth", "path", "seeking", "cost")
+    code: ClassVar = 32
+    name: ClassVar = "RREP"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, route: tuple[NodeId, ...], crossing: int, depth: int, path: tuple[NodeId, ...], seeking: bool, cost: int) -> None:
+        self.request: Final = request  # request number at the requester, which is first in `route`
+        self.route: Final = route  # hops of the request, up to the replier
+        self.crossing: Final = crossing  # index in `route` of the node after the non-tree link
+        self.depth: Final = depth  # depth of the replier
+        self.path: Final = path  # root path of the replier, itself first, up to where it meets the requester's former one
+        self.seeking: Final = seeking  # the replier's fragment has no leader either
+        self.cost: Final = cost  # of the non-tree link, in hops: 1 for a flawless link, and more by its ETX
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.route, self.crossing, self.depth, self.path, self.seeking, self.cost)
+
+
+@final
+class Join(Message):
+    """A root's request to open a link. It follows `route`, crosses its last hop, then climbs from parent to parent to a root."""
+
+    __slots__ = ("request", "reconfiguration_id", "path", "route", "walk")
+    _fields: ClassVar = ("request", "reconfiguration_id", "path", "route", "walk")
+    code: ClassVar = 33
+    name: ClassVar = "JOIN"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, reconfiguration_id: tuple[NodeId, NodeId, int] | None, path: tuple[NodeId, ...], route: tuple[NodeId, ...], walk: tuple[NodeId, ...]) -> None:
+        self.request: Final = request  # join number at the root, which is first in `route`
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link, when this is a repair
+        self.path: Final = path  # reconfiguration path, near old end first, for the far new end; empty: unknown
+        self.route: Final = route  # the root, ..., near new end, far new end
+        self.walk: Final = walk  # nodes visited from the far new end upward
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.reconfiguration_id, self.path, self.route, self.walk)
+
+
+@final
+class Grant(Message):
+    """The root at the end of the walk lets the other root join. Returns along the walk and the route."""
+
+    __slots__ = ("request", "route", "walk", "link_token")
+    _fields: ClassVar = ("request", "route", "walk", "link_token")
+    code: ClassVar = 34
+    name: ClassVar = "GRANT"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, route: tuple[NodeId, ...], walk: tuple[NodeId, ...], link_token: int) -> None:
+        self.request: Final = request  # request number of the JOIN
+        self.route: Final = route  # route of the JOIN
+        self.walk: Final = walk  # walk of the JOIN, complete
+        self.link_token: Final = link_token  # token of the link to open; 0 until the far new end sets it
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.route, self.walk, self.link_token)
+
+
+@final
+class Refuse(Message):
+    """The JOIN was refused. Returns along the walk and the route."""
+
+    __slots__ = ("request", "route", "walk", "reason")
+    _fields: ClassVar = ("request", "route", "walk", "reason")
+    code: ClassVar = 35
+    name: ClassVar = "REFUSE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, route: tuple[NodeId, ...], walk: tuple[NodeId, ...], reason: str) -> None:
+        self.request: Final = request  # request number of the JOIN
+        self.route: Final = route  # route of the JOIN
+        self.walk: Final = walk  # walk of the JOIN, as far as it got
+        self.reason: Final = reason  # busy, met, gone, far
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.route, self.walk, self.reason)
+
+
+@final
+class Activate(Message):
+    """The root has joined: each node on the route reverses its parent pointer, and the last two open the link."""
+
+    __slots__ = ("reconfiguration_id", "path", "route", "link_token", "over")
+    _fields: ClassVar = ("reconfiguration_id", "path", "route", "link_token", "over")
+    code: ClassVar = 36
+    name: ClassVar = "ACTIVATE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int] | None, path: tuple[NodeId, ...], route: tuple[NodeId, ...], link_token: int, over: int) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link, when this is a repair
+        self.path: Final = path  # reconfiguration path, near old end first; empty: unknown
+        self.route: Final = route  # route of the JOIN
+        self.link_token: Final = link_token  # token of the link to open
+        self.over: Final = over  # token of the tree link used for this hop; on the last hop, the new link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.path, self.route, self.link_token, self.over)
+
+
+@final
+class Replaced(Message):
+    """A link was replaced. Travels from the far new end along the reconfiguration path to the far old end."""
+
+    __slots__ = ("reconfiguration_id", "new", "path")
+    _fields: ClassVar = ("reconfiguration_id", "new", "path")
+    code: ClassVar = 37
+    name: ClassVar = "REPLACED"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int], new: tuple[NodeId, NodeId, int], path: tuple[NodeId, ...]) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.new: Final = new  # the link that replaces it
+        self.path: Final = path  # reconfiguration path, near old end first
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.new, self.path)
+
+
+@final
+class Offer(Message):
+    """A node found another tree whose leader takes precedence. Travels up to the node's own leader."""
+
+    __slots__ = ("leader", "depth", "neighbor", "route", "cost")
+    _fields: ClassVar = ("leader", "depth", "neighbor", "route", "cost")
+    code: ClassVar = 38
+    name: ClassVar = "OFFER"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, leader: NodeId, depth: int, neighbor: NodeId, route: tuple[NodeId, ...], cost: int) -> None:
+        self.leader: Final = leader  # leader of the other tree
+        self.depth: Final = depth  # depth of the neighbor in the other tree
+        self.neighbor: Final = neighbor  # the neighbor in the other tree
+        self.route: Final = route  # nodes visited, from the one that found the other tree to the sender
+        self.cost: Final = cost  # of the link to the neighbor, as in RREP
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.leader, self.depth, self.neighbor, self.route, self.cost)
+
+
+@final
+class Leave(Message):
+    """The sender has closed its tree link to the receiver that has this token."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 39
+    name: ClassVar = "LEAVE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # token of the link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
+
+
+@final
+class Probe(Message):
+    """Tests a tree link that has been silent for a while. RELAY_ACK means that it is alive; LEAVE, that it is not open at the far end."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 51
+    name: ClassVar = "PROBE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # token of the link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
+
+
+@final
+class Turn(Message):
+    """In a planned exchange, the sender has made the receiver its parent. The receiver reverses its own parent pointer when it commits."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 154
+    name: ClassVar = "TURN"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # token of the new link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
+
+
+@final
+class Scout(Message):
+    """The child end of a weak tree link looks for a spare link. Broadcast, and passed on down its subtree."""
+
+    __slots__ = ("request", "path", "below", "reach", "flaw")
+    _fields: ClassVar = ("request", "path", "below", "reach", "flaw")
+    code: ClassVar = 150
+    name: ClassVar = "SCOUT"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, path: tuple[NodeId, ...], below: int, reach: int, flaw: int) -> None:
+        self.request: Final = request  # search number at the child end
+        self.path: Final = path  # root path of the sender
+        self.below: Final = below  # index of the child end in `path`
+        self.reach: Final = reach  # hops below the child end up to which the message is passed on
+        self.flaw: Final = flaw  # the largest flaw that a spare link may have
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.path, self.below, self.reach, self.flaw)
+
+
+@final
+class Spare(Message):
+    """Answers a SCOUT: the link over which it was heard could replace the weak one. Routed to the child end."""
+
+    __slots__ = ("request", "cycle", "flaw", "depth")
+    _fields: ClassVar = ("request", "cycle", "flaw", "depth")
+    code: ClassVar = 151
+    name: ClassVar = "SPARE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, cycle: tuple[NodeId, ...], flaw: int, depth: int) -> None:
+        self.request: Final = request  # search number of the SCOUT
+        self.cycle: Final = cycle  # tree path from the SCOUT's last sender, over the weak link, to the sender
+        self.flaw: Final = flaw  # flaw of the spare link
+        self.depth: Final = depth  # depth of the sender
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.cycle, self.flaw, self.depth)
+
+
+@final
+class TakeSpare(Message):
+    """The child end has chosen a spare link. Routed to that link's near end, which starts the exchange."""
+
+    __slots__ = ("request", "cycle")
+    _fields: ClassVar = ("request", "cycle")
+    code: ClassVar = 152
+    name: ClassVar = "TAKE_SPARE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, request: int, cycle: tuple[NodeId, ...]) -> None:
+        self.request: Final = request  # search number of the SCOUT
+        self.cycle: Final = cycle  # cycle of the chosen SPARE
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.request, self.cycle)
+
+
+@final
+class Fading(Message):
+    """A parent reports to its child that their link loses beacons or needs retries."""
+
+    __slots__ = ("link_token", "flaw")
+    _fields: ClassVar = ("link_token", "flaw")
+    code: ClassVar = 153
+    name: ClassVar = "FADING"
+    family: ClassVar = "tree"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, flaw: int) -> None:
+        self.link_token: Final = link_token  # token of the link
+        self.flaw: Final = flaw  # flaw of the link, as the parent sees it
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.flaw)
+
+
+@final
+class Flush(Message):
+    """Follows the subscriptions from a new link, so an old end that receives it knows that they have arrived."""
+
+    __slots__ = ("reconfiguration_id", "path")
+    _fields: ClassVar = ("reconfiguration_id", "path")
+    code: ClassVar = 40
+    name: ClassVar = "FLUSH"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "link"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int], path: tuple[NodeId, ...]) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.path: Final = path  # reconfiguration path that it is confined to; empty: the whole tree
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.path)
+
+
+@final
+class SubFlush(Message):
+    """A SUB with a piggybacked FLUSH."""
+
+    __slots__ = ("filters", "since", "reconfiguration_id")
+    _fields: ClassVar = ("filters", "since", "reconfiguration_id")
+    code: ClassVar = 41
+    name: ClassVar = "SUB_FLUSH"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[Filter, ...], since: int | None, reconfiguration_id: tuple[NodeId, NodeId, int]) -> None:
+        self.filters: Final = filters  # as in SUB
+        self.since: Final = since  # 10 ms: as in SUB
+        self.reconfiguration_id: Final = reconfiguration_id  # as in FLUSH
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters, self.since, self.reconfiguration_id)
+
+
+@final
+class Routed(Message):
+    """A message sent outside the tree, relayed along a list of node ids to the last one."""
+
+    __slots__ = ("route", "message")
+    _fields: ClassVar = ("route", "message")
+    code: ClassVar = 42
+    name: ClassVar = "ROUTED"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "hop"
+
+    def __init__(self, route: tuple[NodeId, ...], message: Message) -> None:
+        self.route: Final = route  # the sender first
+        self.message: Final = message  # the message for the last node on the route
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.route, self.message)
+
+
+@final
+class InformedActivate(Message):
+    """An old end asks the new end on its side to hold these filters back from the new link (the paper's ACTIVATE)."""
+
+    __slots__ = ("reconfiguration_id", "index", "count", "filters")
+    _fields: ClassVar = ("reconfiguration_id", "index", "count", "filters")
+    code: ClassVar = 43
+    name: ClassVar = "INFORMED_ACTIVATE"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "hop"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int], index: int, count: int, filters: tuple[bytes, ...]) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.index: Final = index  # counts from 0
+        self.count: Final = count  # total number of parts
+        self.filters: Final = filters  # hashes of filters that were subscribed to only over the lost link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.index, self.count, self.filters)
+
+
+@final
+class Reserve(Message):
+    """Reserves each broker on the reconfiguration path for this reconfiguration alone."""
+
+    __slots__ = ("reconfiguration_id", "new", "path")
+    _fields: ClassVar = ("reconfiguration_id", "new", "path")
+    code: ClassVar = 44
+    name: ClassVar = "RESERVE"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "link"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int], new: tuple[NodeId, NodeId, int], path: tuple[NodeId, ...]) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.new: Final = new  # the link that replaces it
+        self.path: Final = path  # reconfiguration path, the initiator first
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.new, self.path)
+
+
+@final
+class Reserved(Message):
+    """The answer to RESERVE, back along the path."""
+
+    __slots__ = ("reconfiguration_id", "refused")
+    _fields: ClassVar = ("reconfiguration_id", "refused")
+    code: ClassVar = 45
+    name: ClassVar = "RESERVED"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "link"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int], refused: str) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.refused: Final = refused  # empty if all brokers are reserved; otherwise the reason: busy, gone, unknown
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.refused)
+
+
+@final
+class Rec(Message):
+    """One step of a reconfiguration along its path; the receiver treats `add` as already sent to the sender."""
+
+    __slots__ = ("reconfiguration_id", "add", "remove")
+    _fields: ClassVar = ("reconfiguration_id", "add", "remove")
+    code: ClassVar = 46
+    name: ClassVar = "REC"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "link"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int], add: tuple[Filter, ...], remove: tuple[bytes, ...]) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.add: Final = add  # filters that the sender now routes to the receiver
+        self.remove: Final = remove  # hashes of filters that the sender no longer subscribes to
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.add, self.remove)
+
+
+@final
+class RecAck(Message):
+    """Acknowledges REC; later messages in this channel take it into account."""
+
+    __slots__ = ("reconfiguration_id",)
+    _fields: ClassVar = ("reconfiguration_id",)
+    code: ClassVar = 47
+    name: ClassVar = "REC_ACK"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "link"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int]) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id,)
+
+
+@final
+class Broken(Message):
+    """The reconfiguration path broke, and its brokers abandon it."""
+
+    __slots__ = ("reconfiguration_id", "begun")
+    _fields: ClassVar = ("reconfiguration_id", "begun")
+    code: ClassVar = 48
+    name: ClassVar = "BROKEN"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "link"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int], begun: bool) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.begun: Final = begun  # REC has passed: the links of the path exchange snapshots
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id, self.begun)
+
+
+@final
+class PathRefused(Message):
+    """From the initiator to the far old end: the path could not be reserved, so fall back to informed link activation."""
+
+    __slots__ = ("reconfiguration_id",)
+    _fields: ClassVar = ("reconfiguration_id",)
+    code: ClassVar = 49
+    name: ClassVar = "PATH_REFUSED"
+    family: ClassVar = "reconcile"
+    scope: ClassVar = "hop"
+
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int]) -> None:
+        self.reconfiguration_id: Final = reconfiguration_id  # the lost link
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.reconfiguration_id,)
+
+
+@final
+class Addressed(Message):
+    """Ends a datagram that is sent both as a unicast and as a broadcast, which reaches further. Other nodes ignore its messages."""
+
+    __slots__ = ("recipient", "timed_out")
+    _fields: ClassVar = ("recipient", "timed_out")
+    code: ClassVar = 52
+    name: ClassVar = "ADDRESSED"
+    family: ClassVar = "links"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipient: NodeId, timed_out: bool) -> None:
+        self.recipient: Final = recipient  # the destination of the unicast
+        self.timed_out: Final = timed_out  # the sender has missed acknowledgements, so the recipient should reply in the same way
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipient, self.timed_out)
+
+
+@final
+class StrategyControl(Message):
+    """A message that a strategy defines for itself, in structure-less and semi-probabilistic routing and in plug-ins."""
+
+    __slots__ = ("kind", "data")
+    _fields: ClassVar = ("kind", "data")
+    code: ClassVar = 53
+    name: ClassVar = "STRATEGY_CONTROL"
+    family: ClassVar = "subscriptions"
+    scope: ClassVar = "hop"
+
+    def __init__(self, kind: str, data: bytes) -> None:
+        self.kind: Final = kind  # the name of the message's class
+        self.data: Final = data  # CBOR: its fields, as an array
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.kind, self.data)
+
+
+@final
+class StrategyEvent(Message):
+    """An event that such a strategy passes to one or all radio neighbors."""
+
+    __slots__ = ("header", "age", "event")
+    _fields: ClassVar = ("header", "age", "event")
+    code: ClassVar = 54
+    name: ClassVar = "STRATEGY_EVENT"
+    family: ClassVar = "events"
+    scope: ClassVar = "hop"
+
+    def __init__(self, header: bytes, age: int, event: Message) -> None:
+        self.header: Final = header  # CBOR: the strategy's own fields, as an array; empty if it has none
+        self.age: Final = age  # ms: approximate time since publication
+        self.event: Final = event  # EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.header, self.age, self.event)
+
+
+@final
+class Flood(Message):
+    """An event on its way to everyone, without a tree."""
+
+    __slots__ = ("event",)
+    _fields: ClassVar = ("event",)
+    code: ClassVar = 50
+    name: ClassVar = "FLOOD"
+    family: ClassVar = "events"
+    scope: ClassVar = "hop"
+
+    def __init__(self, event: Message) -> None:
+        self.event: Final = event  # EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.event,)
+
+
+@final
+class TaggedEvent(Message):
+    """An EVENT with extra fields that let pull recovery detect losses and find the route back. The first seven fields and the last two are those of EVENT."""
+
+    __slots__ = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "counters", "route", "signature", "options")
+    _fields: ClassVar = ("source", "epoch", "sequence", "published", "hop_count", "attributes", "payload", "counters", "route", "signature", "options")
+    code: ClassVar = 80
+    name: ClassVar = "TAGGED_EVENT"
+    family: ClassVar = "events"
+    scope: ClassVar = "link"
+
+    def __init__(self, source: NodeId, epoch: Epoch, sequence: int, published: float, hop_count: int, attributes: Mapping[str, Value], payload: bytes, counters: tuple[tuple[bytes, int], ...], route: tuple[NodeId, ...], signature: bytes = b"", options: bytes = b"") -> None:
+        self.source: Final = source  # the publisher's broker
+        self.epoch: Final = epoch  # its boot epoch
+        self.sequence: Final = sequence  # counts the events of (source, epoch)
+        self.published: Final = published  # s: publication time by the source's clock
+        self.hop_count: Final = hop_count  # links crossed so far
+        self.attributes: Final = attributes  # the values that filters match against
+        self.payload: Final = payload  # opaque application data
+        self.counters: Final = counters  # hash of a matching filter, and the event's number among the source's events that match it
+        self.route: Final = route  # brokers visited, the source first and the sender last; empty: not recorded
+        self.signature: Final = signature  # as in EVENT; it covers neither counters nor route
+        self.options: Final = options  # as in EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.source, self.epoch, self.sequence, self.published, self.hop_count, self.attributes, self.payload, self.counters, self.route, self.signature, self.options)
+
+
+@final
+class PushGossip(Message):
+    """Push: events in the initiator's cache that match a pattern (figure 2's gossipMsg)."""
+
+    __slots__ = ("route", "pattern", "digest")
+    _fields: ClassVar = ("route", "pattern", "digest")
+    code: ClassVar = 81
+    name: ClassVar = "PUSH_GOSSIP"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, route: tuple[NodeId, ...], pattern: bytes, digest: tuple[tuple[NodeId, Epoch, tuple[int, ...]], ...]) -> None:
+        self.route: Final = route  # brokers visited, the initiator first and the sender last
+        self.pattern: Final = pattern  # hash of the filter
+        self.digest: Final = digest  # source, its epoch, sequence numbers of its events
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.route, self.pattern, self.digest)
+
+
+@final
+class GossipRequest(Message):
+    """Push: asks the initiator for the events in its digest that the sender has not received (figure 2's reqMsg)."""
+
+    __slots__ = ("digest",)
+    _fields: ClassVar = ("digest",)
+    code: ClassVar = 82
+    name: ClassVar = "GOSSIP_REQUEST"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, digest: tuple[tuple[NodeId, Epoch, tuple[int, ...]], ...]) -> None:
+        self.digest: Final = digest  # as in PUSH_GOSSIP
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.digest,)
+
+
+@final
+class GossipAnswer(Message):
+    """A cached event, sent to the node that requested it."""
+
+    __slots__ = ("age", "event")
+    _fields: ClassVar = ("age", "event")
+    code: ClassVar = 83
+    name: ClassVar = "GOSSIP_ANSWER"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, age: int, event: Message) -> None:
+        self.age: Final = age  # ms: approximate time since publication
+        self.event: Final = event  # EVENT or TAGGED_EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.age, self.event)
+
+
+@final
+class SubscriberPull(Message):
+    """Subscriber pull: events of one pattern that the initiator has lost (figure 3, left, gossipMsg)."""
+
+    __slots__ = ("route", "pattern", "lost")
+    _fields: ClassVar = ("route", "pattern", "lost")
+    code: ClassVar = 84
+    name: ClassVar = "SUBSCRIBER_PULL"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, route: tuple[NodeId, ...], pattern: bytes, lost: tuple[tuple[NodeId, Epoch, tuple[int, ...]], ...]) -> None:
+        self.route: Final = route  # brokers visited, the initiator first and the sender last
+        self.pattern: Final = pattern  # hash of the filter
+        self.lost: Final = lost  # source, its epoch, the numbers of its events for this filter
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.route, self.pattern, self.lost)
+
+
+@final
+class PublisherPull(Message):
+    """Publisher pull: events from one source that the initiator has lost; travels back towards that source (figure 3, right, gossipMsg)."""
+
+    __slots__ = ("route", "epoch", "lost")
+    _fields: ClassVar = ("route", "epoch", "lost")
+    code: ClassVar = 85
+    name: ClassVar = "PUBLISHER_PULL"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, route: tuple[NodeId, ...], epoch: Epoch, lost: tuple[tuple[bytes, tuple[int, ...]], ...]) -> None:
+        self.route: Final = route  # from the initiator to the source
+        self.epoch: Final = epoch  # boot epoch of the source that published them
+        self.lost: Final = lost  # hash of a filter, the numbers of the source's events for it
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.route, self.epoch, self.lost)
+
+
+@final
+class Counters(Message):
+    """Pull: the latest event numbers for the receiver's subscriptions, so that it can also detect the loss of the last event."""
+
+    __slots__ = ("latest",)
+    _fields: ClassVar = ("latest",)
+    code: ClassVar = 86
+    name: ClassVar = "COUNTERS"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, latest: tuple[tuple[bytes, tuple[tuple[NodeId, Epoch, int], ...]], ...]) -> None:
+        self.latest: Final = latest  # hash of a filter; source, its epoch, the number of its last event for the filter
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.latest,)
+
+
+@final
+class Patterns(Message):
+    """Pull with covering: subscriptions that wider ones hide from publishers, who must number their events for them."""
+
+    __slots__ = ("filters", "lifetimes")
+    _fields: ClassVar = ("filters", "lifetimes")
+    code: ClassVar = 89
+    name: ClassVar = "PATTERNS"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[Filter, ...], lifetimes: tuple[int, ...]) -> None:
+        self.filters: Final = filters  # the covered filters
+        self.lifetimes: Final = lifetimes  # s: the remaining lease of each filter
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters, self.lifetimes)
+
+
+@final
+class PatternDigest(Message):
+    """Pull with covering: sent once over a new link. A receiver with another digest replies with all its PATTERNS."""
+
+    __slots__ = ("digest",)
+    _fields: ClassVar = ("digest",)
+    code: ClassVar = 90
+    name: ClassVar = "PATTERN_DIGEST"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, digest: bytes) -> None:
+        self.digest: Final = digest  # digest of the hashes of the sender's covered patterns
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.digest,)
+
+
+@final
+class Part(Message):
+    """One fragment of an off-tree message that is too large for a datagram; carried in ROUTED."""
+
+    __slots__ = ("number", "index", "count", "data")
+    _fields: ClassVar = ("number", "index", "count", "data")
+    code: ClassVar = 88
+    name: ClassVar = "PART"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, number: int, index: int, count: int, data: bytes) -> None:
+        self.number: Final = number  # message number, assigned by the first node on the route
+        self.index: Final = index  # counts from 0
+        self.count: Final = count  # total number of parts
+        self.data: Final = data  # a slice of the encoded message
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.number, self.index, self.count, self.data)
+
+
+@final
+class Once(Message):
+    """A message over one or more tree links that bypasses their channels: sent once, unacknowledged and unordered."""
+
+    __slots__ = ("recipients", "message")
+    _fields: ClassVar = ("recipients", "message")
+    code: ClassVar = 87
+    name: ClassVar = "ONCE"
+    family: ClassVar = "links"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipients: tuple[tuple[NodeId, int], ...], message: Message) -> None:
+        self.recipients: Final = recipients  # neighbor, token of the link
+        self.message: Final = message  # the message carried
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipients, self.message)
+
+
+@final
+class Attach(Message):
+    """A device (a host without a broker) asks this broker to serve it, which starts moveIn. Repeated until ATTACHED arrives."""
+
+    __slots__ = ("link_token", "attach_sequence", "token", "previous_brokers", "paths")
+    _fields: ClassVar = ("link_token", "attach_sequence", "token", "previous_brokers", "paths")
+    code: ClassVar = 60
+    name: ClassVar = "ATTACH"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, attach_sequence: int, token: bytes, previous_brokers: tuple[tuple[NodeId, int, int], ...], paths: tuple[tuple[NodeId, ...], ...]) -> None:
+        self.link_token: Final = link_token  # token of the channel to open between the two
+        self.attach_sequence: Final = attach_sequence  # increases by one per attachment of (device, epoch)
+        self.token: Final = token  # session token: random, kept across restarts, and not secret; distinguishes two devices with the same id
+        self.previous_brokers: Final = previous_brokers  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
+        self.paths: Final = paths  # the last path that each previous broker reported; empty: none
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.attach_sequence, self.token, self.previous_brokers, self.paths)
+
+
+@final
+class Attached(Message):
+    """The answer to ATTACH."""
+
+    __slots__ = ("link_token", "session", "refused", "path")
+    _fields: ClassVar = ("link_token", "session", "refused", "path")
+    code: ClassVar = 61
+    name: ClassVar = "ATTACHED"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, session: int, refused: str, path: tuple[NodeId, ...]) -> None:
+        self.link_token: Final = link_token  # link token of the ATTACH
+        self.session: Final = session  # identifies the device's session at this broker; 0 if refused
+        self.refused: Final = refused  # empty if the channel is open; otherwise the reason: identity, full, moved, advertisements
+        self.path: Final = path  # the broker, its parent in the tree and so on: how the next broker finds it
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.session, self.refused, self.path)
+
+
+@final
+class Alive(Message):
+    """A device's keepalive. Its broker replies with SERVED, or with RESET if it does not know the channel."""
+
+    __slots__ = ("link_token", "digest")
+    _fields: ClassVar = ("link_token", "digest")
+    code: ClassVar = 62
+    name: ClassVar = "ALIVE"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, digest: bytes = b"") -> None:
+        self.link_token: Final = link_token  # token of the channel
+        self.digest: Final = digest  # of the device's filters, and of whether it is served; empty while changes are on their way
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.digest)
+
+
+@final
+class Served(Message):
+    """The answer to ALIVE: the channel is open here."""
+
+    __slots__ = ("link_token", "path")
+    _fields: ClassVar = ("link_token", "path")
+    code: ClassVar = 75
+    name: ClassVar = "SERVED"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, path: tuple[NodeId, ...]) -> None:
+        self.link_token: Final = link_token  # token of the channel
+        self.path: Final = path  # as in ATTACHED
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.path)
+
+
+@final
+class MoveOut(Message):
+    """A device is moving away and asks the broker to buffer its events. Repeated a few times until MOVED_OUT arrives."""
+
+    __slots__ = ("link_token", "leave")
+    _fields: ClassVar = ("link_token", "leave")
+    code: ClassVar = 63
+    name: ClassVar = "MOVE_OUT"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int, leave: bool) -> None:
+        self.link_token: Final = link_token  # token of the channel to close
+        self.leave: Final = leave  # the device will not return, so the broker can forget it
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.leave)
+
+
+@final
+class MovedOut(Message):
+    """The answer to MOVE_OUT."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 64
+    name: ClassVar = "MOVED_OUT"
+    family: ClassVar = "clients"
+    scope: ClassVar = "hop"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # token of the channel that has ended
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
+
+
+@final
+class Want(Message):
+    """A device subscribes to these filters."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 65
+    name: ClassVar = "WANT"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[Filter, ...]) -> None:
+        self.filters: Final = filters  # the new filters
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class Unwant(Message):
+    """A device unsubscribes from these filters."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 66
+    name: ClassVar = "UNWANT"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[bytes, ...]) -> None:
+        self.filters: Final = filters  # their hashes
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class Denied(Message):
+    """The broker lacks the capacity for these filters of a WANT. The device notifies its programs, and asks again when it next attaches."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 190
+    name: ClassVar = "DENIED"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[bytes, ...]) -> None:
+        self.filters: Final = filters  # their hashes
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class MoveIn(Message):
+    """The device has sent all its filters: the new broker may stop the previous brokers and fetch their events."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 67
+    name: ClassVar = "MOVE_IN"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: int) -> None:
+        self.filters: Final = filters  # how many the device has
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class Ready(Message):
+    """The handoff has finished or timed out: the device may publish."""
+
+    __slots__ = ("waited",)
+    _fields: ClassVar = ("waited",)
+    code: ClassVar = 68
+    name: ClassVar = "READY"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, waited: bool) -> None:
+        self.waited: Final = waited  # a previous broker did not hand over in time; its events arrive later, if at all
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.waited,)
+
+
+@final
+class Settled(Message):
+    """No more events will come from this previous broker, so the device forgets it."""
+
+    __slots__ = ("broker", "session")
+    _fields: ClassVar = ("broker", "session")
+    code: ClassVar = 69
+    name: ClassVar = "SETTLED"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, broker: NodeId, session: int) -> None:
+        self.broker: Final = broker  # one of the previous brokers listed in ATTACH
+        self.session: Final = session  # that broker's session, as listed in ATTACH
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.broker, self.session)
+
+
+@final
+class HandOut(Message):
+    """An event for a device."""
+
+    __slots__ = ("serial", "late", "event")
+    _fields: ClassVar = ("serial", "late", "event")
+    code: ClassVar = 70
+    name: ClassVar = "HAND_OUT"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, serial: int, late: bool, event: Message) -> None:
+        self.serial: Final = serial  # counts the events of the session
+        self.late: Final = late  # handed over after READY, so later events from its publisher may already have arrived
+        self.event: Final = event  # EVENT, or LATE if the device must check whether it was subscribed at the time
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.serial, self.late, self.event)
+
+
+@final
+class Publish(Message):
+    """An event published by a device; the event id names the device as its source."""
+
+    __slots__ = ("event",)
+    _fields: ClassVar = ("event",)
+    code: ClassVar = 71
+    name: ClassVar = "PUBLISH"
+    family: ClassVar = "clients"
+    scope: ClassVar = "link"
+
+    def __init__(self, event: Message) -> None:
+        self.event: Final = event  # EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.event,)
+
+
+@final
+class Stop(Message):
+    """A device has moved in. Follows the device's subscriptions along the tree to a previous broker, or through the whole tree. Previous brokers drop the device's subscriptions and hand over its events."""
+
+    __slots__ = ("device", "epoch", "attach_sequence", "request", "token", "previous_brokers", "route", "tree_path")
+    _fields: ClassVar = ("device", "epoch", "attach_sequence", "request", "token", "previous_brokers", "route", "tree_path")
+    code: ClassVar = 72
+    name: ClassVar = "STOP"
+    family: ClassVar = "handoff"
+    scope: ClassVar = "link"
+
+    def __init__(self, device: NodeId, epoch: Epoch, attach_sequence: int, request: int, token: bytes, previous_brokers: tuple[tuple[NodeId, int, int], ...], route: tuple[NodeId, ...], tree_path: tuple[NodeId, ...]) -> None:
+        self.device: Final = device  # the device
+        self.epoch: Final = epoch  # its boot epoch
+        self.attach_sequence: Final = attach_sequence  # as in ATTACH
+        self.request: Final = request  # identifies this request; each retry has a new number
+        self.token: Final = token  # session token of the ATTACH
+        self.previous_brokers: Final = previous_brokers  # as in ATTACH
+        self.route: Final = route  # brokers so far, the new one first
+        self.tree_path: Final = tree_path  # the tree path from the new broker to a previous one; empty: the whole tree
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.device, self.epoch, self.attach_sequence, self.request, self.token, self.previous_brokers, self.route, self.tree_path)
+
+
+@final
+class StopFlood(Message):
+    """A STOP that every broker rebroadcasts once, in a network without a tree."""
+
+    __slots__ = ("message",)
+    _fields: ClassVar = ("message",)
+    code: ClassVar = 76
+    name: ClassVar = "STOP_FLOOD"
+    family: ClassVar = "handoff"
+    scope: ClassVar = "hop"
+
+    def __init__(self, message: Message) -> None:
+        self.message: Final = message  # STOP
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.message,)
+
+
+@final
+class Handed(Message):
+    """A previous broker's reply to STOP and FETCH: a batch of buffered events, sent back along the route."""
+
+    __slots__ = ("device", "request", "status", "serial", "last", "events", "route")
+    _fields: ClassVar = ("device", "request", "status", "serial", "last", "events", "route")
+    code: ClassVar = 73
+    name: ClassVar = "HANDED"
+    family: ClassVar = "handoff"
+    scope: ClassVar = "link"
+
+    def __init__(self, device: NodeId, request: int, status: str, serial: int, last: bool, events: tuple[Message, ...], route: tuple[NodeId, ...]) -> None:
+        self.device: Final = device  # the device
+        self.request: Final = request  # request number of the STOP
+        self.status: Final = status  # events; unknown: the broker holds nothing for the device; astray: the STOP's path is a dead end
+        self.serial: Final = serial  # buffer position of the first of these events
+        self.last: Final = last  # no more events follow
+        self.events: Final = events  # each an EVENT or a LATE
+        self.route: Final = route  # the previous broker first, the new one last
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.device, self.request, self.status, self.serial, self.last, self.events, self.route)
+
+
+@final
+class Fetch(Message):
+    """The new broker has all events below `serial` and requests the rest. A `serial` past the last event completes the handoff, and the previous broker forgets the device."""
+
+    __slots__ = ("device", "attach_sequence", "request", "serial", "route")
+    _fields: ClassVar = ("device", "attach_sequence", "request", "serial", "route")
+    code: ClassVar = 74
+    name: ClassVar = "FETCH"
+    family: ClassVar = "handoff"
+    scope: ClassVar = "link"
+
+    def __init__(self, device: NodeId, attach_sequence: int, request: int, serial: int, route: tuple[NodeId, ...]) -> None:
+        self.device: Final = device  # the device
+        self.attach_sequence: Final = attach_sequence  # as in STOP
+        self.request: Final = request  # request number of the STOP
+        self.serial: Final = serial  # buffer position of the next event
+        self.route: Final = route  # the new broker first, the previous one last
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.device, self.attach_sequence, self.request, self.serial, self.route)
+
+
+@final
+class CostBroadcast(Message):
+    """A broker's costs and interests, for the optimizers of the brokers within a few tree hops."""
+
+    __slots__ = ("path", "processing", "links", "bloom")
+    _fields: ClassVar = ("path", "processing", "links", "bloom")
+    code: ClassVar = 170
+    name: ClassVar = "COST_BROADCAST"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, path: tuple[NodeId, ...], processing: tuple[float, ...], links: tuple[float, ...], bloom: bytes) -> None:
+        self.path: Final = path  # the brokers so far, the origin first
+        self.processing: Final = processing  # the processing cost of each
+        self.links: Final = links  # the cost of each link between them
+        self.bloom: Final = bloom  # Bloom filter of the events that the origin's clients published or received; empty if there are none
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.path, self.processing, self.links, self.bloom)
+
+
+@final
+class CostRequest(Message):
+    """Proposes a link between the ends of a tree path, and collects each broker's estimates of which edge to remove for it."""
+
+    __slots__ = ("cycle", "processing", "links", "estimates")
+    _fields: ClassVar = ("cycle", "processing", "links", "estimates")
+    code: ClassVar = 171
+    name: ClassVar = "COST_REQUEST"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, cycle: tuple[NodeId, ...], processing: tuple[float, ...], links: tuple[float, ...], estimates: tuple[float, ...]) -> None:
+        self.cycle: Final = cycle  # the path, the proposing broker first
+        self.processing: Final = processing  # the processing cost of each broker
+        self.links: Final = links  # the cost of each edge; the proposed link is the last
+        self.estimates: Final = estimates  # for each edge, the cost of the cycle without it, summed over the brokers so far
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.cycle, self.processing, self.links, self.estimates)
+
+
+@final
+class Lock(Message):
+    """Locks each broker of the cycle for one exchange. Returns to the initiator over the new link."""
+
+    __slots__ = ("link_token", "cycle", "old")
+    _fields: ClassVar = ("link_token", "cycle", "old")
+    code: ClassVar = 130
+    name: ClassVar = "LOCK"
+    family: ClassVar = "exchange"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int, cycle: tuple[NodeId, ...], old: int) -> None:
+        self.link_token: Final = link_token  # token of the new link, which joins the first and the last broker
+        self.cycle: Final = cycle  # the tree path between the ends of the new link, the initiator first
+        self.old: Final = old  # the old link joins cycle[old] and the next broker
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.cycle, self.old)
+
+
+@final
+class Begin(Message):
+    """The cycle is locked. Travels from the initiator to both ends of the old link."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 131
+    name: ClassVar = "BEGIN"
+    family: ClassVar = "exchange"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # as in LOCK
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
+
+
+@final
+class Relayed(Message):
+    """From an end of the old link to the end of the new link on its side, which handles it as if it had come over the new link."""
+
+    __slots__ = ("link_token", "message")
+    _fields: ClassVar = ("link_token", "message")
+    code: ClassVar = 132
+    name: ClassVar = "RELAYED"
+    family: ClassVar = "exchange"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int, message: Message) -> None:
+        self.link_token: Final = link_token  # as in LOCK
+        self.message: Final = message  # SUB, UNSUB, SNAPSHOT, OWNED, or the side's first SEPARATOR. A SUB without filters and with since 0 has the new end request a backfill
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.message)
+
+
+@final
+class Separator(Message):
+    """Turns the brokers of one side gray, from the new link to the old one. From there it follows that side's last black events to both ends of the new link."""
+
+    __slots__ = ("link_token", "left")
+    _fields: ClassVar = ("link_token", "left")
+    code: ClassVar = 133
+    name: ClassVar = "SEPARATOR"
+    family: ClassVar = "exchange"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int, left: bool) -> None:
+        self.link_token: Final = link_token  # as in LOCK
+        self.left: Final = left  # it belongs to the initiator's side
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.left)
+
+
+@final
+class End(Message):
+    """Nothing more is relayed on this side. Travels from the old link to the new one, and over it."""
+
+    __slots__ = ("link_token", "held")
+    _fields: ClassVar = ("link_token", "held")
+    code: ClassVar = 134
+    name: ClassVar = "END"
+    family: ClassVar = "exchange"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int, held: tuple[bytes, ...]) -> None:
+        self.link_token: Final = link_token  # as in LOCK
+        self.held: Final = held  # over the new link: hashes of the filters that the sender holds for it; otherwise empty. A full list continues in another END
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.held)
+
+
+@final
+class Unlock(Message):
+    """The sender has committed the exchange. Travels from each end of the old link over that link, and along its side over the new link."""
+
+    __slots__ = ("link_token",)
+    _fields: ClassVar = ("link_token",)
+    code: ClassVar = 135
+    name: ClassVar = "UNLOCK"
+    family: ClassVar = "exchange"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int) -> None:
+        self.link_token: Final = link_token  # as in LOCK
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token,)
+
+
+@final
+class Abort(Message):
+    """The exchange was refused or has failed. Travels both ways round the cycle."""
+
+    __slots__ = ("link_token", "reason", "begun")
+    _fields: ClassVar = ("link_token", "reason", "begun")
+    code: ClassVar = 136
+    name: ClassVar = "ABORT"
+    family: ClassVar = "exchange"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int, reason: str, begun: bool) -> None:
+        self.link_token: Final = link_token  # as in LOCK
+        self.reason: Final = reason  # busy, no_path, refused, link_lost, timeout, overflow
+        self.begun: Final = begun  # false if LOCK was refused, so that there is nothing to undo
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.reason, self.begun)
+
+
+@final
+class Gray(Message):
+    """An event that may cross the new link but not the old one, on a link of the cycle that still carries black events."""
+
+    __slots__ = ("link_token", "message")
+    _fields: ClassVar = ("link_token", "message")
+    code: ClassVar = 137
+    name: ClassVar = "GRAY"
+    family: ClassVar = "events"
+    scope: ClassVar = "link"
+
+    def __init__(self, link_token: int, message: Message) -> None:
+        self.link_token: Final = link_token  # as in LOCK
+        self.message: Final = message  # EVENT or TAGGED_EVENT
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.link_token, self.message)
+
+
+@final
+class Zone(Message):
+    """The sender's zone of interest: the filters of its own clients. Sent over a new link and after each change."""
+
+    __slots__ = ("filters",)
+    _fields: ClassVar = ("filters",)
+    code: ClassVar = 180
+    name: ClassVar = "ZONE"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[Filter, ...]) -> None:
+        self.filters: Final = filters  # they replace those sent before
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters,)
+
+
+@final
+class Dreq(Message):
+    """Discovery request: looks for the first broker whose associativity with the initiator exceeds the threshold."""
+
+    __slots__ = ("number", "route", "zone", "known", "threshold", "missed")
+    _fields: ClassVar = ("number", "route", "zone", "known", "threshold", "missed")
+    code: ClassVar = 181
+    name: ClassVar = "DREQ"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, number: int, route: tuple[NodeId, ...], zone: tuple[Filter, ...], known: tuple[Filter, ...], threshold: float, missed: bool) -> None:
+        self.number: Final = number  # identifies the request among the initiator's
+        self.route: Final = route  # brokers so far, the initiator first
+        self.zone: Final = zone  # the initiator's zone of interest
+        self.known: Final = known  # zones of its other neighbors, which the metric `share` does not count again
+        self.threshold: Final = threshold  # its associativity with the neighbor that it asked
+        self.missed: Final = missed  # a broker on the way exceeded the threshold but cannot link to the initiator
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.number, self.route, self.zone, self.known, self.threshold, self.missed)
+
+
+@final
+class Prep(Message):
+    """Positive reply to DREQ, sent back along its route: the last broker offers itself as the new neighbor."""
+
+    __slots__ = ("number", "route", "zone", "shared")
+    _fields: ClassVar = ("number", "route", "zone", "shared")
+    code: ClassVar = 182
+    name: ClassVar = "PREP"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, number: int, route: tuple[NodeId, ...], zone: tuple[Filter, ...], shared: tuple[float, ...]) -> None:
+        self.number: Final = number  # number of the DREQ
+        self.route: Final = route  # the initiator first, the new neighbor last
+        self.zone: Final = zone  # the new neighbor's zone of interest
+        self.shared: Final = shared  # associativity of each link from the sender to the new neighbor
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.number, self.route, self.zone, self.shared)
+
+
+@final
+class Nrep(Message):
+    """Negative reply to DREQ, sent back along its route."""
+
+    __slots__ = ("number", "initiator", "again")
+    _fields: ClassVar = ("number", "initiator", "again")
+    code: ClassVar = 183
+    name: ClassVar = "NREP"
+    family: ClassVar = "tree"
+    scope: ClassVar = "link"
+
+    def __init__(self, number: int, initiator: NodeId, again: bool) -> None:
+        self.number: Final = number  # number of the DREQ
+        self.initiator: Final = initiator  # the broker that sent the DREQ
+        self.again: Final = again  # another try may succeed: the request was blocked, or it missed a broker
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.number, self.initiator, self.again)
+
+
+CLASSES: Final[dict[str, type[Message]]] = {cls.name: cls for cls in Message.__subclasses__()}

@@ -81,7 +81,7 @@ class Simulation:
         self._record = world_record
         self._make_broker = make_broker
         self._signals = config.make_before_break == "on"  # they cost time, and nothing else uses them
-        self._decoded: tuple[bytes, bool, wire.Datagram] | None = None
+        self._decode = wire.DecodeCache()
         self.brokers: list[Broker | None] = [None] * len(movement.names)
         self._environments: list[SimEnvironment | None] = [None] * len(movement.names)
         self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
@@ -148,15 +148,6 @@ class Simulation:
             env.alive = False
         self._record("host_down", host=host, how=how)
         switch_off(host)
-
-    def _decode(self, datagram: bytes, tagged: bool) -> wire.Datagram:
-        """Decode a datagram once for all of its receivers, which are served consecutively."""
-        last = self._decoded
-        if last is not None and last[0] is datagram and last[1] == tagged:
-            return last[2]
-        decoded = wire.decode(datagram, tagged)
-        self._decoded = datagram, tagged, decoded
-        return decoded
 
     def _deliver(self, receiver: int, frame: Frame) -> None:
         broker = self.brokers[receiver]

@@ -49,6 +49,12 @@ def samples() -> dict[str, wire.Message]:
     }
 
 
+def encode_anew(message: wire.Message, mac: wire.MacContext | None = None) -> bytes:
+    """Encode a datagram without the bytes that its messages have cached."""
+    message.encoded = getattr(message, "message", message).encoded = b""
+    return wire.encode(ME, 1, [message], mac)
+
+
 def microseconds(action: Callable, *arguments: object, number: int = 4000) -> float:
     # CPU time: what else the machine does shall count as little as it can.
     runs = timeit.repeat(lambda: action(*arguments), timer=time.process_time, number=number, repeat=7)
@@ -60,8 +66,8 @@ def main() -> None:
     for name, message in samples().items():
         datagram, tagged = wire.encode(ME, 1, [message]), wire.encode(ME, 1, [message], MAC_CONTEXT)
         assert verify_and_decode(tagged).messages == (message,)
-        encode, decode = microseconds(wire.encode, ME, 1, [message]), microseconds(wire.decode, datagram)
-        both = microseconds(wire.encode, ME, 1, [message], MAC_CONTEXT) + microseconds(verify_and_decode, tagged)
+        encode, decode = microseconds(encode_anew, message), microseconds(wire.decode, datagram)
+        both = microseconds(encode_anew, message, MAC_CONTEXT) + microseconds(verify_and_decode, tagged)
         print(f"{name:32} {len(datagram):6} {encode:8.1f} {decode:8.1f} {encode + decode:8.1f} {both:12.1f}")
 
 

@@ -2,14 +2,31 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from hypothesis import strategies as st
 
 from roamcast.node import schema, wire
+from roamcast.node.filters import Filter
 from roamcast.node.types import Peer
 from tests.node.support.filter_strategies import filters
 
 FINITE = st.floats(allow_nan=False, allow_infinity=False)
 VALUES = st.one_of(st.text(max_size=8), st.integers(-(2**53), 2**53), FINITE, st.booleans(), st.binary(max_size=8))
+
+
+def as_cbor(value: object) -> object:
+    """Return a message or field as input for cbor2, which is the oracle for the codec."""
+    if isinstance(value, wire.Message):
+        items = [as_cbor(item) for item in value]
+        while len(items) > schema.messages()[value.name].required and not items[-1]:
+            items.pop()
+        return [value.code, *items]
+    if isinstance(value, tuple):
+        return [as_cbor(item) for item in value]
+    if isinstance(value, Filter):
+        return value.to_wire()
+    return dict(value) if isinstance(value, Mapping) else value
 
 
 def utf8(bound: int) -> st.SearchStrategy[str]:

@@ -17,7 +17,7 @@ from roamcast.node import filters, schema, wire
 from roamcast.node.local_clients import MAX_PAYLOAD
 from roamcast.node.types import Peer
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
-from tests.node.support.message_strategies import hop_messages, inside_messages, peers
+from tests.node.support.message_strategies import as_cbor, hop_messages, inside_messages, peers
 
 LOCAL = Peer(17, 3)
 HEADER = struct.pack("!2sBBIII", b"Rc", schema.header().version, 0, 17, 3, 1)
@@ -60,6 +60,7 @@ def survives(data: bytes, mac: wire.MacContext | None = None) -> bool:
         assert error.reason in wire.REASONS
         return False
     assert wire.encode(found.sender, found.counter, found.messages, mac) == data
+    assert data.startswith(cbor2.dumps(as_cbor(found.messages)), len(HEADER))
     return True
 
 
@@ -69,7 +70,7 @@ def message_survives(data: bytes) -> bool:
     except wire.Malformed as error:
         assert error.reason in wire.REASONS
         return False
-    assert wire.encode_message(found) == data
+    assert wire.encode_message(found) == cbor2.dumps(as_cbor(found)) == data
     return True
 
 
