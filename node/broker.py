@@ -65,7 +65,7 @@ from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.store import EventStore
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.wire.events import AnyEvent, id_of, untagged, unwrap_event
+from roamcast.node.wire.events import AnyEvent, id_of, key_of, untagged, unwrap_event
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 
 if TYPE_CHECKING:
@@ -577,7 +577,7 @@ class Broker:
     def _was_routed(self, event: AnyEvent, published_at: float) -> bool:
         if self.recovery is not None:
             return self.recovery.has_received(id_of(event), published_at)
-        return self._seen.has(*event[:4], published_at)
+        return self._seen.has(*key_of(event), published_at)
 
     def _is_due(self, client: str, event: AnyEvent, published_at: float | None) -> bool:
         """Return False for an event that has expired, was replaced, or has reached the client by carrying."""

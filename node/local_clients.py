@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from textwrap import shorten
+from types import MappingProxyType
 from typing import NoReturn, cast
 
 from roamcast.node import capacity, wire
@@ -186,7 +187,7 @@ class LocalClients:
         self._subscriptions_of(client)
         attributes = self.locator.stamp(attributes)
         check_attributes(attributes)
-        checked = cast(Attributes, dict(attributes))  # copied, because the caller may reuse the mapping
+        checked = cast(Attributes, MappingProxyType(dict(attributes)))  # the caller may reuse its mapping
         if len(payload) > MAX_PAYLOAD:
             raise ClientError(
                 f"payload: found {len(payload)} bytes; expected at most {MAX_PAYLOAD}, or publish a reference instead"

@@ -26,7 +26,7 @@ from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import SeenSet
-from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, record_fields, untagged, version_of
+from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
 from roamcast.node.wire.options import options_of
 
 BATCH_EVENTS, BATCH_BYTES = 32, 16384  # of the events in one offer; a larger event goes alone
@@ -76,8 +76,8 @@ class Carrier:
         """Return whether to deliver an event, however it came. A retained value is admitted once per named client."""
         value = self.retained.get(options_of(event).key)
         if value is None:
-            return not self._delivered.has(*event[:4], published_at)
-        if value.entry.event[:4] != event[:4] or client in value.clients:
+            return not self._delivered.has(*key_of(event), published_at)
+        if key_of(value.entry.event) != key_of(event) or client in value.clients:
             return False
         if client is not None:
             value.clients.add(client)
@@ -173,7 +173,10 @@ class Carrier:
 
     def offer(self, batch: list[Replica]) -> wire.CarryOffer:
         return wire.CarryOffer(
-            tuple((*one.entry.event[:4], one.copies, one.entry.event.attributes if one.copies else {}) for one in batch)
+            tuple(
+                (*key_of(one.entry.event), one.copies, one.entry.event.attributes if one.copies else {})
+                for one in batch
+            )
         )
 
     def select(self, offer: wire.CarryOffer) -> wire.CarryRequest:
@@ -212,7 +215,7 @@ class Carrier:
         if (clients := ctx.subscribers(event.attributes)) and (is_value or self._is_new(event, published_at)):
             for client in clients:
                 ctx.deliver(client, event, published_at)
-            self._delivered.add_if_new(*event[:4], published_at)
+            self._delivered.add_if_new(*key_of(event), published_at)
 
     def _is_new(self, event: AnyEvent, published_at: float) -> bool:
-        return not (self._ctx.was_routed(event, published_at) or self._delivered.has(*event[:4], published_at))
+        return not (self._ctx.was_routed(event, published_at) or self._delivered.has(*key_of(event), published_at))

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from roamcast.node.filters import Filter
 from roamcast.node.store import EventStore, StoredEvent
-from roamcast.node.wire.events import AnyEvent
+from roamcast.node.wire.events import AnyEvent, key_of
 from roamcast.node.wire.options import MAX_REVISION, options_of
 
 # s by which estimated publication times can differ. Nodes may disagree at exactly this distance, so it is not round.
@@ -78,7 +78,7 @@ class RetainedValues:
 def _replaces(event: AnyEvent, published_at: float, current: StoredEvent) -> bool:
     """Return whether an event is newer. Where ages are too close to tell, all nodes apply the same tie-break."""
     old, later_by = current.event, published_at - current.published_at
-    if event[:4] == old[:4]:
+    if key_of(event) == key_of(old):
         return False
     if event[:2] == old[:2] and abs(later_by) < SEQUENCE_HORIZON:
         return event.sequence > old.sequence

@@ -53,9 +53,11 @@ class Segment:
 
     def to_message(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> DataMessage:
         """Return the DATA or FRAGMENT for these (node, link token, sequence number) triples."""
+        if self.message is not None:
+            return wire.Data(recipients, self.message)
         if not self.is_fragment:
             with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
-                return wire.Data(recipients, self.message or wire.decode_message(self.data))
+                return wire.Data(recipients, wire.decode_message(self.data))
         return (wire.EventFragment if self.of_event else wire.Fragment)(recipients, self.last, self.data)
 
 

@@ -21,7 +21,7 @@ from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
 from roamcast.node.store import EventStore
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record
 from roamcast.node.util.ratelimit import Limit, Rate
-from roamcast.node.wire.events import AnyEvent, id_of, record_fields
+from roamcast.node.wire.events import AnyEvent, id_of, key_of, record_fields
 
 MAX_ROUTE = 64  # node ids (schema/messages.toml)
 MAX_MESSAGES = 256  # per neighbor and gossip interval
@@ -102,7 +102,7 @@ class Gossip:
         self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
         self._store(event, in_link is None or bool(clients), published_at)
-        if clients and self._recovered.has(*event[:4], published_at):
+        if clients and self._recovered.has(*key_of(event), published_at):
             self._env.record("duplicate", **record_fields(event), link=str(in_link))
             return event, []
         return event, clients
@@ -180,7 +180,7 @@ class Gossip:
         elif loss is None:
             self._endpoint.dropped("unasked")
         else:
-            self._recovered.add_if_new(*event[:4], published_at)
+            self._recovered.add_if_new(*key_of(event), published_at)
             event = event._replace(hop_count=min(event.hop_count + len(route) - 1, 255))
             self._store(event, True, published_at)
             fields, seconds = record_fields(event), round(self._env.now() - loss.detected_at, 6)

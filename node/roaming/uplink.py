@@ -18,7 +18,7 @@ from roamcast.node.roaming.keepalive import state_digest
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId
-from roamcast.node.wire.events import BufferedEvent, id_of
+from roamcast.node.wire.events import BufferedEvent, id_of, key_of
 from roamcast.node.wire.options import options_of
 
 FRAMING_BYTES = 8  # upper bound on the overhead of WANT per filter
@@ -156,7 +156,7 @@ class Uplink:
         A delayed event goes only to clients that had subscribed when it was published.
         """
         event, published_at = buffered
-        if not self._seen.add_if_new(*event[:4], published_at):
+        if not self._seen.add_if_new(*key_of(event), published_at):
             return False
         if event.options and options_of(event).is_value:
             published_at = None  # also for later subscribers

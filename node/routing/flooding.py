@@ -8,12 +8,12 @@ mpr.py has another one.
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy
+from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.schema.record_values import FLOOD_RATE
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.ratelimit import Limit, Rate
-from roamcast.node.wire.events import AnyEvent, EventVersion, id_of, record_fields, version_of
+from roamcast.node.wire.events import AnyEvent, EventVersion, id_of, key_of, record_fields, version_of
 
 MAX_EVENT_BYTES = 1150  # bytes; broadcasts are not fragmented
 JITTER = 0.01  # s before a rebroadcast, at most
@@ -54,8 +54,8 @@ class Flooding(Strategy):
         if not self._recent_events.add_if_new(version_of(event)):
             self._further_copy(sender.node, event)
             return  # every neighbor rebroadcasts it, so this needs no record
-        if not self._seen.add_if_new(*event[:4]):
-            if self._seen.is_outside_window(*event[:3]):
+        if not self._seen.add_if_new(*key_of(event)):
+            if self._seen.is_outside_window(event.source, event.epoch, event.sequence):
                 self._env.record("duplicate", **record_fields(event), link=None)
             return
         self._deliver_locally(event)
@@ -75,7 +75,7 @@ class Flooding(Strategy):
             self._endpoint.dropped("not_repeated")
 
     def _rebroadcast(self, event: wire.Event) -> None:
-        self._endpoint.broadcast(wire.Flood(event._replace(hop_count=min(event.hop_count + 1, MAX_HOPS))))
+        self._endpoint.broadcast(wire.Flood(wire.forwarded(event)))
 
 
 class ProbabilisticFlooding(Flooding):

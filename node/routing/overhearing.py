@@ -12,7 +12,7 @@ from collections.abc import Callable
 from roamcast.node import capacity, wire
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.wire.events import AnyEvent, EventVersion, size_of, version_of
+from roamcast.node.wire.events import AnyEvent, EventVersion, key_of, size_of, version_of
 
 HOLD_TIME = 1.0  # s
 
@@ -49,5 +49,7 @@ class Overhearing:
     def _release(self, event: wire.Event, published_at: float) -> None:
         self._held.remove(version_of(event))
         self._held_bytes -= size_of(event)
-        if not self._routed.has(*event[:4], published_at) and self._delivered.add_if_new(*event[:4], published_at):
+        if not self._routed.has(*key_of(event), published_at) and self._delivered.add_if_new(
+            *key_of(event), published_at
+        ):
             self._deliver(event, published_at)

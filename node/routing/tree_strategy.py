@@ -16,7 +16,7 @@ from roamcast.node.interfaces import (
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.overrides import AllFilters
-from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy
+from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId, NodeId, link_text
 from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields
@@ -149,7 +149,7 @@ class TreeStrategy(Strategy):
                     "published": round(event.published, 6),
                 },
             )
-        onward: wire.Message = event._replace(hop_count=min(event.hop_count + 1, MAX_HOPS))
+        onward: wire.Message = wire.forwarded(event)
         if published_at is not None:
             onward = wire.Late(age_of(published_at, self._env.now()), onward)
         self._channels.send(links, onward)

@@ -23,7 +23,7 @@ from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
-from roamcast.node.wire.events import AnyEvent, record_fields, size_of
+from roamcast.node.wire.events import AnyEvent, key_of, record_fields, size_of
 
 CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
 
@@ -213,7 +213,7 @@ class ColoredRouting(TreeStrategy):
             self._endpoint.dropped("misplaced")
         elif table is None:
             self._endpoint.dropped("unknown_table")
-        elif self._seen.add_if_new(*event[:4]):
+        elif self._seen.add_if_new(*key_of(event)):
             self._route_by(table, event, link)
         else:
             self._env.record("duplicate", **record_fields(event), link=str(link))

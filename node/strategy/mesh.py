@@ -7,14 +7,14 @@ from typing import Any, ClassVar
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.routing.strategy import MAX_HOPS, Context
+from roamcast.node.routing.strategy import Context
 from roamcast.node.strategy import codec
 from roamcast.node.strategy.base import BaseStrategy
 from roamcast.node.strategy.event import Event
 from roamcast.node.strategy.subscribers import WILDCARD, Subscribers
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
-from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, record_fields, untagged, version_of
+from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
 from roamcast.node.wire.options import options_of
 
 LATE_AFTER = 1.0  # s; an older event goes only to the clients that were subscribed at its publication
@@ -138,7 +138,7 @@ class MeshStrategy(BaseStrategy):
         except wire.TooLong as error:
             self._endpoint.limiter.limit_reached("strategy_message_bytes", codec.MAX_BYTES, str(error))
             return None
-        onward = event.message._replace(hop_count=min(event.hop_count + 1, MAX_HOPS))
+        onward = wire.forwarded(event.message)
         return wire.StrategyEvent(data, age_of(event.published_at, self.now()), onward)
 
     def __received(self, sender: NodeId, envelope: wire.StrategyEvent) -> None:
@@ -148,7 +148,9 @@ class MeshStrategy(BaseStrategy):
             self._endpoint.dropped("misplaced")
             return
         event = Event(message, self.now() - age)
-        if self.__recent.add_if_new(version_of(message)) and self._seen.add_if_new(*message[:4], event.published_at):
+        if self.__recent.add_if_new(version_of(message)) and self._seen.add_if_new(
+            *key_of(message), event.published_at
+        ):
             self._env.record("event_received", **record_fields(event.message), sender=sender)
             self._deliver_locally(message, event.published_at if age > LATE_AFTER else None)
             self.on_event(event, sender, header)

@@ -22,6 +22,11 @@ def id_of(event: AnyEvent) -> EventId:
     return EventId(event.source, event.epoch, event.sequence)
 
 
+def key_of(event: AnyEvent) -> tuple[int, int, int, float]:
+    """Return the id's fields and the publication time, by which duplicates are recognized."""
+    return event.source, event.epoch, event.sequence, event.published
+
+
 def id_text(event: AnyEvent) -> str:
     """Return the event's id as records show it."""
     return f"{event.source}.{event.epoch}.{event.sequence}"
@@ -34,6 +39,8 @@ def record_fields(event: AnyEvent) -> dict[str, object]:
 
 def carried_event_id(message: wire.Message) -> str | None:
     """Return the id of the event that a message is or wraps, if any."""
+    if isinstance(message, wire.Event):
+        return id_text(message)
     inner = message.event if type(message) is wire.Late else message
     if type(message) is wire.Gray or type(message) is wire.InColor:
         inner = message.message
@@ -72,7 +79,9 @@ def unwrap_event(message: wire.Message, now: float) -> BufferedEvent | None:
 
 def untagged(event: AnyEvent) -> wire.Event:
     """Return the event without recovery data, as clients receive it."""
-    return event if isinstance(event, wire.Event) else wire.Event(*event[:7], event.signature, event.options)
+    if isinstance(event, wire.Event):
+        return event
+    return wire.Event(*key_of(event), event.hop_count, event.attributes, event.payload, event.signature, event.options)
 
 
 def size_of(event: AnyEvent) -> int:

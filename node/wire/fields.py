@@ -171,7 +171,7 @@ class StringType(FieldType):
     def write(self, value: Any, out: list[bytes]) -> bool:
         if type(value) is not (str if self.major == TEXT else bytes):
             raise self.invalid()
-        data: bytes = value.encode() if self.major == TEXT else value
+        data: bytes = value.encode() if isinstance(value, str) else value
         if len(data) > self.max_bytes:
             raise self.invalid()
         out.append(head(self.major, len(data)))

@@ -7,7 +7,7 @@ from tests.mutants import listed
 _FILES = {  # file -> (fault, old text, new text)
     "gossip": [
         ("the tree delivers a recovered event again", "if clients and self._recovered", "if False and self._recovered"),
-        ("recovered events are not remembered", "self._recovered.add_if_new(*event[:4], published_at)", "pass"),
+        ("recovered events are not remembered", "self._recovered.add_if_new(*key_of(event), published_at)", "pass"),
         ("unsolicited replies are accepted", "elif loss is None:", "elif False:"),
         ("the age of a reply is ignored", " - message.age / 1000", ""),
         ("gossip has no rate limit", 'dropped("flooded")\n            return False', 'dropped("flooded")'),

@@ -74,7 +74,11 @@ MUTANTS = listed(
         ],
         "uplink": [
             ("publications in flight are not resent", "self._outbox.rewind()", "pass"),
-            ("duplicates are delivered", "(*event[:4], published_at):", "(*event[:4], published_at) and False:"),
+            (
+                "duplicates are delivered",
+                "(*key_of(event), published_at):",
+                "(*key_of(event), published_at) and False:",
+            ),
             ("events from before a subscription are delivered", "if published_at is None or ", "if True or "),
         ],
         "broker_selection": [

@@ -142,7 +142,7 @@ class Dispatcher:
             count = len(links)
             network.events += count
             network.messages += count
-            loss, salt = network.loss, message[5].salt
+            loss, salt = network.loss, cast(Text, cast(wire.Event, message).attributes).salt
             if kind is wire.TaggedEvent:
                 duration += network.account_recovery(message, count)
         elif message.family == "recovery":
@@ -164,12 +164,12 @@ class Dispatcher:
         network.order = order
 
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
-        cast(Text, event[5]).got |= self._bit
+        cast(Text, event.attributes).got |= self._bit
         return True
 
     def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
         """Deliver the event if the client was subscribed at its publication. Return the number of deliveries."""
-        text = cast(Text, event[5])
+        text = cast(Text, event.attributes)
         if not any(self.since.get(key, math.inf) <= text.at for key in text.patterns):
             return 0
         if not text.got & self._bit:

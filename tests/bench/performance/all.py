@@ -33,9 +33,7 @@ def simulator() -> Iterator[Row]:
 def codec() -> Iterator[Row]:
     message = bench_wire.samples()["DATA with EVENT, 10 attributes"]
     datagram = wire.encode(bench_wire.ME, 1, [message])
-    both = bench_wire.microseconds(wire.encode, bench_wire.ME, 1, [message]) + bench_wire.microseconds(
-        wire.decode, datagram
-    )
+    both = bench_wire.microseconds(bench_wire.encode_anew, message) + bench_wire.microseconds(wire.decode, datagram)
     yield "wire encode and decode, all checks, an event of 10 attributes", "25 us", f"{both:.1f} us", "bench_wire.py"
 
 

@@ -15,6 +15,7 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing import flooding
 from roamcast.node.routing.event import EventForwarding
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.routing.strategy import MAX_HOPS
 from tests.node.support import histories
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
@@ -199,7 +200,7 @@ def test_an_event_too_large_to_flood_is_recorded_and_stays_here():
 @pytest.mark.parametrize(("left", "reached"), [(1, 1), (0, 0)])
 def test_a_flooded_event_is_repeated_until_its_hops_are_used_up(left, reached):
     world, received = radio(2, strategy="flood", tree="none")
-    event = wire.Event(9, 1, 1, 0.0, flooding.MAX_HOPS - left, {"x": 6}, b"")
+    event = wire.Event(9, 1, 1, 0.0, MAX_HOPS - left, {"x": 6}, b"")
     world.brokers[1].routing.hop_handlers[wire.Flood](world.brokers[0].local, wire.Flood(event))
     world.run(1.0)
     assert (len(received[1]), len(received[0])) == (1, reached)

@@ -96,7 +96,7 @@ def test_receivers_share_the_senders_message():
 
 def test_values_that_decoding_changes_or_rejects_are_not_shared():
     assert "LinkId" not in check(wire.Data((LinkId(3, 17, 99),), EVENT))
-    assert check(wire.Data((), wire.Sub((parse("*"),) * 1000, None))) == "field"
+    assert check(wire.Data((), wire.Rec((1, 2, 3), (parse("*"),) * 1000, ()))) == "field"
     assert "published=3.0" in outcome(*send(wire.Data((), EVENT._replace(published=3))))
 
 
