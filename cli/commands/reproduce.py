@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import importlib
 import json
 import sys
 import time
@@ -128,10 +127,10 @@ def run(args: Arguments) -> int:
 
 def _run_evaluation(args: Arguments) -> int:
     from roamcast.analysis import AnalysisError
+    from roamcast.emulation.reproduction import papers
     from roamcast.emulation.reproduction.runner import reproduce
 
-    name = args.what.replace("-", "_")
-    evaluation = getattr(importlib.import_module(f"roamcast.emulation.reproduction.papers.{name}"), name.upper())
+    evaluation = papers.load(args.what)
     options = {key: value for key in OPTIONS if (value := getattr(args, key, None))}
     out = args.out or Path("reproduction") / args.what
     start = time.monotonic()

@@ -140,12 +140,14 @@ def run_params(panel: Panel, series: Series, x: Swept, seed: int, options: Param
     return common | panel.base | {panel.sweep[0]: x} | series.overrides | {panel.seed: seed}
 
 
-def required_runs(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, options: Params) -> list[Params]:
-    """Return the distinct runs that the panels need, including baselines."""
+def required_runs(
+    evaluation: Evaluation, panels: Iterable[Panel], seeds: int, options: Params, first_seed: int = 1
+) -> list[Params]:
+    """Return the distinct runs that the panels need for the seeds `first_seed` to `seeds`, including baselines."""
     runs: dict[str, Params] = {}
     compared = evaluation.quantities.relative | evaluation.quantities.differences
     for panel in panels:
-        for seed in range(1, seeds + 1):
+        for seed in range(first_seed, seeds + 1):
             for x in panel.sweep[1]:
                 for series in panel.series:
                     params = evaluation.normalize(run_params(panel, series, x, seed, options))

@@ -69,7 +69,7 @@ def _reproduce(
     pending, damaged, failed = store.missing(folder, required_runs(evaluation, panels, seeds, all_options))
     if pending:
         with stage("runs"):
-            _execute(evaluation, pending, folder, progress)
+            execute(evaluation, pending, folder, progress)
     with stage("compute points and verdicts"):
         points = aggregate.build(evaluation, panels, seeds, all_options, folder)
         judgments = _judge(evaluation, selected, points)
@@ -86,8 +86,10 @@ def _reproduce(
     return Outcome(out / "reproduction.html", judgments, points, len(pending), damaged, failed)
 
 
-def _execute(evaluation: Evaluation, runs: list[Params], folder: Path, progress: Progress) -> None:
-    """Execute and store the runs. The longest start first, so that no worker is left alone with one at the end."""
+def execute(
+    evaluation: Evaluation, runs: list[Params], folder: Path, progress: Progress = lambda done, of, failed: None
+) -> int:
+    """Execute and store the runs, and return the number that failed."""
     finished = failed = 0
 
     def save(params: Params, result: Result) -> None:
@@ -98,7 +100,9 @@ def _execute(evaluation: Evaluation, runs: list[Params], folder: Path, progress:
         progress(finished, len(runs), failed)
 
     progress(0, len(runs), 0)
+    # The longest start first, so that no worker is left alone with one at the end.
     engine.run_all(simulators.execute, sorted(runs, key=evaluation.priority, reverse=True), save)
+    return failed
 
 
 def _judge(evaluation: Evaluation, selected: tuple[Figure, ...], points: Tables) -> list[verdicts.Verdict]:

@@ -1,0 +1,76 @@
+"""Run a paper's evaluation with as many seeds as a time budget allows, and write its page in docs/results.
+
+    python -m tests.bench.papers NAME [--minutes M] [--seeds N] [--keep DIR] [--write]
+
+Seeds are added one at a time, each with all points. A second start continues from the runs in DIR, and `--minutes 0`
+only reports them.
+"""
+
+from __future__ import annotations
+
+import argparse
+import math
+import shutil
+import sys
+import time
+from pathlib import Path
+
+from roamcast.analysis import AnalysisError
+from roamcast.emulation.reproduction import papers, runner
+from roamcast.emulation.reproduction.evaluation import Evaluation, required_runs
+from roamcast.emulation.studies import store
+from tests.bench import measured
+from tests.bench.papers.pages import PAGES, Page, blocks
+
+
+def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float) -> int:
+    """Execute seeds while another is expected to end within `seconds`. Return the number of seeds in `out`."""
+    deadline, per_run = time.monotonic() + seconds, 0.0
+    with store.locked_folder(out, "evaluation", evaluation.name, "page") as folder:
+        for seed in range(1, page.seeds + 1):
+            runs = required_runs(evaluation, evaluation.panels, seed, evaluation.options, first_seed=seed)
+            pending, _, _ = store.missing(folder, runs + page.extra_runs(seed))
+            if not pending:
+                continue
+            start = time.monotonic()
+            if start + per_run * len(pending) >= deadline:
+                return seed - 1
+            failed = runner.execute(evaluation, pending, folder)
+            elapsed = time.monotonic() - start
+            print(f"seed {seed}: {len(pending)} runs in {elapsed:.0f} s, {failed} failed", file=sys.stderr, flush=True)
+            if len(pending) >= len(runs):  # the remainder of an interrupted seed is no sample
+                per_run = elapsed / len(pending)
+    return page.seeds
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("name", choices=PAGES)
+    parser.add_argument("--minutes", type=float, default=math.inf, help="wall-clock budget (default: none)")
+    parser.add_argument("--seeds", type=int, help="at most this many (default: as in the paper, or 30)")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="folder of the runs (default: reproduction/NAME)")
+    parser.add_argument("--write", action="store_true", help="replace the page's measured block and figures")
+    args = parser.parse_args()
+    evaluation, page = papers.load(args.name), PAGES[args.name]
+    out, stamp = args.keep or measured.ROOT / "reproduction" / args.name, measured.stamp(load=False)
+    seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes)
+    if not seeds:
+        sys.exit(f"{out}: no seed is complete; give more --minutes")
+    outcome = runner.reproduce(evaluation, out, seeds=seeds)
+    if outcome.tables.missing:
+        sys.exit("\n".join([f"{len(outcome.tables.missing)} runs failed:", *outcome.tables.missing[:5]]))
+    texts = blocks(evaluation, page, outcome, seeds)
+    print(*texts.values(), *outcome.tables.notes, sep="\n")
+    if args.write:
+        docs = measured.ROOT / "docs/results"
+        for name, text in texts.items():
+            measured.write(docs / f"{name}.md", f"tests/bench/papers/__main__.py {args.name} --write", stamp + text)
+        for name in page.figures:
+            shutil.copyfile(out / f"figure-{name}.svg", docs / "figures" / args.name / f"{name}.svg")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except AnalysisError as error:
+        sys.exit(str(error))

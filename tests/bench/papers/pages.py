@@ -1,0 +1,180 @@
+"""The tables and figures that docs/results shows of each evaluation, and their Markdown."""
+
+from __future__ import annotations
+
+import tomllib
+from collections import Counter
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from roamcast.analysis import AnalysisError
+from roamcast.emulation.reproduction.evaluation import Evaluation, Panel
+from roamcast.emulation.reproduction.points import Tables, mean
+from roamcast.emulation.reproduction.runner import Outcome
+from roamcast.emulation.reproduction.verdicts import format_point
+from roamcast.emulation.studies import store
+from roamcast.emulation.studies.engine import Params, Result
+from tests.bench.measured import ROOT
+
+
+class Page(NamedTuple):
+    """The content of a measured block besides the verdicts. Figures and tables are named by their panels."""
+
+    figures: tuple[str, ...] = ()
+    tables: dict[str, int] = {}  # with the number of decimals
+    seeds: int = 30
+    extra_runs: Callable[[int], list[Params]] = lambda seed: []  # that no panel needs
+    extra_tables: dict[str, Callable[[Path, int], str]] = {}  # by page; from the results folder and the seed count
+
+
+def blocks(evaluation: Evaluation, page: Page, outcome: Outcome, seeds: int) -> dict[str, str]:
+    """Return the measured blocks by the name of their page."""
+    panels = {panel.name: panel for panel in evaluation.panels}
+    parts = [_summary(outcome.tables, seeds)]
+    for name in dict.fromkeys([*page.tables, *page.figures]):
+        if name in page.tables:
+            parts.append(_panel_table(panels[name], outcome.tables, page.tables[name]))
+        if name in page.figures:
+            parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
+    counts = Counter(verdict.verdict for verdict in outcome.verdicts)
+    parts.append(f"Verdicts: {', '.join(f'{count} {name}' for name, count in counts.most_common())}.\n")
+    parts.append(_table(("source", "claim", "measured", "verdict"), outcome.verdicts))
+    by_page = {evaluation.name: parts}
+    for name, table in page.extra_tables.items():
+        by_page.setdefault(name, []).append(table(outcome.page.parent / "results", seeds))
+    return {name: "\n".join(parts) for name, parts in by_page.items()}
+
+
+def _summary(tables: Tables, seeds: int) -> str:
+    text = f"Seeds per point: {seeds}. The {tables.runs:,} runs took {tables.seconds:,.0f} s of processor time.\n"
+    if tables.compared:
+        text += f"They ended with {tables.wrong:,} wrong table entries.\n"
+    if tables.other_code:
+        text += f"{tables.other_code:,} runs were kept from an earlier commit.\n"
+    if tables.unsafe:
+        text += f"**{tables.unsafe:,} runs violate safety.**\n"
+    return text
+
+
+def _table(heading: Sequence[object], rows: Sequence[Sequence[object]]) -> str:
+    return "".join(f"| {' | '.join(map(str, row))} |\n" for row in (heading, ["---"] * len(heading), *rows))
+
+
+def _panel_table(panel: Panel, tables: Tables, digits: int) -> str:
+    values = panel.sweep[1]
+    rows = [
+        [f"`{series.name}`", *(format_point(tables.at(panel.name, series.name, x), digits) for x in values)]
+        for series in panel.series
+    ]
+    return f"**{panel.title}**: {panel.ylabel}\n\n" + _table((panel.xlabel, *values), rows)
+
+
+def _read(folder: Path, params: Params) -> Result:
+    result = store.read(path := folder / f"{store.key(params)}.json")
+    if "failed" in result or result.get("wrong"):
+        raise AnalysisError(f"{path}: {result.get('failed', 'the run left wrong tables')}")
+    return result
+
+
+# ---- planned: exchanges under all events, where the evaluation publishes a sample
+EXCHANGES = 10
+FULL_RATE_RUNS = {
+    name: {"algorithm": algorithm, "events": "all", "exchanges": EXCHANGES, "exchanges.seed": 1}
+    for algorithm, name in (
+        ("strawman", "strawman"),
+        ("none", "planned, no order"),
+        ("fifo", "planned, FIFO-publisher order"),
+        ("causal", "planned, causal order"),
+    )
+}
+
+
+def _full_rate_table(folder: Path, seeds: int) -> str:
+    rows = []
+    for name, params in FULL_RATE_RUNS.items():
+        exchanges = _read(folder, params)["exchanges"]
+        total = {key: sum(exchange[key] for exchange in exchanges) for key in exchanges[0]}
+        counts = [f"{total[key]:,}" for key in ("due", "lost", "duplicates", "misordered", "queued")]
+        rows.append([name, *counts, f"{1000 * total['waited'] / total['queued']:.0f} ms" if total["queued"] else ""])
+    heading = "algorithm", "deliveries due", "lost", "duplicates", "out of order", "events queued", "mean wait"
+    return (
+        f"The first {EXCHANGES} exchanges of seed 1, with all events. The last row is judged by causal order, the "
+        f"others by FIFO-publisher order.\n\n{_table(heading, rows)}"
+    )
+
+
+# ---- layered: colored trees over radio
+RADIO_NODES = {
+    "the default": {},
+    "the default with `replay_window = 0`": {"replay_window": 0},
+    "colored, as above": {"tree": "colored", "strategy": "colored", "diameter": 11, "refresh": 3, "lease": 10},
+}
+RADIO_COLUMNS = {  # heading -> metric, factor, decimals
+    "delivered, % of what was reachable": ("ratio_to_bound", 100, 1),
+    "tree links lost": ("losses", 1, 1),
+    "bytes per host and second": ("bytes_per_host_second", 1, 0),
+}
+
+
+def _radio_run(node: Params, seed: int) -> Params:
+    park = tomllib.loads((ROOT / "topologies/park-12.toml").read_text())
+    park["run"].pop("seed", None)
+    return park | {"node": node, "run.seed": seed}
+
+
+def _radio_table(folder: Path, seeds: int) -> str:
+    rows = []
+    for name, node in RADIO_NODES.items():
+        runs = [_read(folder, _radio_run(node, seed))["numbers"] for seed in range(1, seeds + 1)]
+        cells = [
+            format_point(mean([factor * run[metric] for run in runs]), digits)
+            for metric, factor, digits in RADIO_COLUMNS.values()
+        ]
+        rows.append([name, *cells])
+    table = _table(("tree and routing", *RADIO_COLUMNS), rows)
+    return f"`topologies/park-12.toml`, {seeds} seeds, with 95% intervals.\n\n{table}"
+
+
+def _tables(quantity: str, digits: int, *figures: str) -> dict[str, int]:
+    return {f"{figure}-{quantity}": digits for figure in figures}
+
+
+PAGES = {
+    "dynamic-topology": Page(("12", "14b", "18a", "18c", "19a", "19c", "21a", "25a", "27a")),
+    "epidemic": Page(
+        tuple(f"{figure}-delivery" for figure in ("loss", "interval", "gossip", "patterns", "radio", "once")),
+        _tables("delivery", 1, "loss", "interval", "buffer", "gossip", "patterns", "subscribers")
+        | _tables("bits", 0, "loss", "interval", "gossip")
+        | _tables("delivery", 1, "radio", "once")
+        | _tables("bytes", 0, "radio", "once"),
+    ),
+    "layered": Page(
+        ("healing", "delay"),
+        extra_runs=lambda seed: [_radio_run(node, seed) for node in RADIO_NODES.values()],
+        extra_tables={"exchange": _radio_table},
+    ),
+    "location": Page(),
+    "mesh": Page(
+        tables=_tables("delivered", 1, "structureless", "semi_probabilistic")
+        | _tables("transmissions", 0, "structureless", "semi_probabilistic")
+        | _tables("airtime", 2, "structureless", "semi_probabilistic")
+    ),
+    "mobile": Page(
+        ("hosts-delivery", "speed-delivery", "hosts-airtime", "rate-airtime", "speed-saved", "speed-gain"),
+        _tables("delivery", 1, "hosts", "speed")
+        | _tables("price", 0, "hosts", "speed", "rate", "interest")
+        | _tables("airtime", 2, "hosts", "speed", "rate", "interest")
+        | _tables("saved", 1, "hosts", "speed", "rate")
+        | _tables("gain", 0, "hosts", "speed")
+        | {"speed-misrouted": 1, "hosts-involved": 0},
+    ),
+    "planned": Page(
+        ("4.14", "4.14-packed", "4.15", "4.16"),
+        seeds=50,
+        extra_runs=lambda seed: list(FULL_RATE_RUNS.values()),
+        extra_tables={"planned": _full_rate_table},
+    ),
+    "self-optimizing": Page(("5.10", "5.13", "5.15"), seeds=50),
+    "self-stabilizing": Page(("3.2", "3.3")),
+}
