@@ -12,7 +12,6 @@ from bisect import bisect_left
 from functools import cache
 from typing import Final
 
-from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Digest
 from roamcast.node.link.hello import NO_CHECKSUM, SEQUENCE_MODULUS, BeaconDecoder
 from roamcast.node.link.relay import ACK_TIMEOUTS
@@ -84,7 +83,7 @@ class Neighbor:
 
     __slots__ = (
         "peer", "listing", "source", "interval", "two_way", "first_heard_at", "heard_at", "beacon_at", "probed_silence",
-        "unanswered", "unanswered_silence", "timer", "decoder", "digests", "claimant", "outdated", "counter", "seen",
+        "unanswered", "unanswered_silence", "check_at", "decoder", "digests", "claimant", "outdated", "counter", "seen",
         "in_order", "sequence", "_aligned", "_wrap_assumed", "beacons", "loss", "_samples", "undecoded", "unlisted",
         "max_unlisted", "steady_checksum", "_lowest_loss", "timeout", "probe_after", "probes", "misses_before_probe",
     )  # fmt: skip
@@ -98,7 +97,7 @@ class Neighbor:
         self.first_heard_at = self.heard_at = self.beacon_at = now
         self.probed_silence = now  # the `heard_at` of the last silence that was reported as suspect
         self.unanswered, self.unanswered_silence = 0, now  # timeouts during the silence that began at this `heard_at`
-        self.timer: Timer | None = None
+        self.check_at = now  # before this time, a silence is not checked again
         self.decoder = BeaconDecoder()
         self.digests: list[Digest] = []  # those in its latest beacon that are meant for us
         # Evidence of a duplicate id (binding.py)

@@ -69,6 +69,9 @@ class Neighbors:
         self._rotation: list[NodeId] = []  # the next to be listed, if not all neighbors fit a beacon
         self._missed: dict[NodeId, None] = {}  # for our next MISSED
         self._timer: Timer | None = None
+        self._silence_timer: Timer | None = None
+        self._silence_due = math.inf
+        self._monitored: tuple[Neighbor, ...] = ()  # the two-way entries
         self._schedule = DriftFreeSchedule(self._env)
         self._early_beacons = 0  # still to be sent
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
@@ -89,7 +92,7 @@ class Neighbors:
 
     def stop(self) -> None:
         """Cancel all timers."""
-        for timer in (self._timer, *(entry.timer for entry in self._table.values())):
+        for timer in (self._timer, self._silence_timer):
             if timer is not None:
                 timer.cancel()
 
@@ -353,7 +356,9 @@ class Neighbors:
             return
         entry.two_way = True
         self.two_way[entry.peer.node] = entry.peer
-        self._set_silence_timer(entry)
+        self._monitored += (entry,)
+        entry.check_at = self._next_check(entry)
+        self._set_silence_timer(entry.check_at, self._env.now())
         self._env.record("neighbor_up", neighbor=entry.peer.node, epoch=entry.peer.epoch)
         self._listener.neighbor_up(entry.peer)
 
@@ -367,21 +372,40 @@ class Neighbors:
             return
         entry.two_way = False
         entry.reset_beacons()
-        if entry.timer is not None:
-            entry.timer.cancel()
-            entry.timer = None
+        self._monitored = tuple(other for other in self._monitored if other is not entry)
         del self.two_way[entry.peer.node]
         self._env.record("neighbor_down", neighbor=entry.peer.node, epoch=entry.peer.epoch, reason=reason)
         self._listener.neighbor_down(entry.peer, reason)
 
-    def _set_silence_timer(self, entry: Neighbor) -> None:
-        """Set the timer to the earliest deadline. Checking then is cheaper than moving a timer at every datagram."""
+    def _set_silence_timer(self, due: float, now: float) -> None:
+        """Make the timer fire by `due`. One timer serves all neighbors, and arriving datagrams do not move it."""
+        if due < self._silence_due:
+            if self._silence_timer is not None:
+                self._silence_timer.cancel()
+            self._silence_due = due
+            self._silence_timer = self._env.call_later(due - now if due > now else 0.0, self._on_silence_timer)
+
+    def _on_silence_timer(self) -> None:
+        self._silence_timer, self._silence_due = None, math.inf
+        now, earliest = self._env.now(), math.inf
+        reached, keepalive = now + 1e-9, MAX_KEEPALIVE_INTERVALS * self._interval
+        for entry in self._monitored:
+            due = entry.heard_at + entry.probe_after
+            if due <= reached or due > entry.beacon_at + keepalive:
+                if entry.two_way and entry.check_at <= reached:
+                    self._check_silence(entry)
+                due = entry.check_at if entry.two_way else math.inf
+            if due < earliest:
+                earliest = due
+        self._set_silence_timer(earliest, now)
+
+    def _next_check(self, entry: Neighbor) -> float:
+        """Return the neighbor's earliest deadline."""
         if entry.probed_silence == entry.heard_at or entry.probe_after >= entry.timeout:
             silence = self._timeout(entry)
         else:
             silence = entry.probe_after
-        delay = max(min(entry.heard_at + silence, self._beacon_deadline(entry)) - self._env.now(), 0.0)
-        entry.timer = self._env.call_later(delay, lambda: self._on_silence_timer(entry))
+        return min(entry.heard_at + silence, self._beacon_deadline(entry))
 
     def _timeout(self, entry: Neighbor) -> float:
         """Return the silence (s) after which a neighbor is gone. The measured beacon loss lags behind congestion."""
@@ -393,7 +417,7 @@ class Neighbors:
         expired = self._env.now() + 1e-9 >= deadline
         return math.inf if expired and entry.peer.node in self._listener.tree_neighbors() else deadline
 
-    def _on_silence_timer(self, entry: Neighbor) -> None:
+    def _check_silence(self, entry: Neighbor) -> None:
         silence = self._env.now() - entry.heard_at + 1e-9
         if (
             silence >= entry.timeout and silence >= self._timeout(entry)
@@ -402,4 +426,4 @@ class Neighbors:
             return
         if silence >= entry.probe_after:
             self._suspect(entry)
-        self._set_silence_timer(entry)
+        entry.check_at = self._next_check(entry)
