@@ -323,8 +323,9 @@ class Broker:
         if signal is not None:
             self.qualities.heard(sender.node, signal)
         for message in accepted.messages:
-            handler = self.hop_handlers.get(type(message))
-            if handler is None:
+            if type(message) is wire.Beat:  # most messages, so a direct call pays
+                self.neighbors.on_beat(sender, message)
+            elif (handler := self.hop_handlers.get(type(message))) is None:
                 self.endpoint.dropped("misplaced")
                 self._unhandled(sender, message)
             else:

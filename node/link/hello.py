@@ -87,6 +87,8 @@ class BeaconEncoder:
 class BeaconDecoder:
     """Reconstructs one neighbor's full state from its beacons."""
 
+    __slots__ = ("hello", "checksum")
+
     def __init__(self) -> None:
         self.hello: wire.Hello | None = None  # None after a missed update; `sequence` is that of the last HELLO
         self.checksum = NO_CHECKSUM  # of `hello`, unless that is partial: no NEWS or BEAT follows a partial HELLO

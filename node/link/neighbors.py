@@ -33,7 +33,8 @@ MAX_NEIGHBORS: Final = 256  # table entries, not counting attached devices
 TRIGGERED_BEACONS: Final = Rate(burst=2, per_second=0.05)
 TRIGGER_DELAY: Final = 0.1  # beacon intervals
 MAX_ETX: Final = 16.0
-FADING_LOSSES, FADING_WINDOW = 4, 10  # beacons
+FADING_LOSSES: Final = 4
+FADING_WINDOW: Final = 10  # beacons
 ENTRY_LIFETIME: Final = 600.0  # s of silence
 MAX_UNDECODED: Final = 16  # consecutive undecodable beacons after which they count as not listing us
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
@@ -81,7 +82,7 @@ class Neighbors:
         self.hop_handlers: HopHandlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
-            wire.Beat: self._on_beat,
+            wire.Beat: self.on_beat,
             wire.Missed: self._on_missed,
         }
 
@@ -261,7 +262,8 @@ class Neighbors:
         entry.decoder.reset(hello)
         self._on_beacon(entry, hello.sequence, clamp_interval(hello.interval, self._interval), hello.heard)
 
-    def _on_beat(self, sender: Peer, beat: wire.Beat) -> None:
+    def on_beat(self, sender: Peer, beat: wire.Beat) -> None:
+        """Handle a BEAT. Usually it confirms the known state, and only needs to be counted."""
         entry = self._table[sender.node]
         hello = entry.decoder.hello
         if hello is not None and entry.count_if_repeated(beat.sequence, beat.checksum, self._min_missed):

@@ -49,10 +49,13 @@ class _TypeCounter:
 class Counters:
     """The datagrams of one direction since the last record."""
 
+    __slots__ = ("datagrams", "_beats", "_by_type", "_sorted")
+
     def __init__(self) -> None:
         self.datagrams = 0
-        self._by_type: dict[type[wire.Message], _TypeCounter] = {}
-        self._sorted: list[_TypeCounter] = []  # by name
+        self._beats = _TypeCounter(wire.Beat)  # most datagrams
+        self._by_type: dict[type[wire.Message], _TypeCounter] = {wire.Beat: self._beats}
+        self._sorted = [self._beats]  # by name
 
     def count(self, messages: tuple[wire.Message, ...], size: int) -> None:
         """Count a datagram of `size` bytes."""
@@ -62,12 +65,11 @@ class Counters:
                 length = wire.encoded_size(message)
                 size -= length
                 self._add(message, length)
-        counter = self._by_type.get(type(messages[0]))
-        if counter is None or counter.filter_fields:
+        if type(messages[0]) is wire.Beat:
+            self._beats.messages += 1
+            self._beats.size += size
+        else:
             self._add(messages[0], size)
-        else:  # the usual case of `_add`
-            counter.messages += 1
-            counter.size += size
 
     def _add(self, message: wire.Message, size: int) -> None:
         while (kind := type(message)) in _ENVELOPES:
@@ -97,6 +99,8 @@ class Counters:
 
 class Traffic:
     """Counts datagrams, and writes a `traffic` record every `traffic_interval`."""
+
+    __slots__ = ("sent", "received", "_dropped", "_interval", "_env", "_schedule")
 
     def __init__(self, config: NodeConfig, env: Runtime) -> None:
         self._interval = config.traffic_interval
