@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Protocol, cast
 
+from roamcast import compiled
 from roamcast.cli import console, signals
 from roamcast.cli.arguments import Parser, suggest, walk
 from roamcast.cli.console import OutputError, print_error
@@ -39,7 +40,7 @@ GROUPS = {  # the sections of the help
     "Inspect and debug": ("replay", "dissect", "frames", "capture", "exec"),
     "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt", "collect"),
     "Repeat the papers' evaluation": ("reproduce",),
-    "Set up and develop": ("doctor", "guest", "test", "completion"),
+    "Set up and develop": ("doctor", "compile", "guest", "test", "completion"),
 }
 
 
@@ -122,7 +123,7 @@ def _dispatch(arguments: list[str]) -> int:
     if arguments[0] in ("-V", "--version"):
         from roamcast.node import __version__
 
-        print(f"roamcast {__version__}")
+        print(f"roamcast {__version__}" + (" (compiled)" if compiled.is_active() else ""))
         return 0
     name = arguments[0]
     if name not in commands():
@@ -135,6 +136,8 @@ def _dispatch(arguments: list[str]) -> int:
         options = (option for subparser in walk(parser) for option in subparser._option_string_actions)
         parser.error(f"unrecognized arguments: {' '.join(unknown)}{suggest(unknown[0], options)}")
     with console.verbosity(getattr(args, "quiet", False), getattr(args, "verbose", False)):
+        if name in ("run", "sweep", "reproduce", "node") and compiled.is_stale():
+            console.info("the compiled build is out of date, so this runs as plain Python; `roamcast compile` renews it")
         return command.run(args)
 
 

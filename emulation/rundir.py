@@ -23,6 +23,7 @@ from datetime import UTC, datetime
 from importlib import metadata
 from pathlib import Path
 
+from roamcast import compiled
 from roamcast.emulation.capture.pcap import Captures, datagrams
 from roamcast.emulation.record_writer import RecordWriter
 from roamcast.emulation.records import (
@@ -87,6 +88,7 @@ class RunDirectory:
         self.manifest: dict[str, object] = {
             "roamcast": __version__,
             "commit": _commit(Path(__file__).resolve().parent.parent / ".git"),
+            "compiled": compiled.is_active(),
             "world": world,
             "outcome": RUNNING,
             "reason": None,

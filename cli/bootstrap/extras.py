@@ -11,11 +11,12 @@ from roamcast.cli.errors import UserError
 
 # By extra of pyproject.toml, the modules that show it to be installed.
 MODULES = {
+    "compile": ("hatch_mypyc", "hatchling", "mypyc", "setuptools"),
     "connect": ("grpc", "grpc_status", "zstandard"),
     "notebook": ("jupyterlab", "ipykernel"),
     "mqtt": ("paho",),
     "middleware": ("paho", "zenoh"),
-    "test-extended": ("grpc", "jupyterlab", "nbclient", "moto", "flask_cors", "paho", "zenoh"),
+    "test-extended": ("grpc", "jupyterlab", "nbclient", "moto", "hatch_mypyc", "flask_cors", "paho", "zenoh"),
 }
 
 

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from roamcast import compiled
 from roamcast.cli.errors import FAILED, UserError
 
 HELP = "check a device's radio, clock and disk, or list what each world still needs; gives the fixes"
@@ -54,6 +55,8 @@ def run(args: Arguments) -> int:
         for problem in problems:
             print(f"  - {problem}")
     if not args.world:
+        state = "out of date" if compiled.is_stale() else "not in use"
+        print("compiled build:", "in use" if compiled.is_active() else f"{state} (optional: roamcast compile)")
         print("To check this machine's radio, clock and disk for a field test: roamcast doctor device")
     return FAILED if args.world and not ready else 0
 

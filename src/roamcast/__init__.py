@@ -21,11 +21,13 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from roamcast import compiled as _build
+
 # In a checkout, the subpackages are symlinks to the top-level folders. Zip files, FAT cards and Windows drop the links
 # or turn them into copies, so such a checkout imports from the top level directly.
-_checkout = Path(__file__).absolute().parent.parent.parent
-if (_checkout / "node/broker.py").is_file() and not Path(__file__).with_name("node").is_symlink():
-    __path__.insert(0, str(_checkout))
+if _build.IN_CHECKOUT and not Path(__file__).with_name("node").is_symlink():
+    __path__.insert(0, str(_build.SOURCES))
+_build.activate()
 
 from roamcast.node import __version__
 from roamcast.node.client import Client, ClientError, Received

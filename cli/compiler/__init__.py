@@ -1,0 +1,1 @@
+"""Produces the compiled build, which `roamcast.compiled` loads."""
