@@ -137,7 +137,7 @@ def _dispatch(arguments: list[str]) -> int:
         parser.error(f"unrecognized arguments: {' '.join(unknown)}{suggest(unknown[0], options)}")
     with console.verbosity(getattr(args, "quiet", False), getattr(args, "verbose", False)):
         if name in ("run", "sweep", "reproduce", "node") and compiled.is_stale():
-            console.info("the compiled build is out of date, so this runs as plain Python; `roamcast compile` renews it")
+            console.info("the compiled build is out of date, so this is plain Python; run `roamcast compile`")
         return command.run(args)
 
 

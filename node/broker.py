@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import asdict
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from roamcast.node import exchange, optimize, overlay, reconcile, recovery, wire
 from roamcast.node.auth.keys import Keyring
@@ -41,6 +41,7 @@ from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.location.geometry import Position
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.optimize import Optimizer
 from roamcast.node.optimize.radio_costs import RadioCosts
 from roamcast.node.optimize.tap import Tap
@@ -79,6 +80,7 @@ RECOVERIES: Mapping[str, Callable[[recovery.Context], Recovery]] = implementatio
 OPTIMIZERS: Mapping[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Broker:
     """One incarnation of a broker node. A restart needs a new instance.
 
@@ -86,7 +88,7 @@ class Broker:
     (util/workqueue.py), or None for no limit. Raises ValueError if settings conflict.
     """
 
-    channel_manager_class = ChannelManager  # a subclass may instrument the channels
+    channel_manager_class: ClassVar[type[ChannelManager]] = ChannelManager  # a subclass may instrument the channels
 
     def __init__(
         self,

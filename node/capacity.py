@@ -29,7 +29,7 @@ class FilterLimit(NamedTuple):
 TABLE_FILTERS = FilterLimit(16384, 32768, 1 << 20)  # distinct filters, beyond which links can add none
 TABLE_ENTRIES = 65536  # (hop, filter) pairs, likewise
 ANNOUNCED_FILTERS = FilterLimit(32768, 65536, 2 << 20)  # on all links together
-LINK_FILTERS = FilterLimit(4096, 12288, 192 << 10)  # announced on one link
+LINK_FILTERS: FilterLimit = FilterLimit(4096, 12288, 192 << 10)  # announced on one link
 PENDING_CHANGES = 256  # jobs per link; one pass over the whole table replaces any further ones
 EARLY_CONTROL_BYTES = 256 << 10  # encoded messages that wait for the colored tree's next RECOLOR
 

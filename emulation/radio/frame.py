@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from roamcast.node.mypyc import mypyc_attr
 
+
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Frame:
     """One datagram on its way through the medium."""
 

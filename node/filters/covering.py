@@ -18,7 +18,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from itertools import combinations, groupby, permutations
-from typing import Any, AnyStr, NamedTuple
+from typing import Any, NamedTuple
 
 from roamcast.node.filters.caching import cached
 from roamcast.node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
@@ -370,7 +370,7 @@ def _pattern_includes(kind: str, wide: _Set, narrow: _Set) -> bool:
     return wide.shape == narrow.shape and _contains(wide, narrow.low)
 
 
-def _all_contain(kind: str, infix: AnyStr, low: AnyStr) -> bool:
+def _all_contain(kind: str, infix: Any, low: Any) -> bool:
     """Whether every value >= `low` contains `infix`, which consists only of the greatest character.
 
     A greater value shares a prefix with `low` and then has a greater character. So before the infix, every other

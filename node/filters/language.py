@@ -22,6 +22,8 @@ from typing import Any
 
 import cbor2
 
+from roamcast.node.mypyc import mypyc_attr
+
 Value = str | int | float | bool | bytes
 Attributes = Mapping[str, Value]
 
@@ -133,12 +135,11 @@ class Constraint:
     def __init__(self, name: str, op: str, values: Iterable[Value] = ()) -> None:
         check_name(name)
         op, values = _canonical(op, tuple(values))
-        put = object.__setattr__
-        put(self, "name", name)
-        put(self, "op", op)
-        put(self, "values", values)
-        put(self, "key", cbor2.dumps((name, op, *values)))
-        put(self, "test", _test(op, values))
+        object.__setattr__(self, "name", name)
+        object.__setattr__(self, "op", op)
+        object.__setattr__(self, "values", values)
+        object.__setattr__(self, "key", cbor2.dumps((name, op, *values)))
+        object.__setattr__(self, "test", _test(op, values))
 
     def matches(self, attributes: Attributes) -> bool:
         return self.name in attributes and self.test(attributes[self.name])
@@ -154,10 +155,11 @@ class Constraint:
         """The sort key within a canonical filter."""
         return self.name, _RANK[self.op], self.key
 
-    def __setattr__(self, name: str, value: object = None) -> None:
+    def __setattr__(self, name: str, value: object) -> None:
         raise AttributeError("a constraint is immutable; create a new one")
 
-    __delattr__ = __setattr__
+    def __delattr__(self, name: str) -> None:
+        self.__setattr__(name, None)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Constraint) and self.key == other.key
@@ -185,6 +187,7 @@ def _hash(key: bytes) -> bytes:
     return blake2s(key, digest_size=half).digest() + blake2s(key, digest_size=half, person=b"second").digest()
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Filter:
     """An immutable, canonical conjunction of constraints. The empty filter matches all events.
 
@@ -209,13 +212,12 @@ class Filter:
             raise FilterError(
                 f"found a filter of {len(key)} bytes; expected at most {MAX_FILTER}, so shorten its values"
             )
-        put = object.__setattr__
-        put(self, "constraints", ordered)
-        put(self, "key", key)
-        put(self, "value_count", sum([len(constraint.values) or 1 for constraint in ordered]))
-        put(self, "hash", _hash(key))
+        object.__setattr__(self, "constraints", ordered)
+        object.__setattr__(self, "key", key)
+        object.__setattr__(self, "value_count", sum([len(constraint.values) or 1 for constraint in ordered]))
+        object.__setattr__(self, "hash", _hash(key))
         # Not hash(bytes), which changes from run to run: sets of filters must iterate alike in every run.
-        put(self, "_int_hash", int.from_bytes(self.hash[:8], "big") >> 3)
+        object.__setattr__(self, "_int_hash", int.from_bytes(self.hash[:8], "big") >> 3)
 
     def matches(self, attributes: Attributes) -> bool:
         """Whether an event with these attributes satisfies every constraint."""
@@ -254,10 +256,11 @@ class Filter:
         """Return the constraints in their record form (records.toml, `list<constraint>`)."""
         return [constraint.as_record() for constraint in self.constraints]
 
-    def __setattr__(self, name: str, value: object = None) -> None:
+    def __setattr__(self, name: str, value: object) -> None:
         raise AttributeError("a filter is immutable; create a new one")
 
-    __delattr__ = __setattr__
+    def __delattr__(self, name: str) -> None:
+        self.__setattr__(name, None)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Filter) and self.key == other.key

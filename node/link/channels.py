@@ -44,6 +44,7 @@ from roamcast.node.link.segment import (
     aggregate_bytes,
     split,
 )
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.workqueue import Job, Lane
@@ -64,6 +65,7 @@ Outgoing = tuple[wire.Message, int, list[SentSegment]]  # a message, a bound of 
 Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean a broadcast
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class ChannelManager:
     """Runs the channels of a node. The position and count queries return 0 for a link that is not open."""
 

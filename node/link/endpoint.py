@@ -13,6 +13,7 @@ from roamcast.node.environment import Environment
 from roamcast.node.link.fallback import RateFallback
 from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
 from roamcast.node.link.traffic import Traffic
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.schema.encryption import SALT_BYTES
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
@@ -28,6 +29,7 @@ Decode = Callable[[bytes, bool], wire.Datagram]
 AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, source address)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Endpoint:
     """Sends and receives the datagrams of one incarnation of a node, between `start` and `stop`."""
 

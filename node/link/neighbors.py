@@ -25,6 +25,7 @@ from roamcast.node.link.neighbor import (
     Neighbor,
     clamp_interval,
 )
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.util.timers import DriftFreeSchedule
@@ -43,6 +44,7 @@ HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entr
 FIXED_BYTES: Final = 45  # upper bound for the other fields of HELLO and MISSED
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Neighbors:
     """Sends beacons and maintains the neighbor table."""
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from roamcast.node.interfaces import Channels
+from roamcast.node.mypyc import mypyc_attr
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class ChannelAdapter:
     """A subclass adds `send`. It must send one message for each that it is given, so that positions stay valid."""
 

@@ -7,6 +7,7 @@ from collections.abc import Collection
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.backfill import Backfill, RecentEvents
 from roamcast.node.routing.strategy import Context
@@ -24,6 +25,7 @@ SINCE_UNIT = 0.01  # s, the unit of `since` in messages
 MAX_SINCE = 65535
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class PropagatingStrategy(TreeStrategy):
     """Caches events for `window` seconds, and computes how far back a link needs them. 0 turns backfill off."""
 

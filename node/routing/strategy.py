@@ -7,7 +7,7 @@ goes. A *hop* is the target of a table entry: a tree link, or a local client's n
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
@@ -22,6 +22,7 @@ from roamcast.node.interfaces import (
     TreeView,
 )
 from roamcast.node.link.one_hop import OneHopTransport
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
@@ -55,10 +56,11 @@ class Context(NamedTuple):
     observe: Callable[[AnyEvent, float | None, bool], None] = lambda event, published_at, published_here: None
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Strategy:
     """One node's routing. `TreeStrategy` adds forwarding over tree links."""
 
-    uses_tree = False
+    uses_tree: ClassVar[bool] = False
     needs_beacons = True
 
     def __init__(self, ctx: Context) -> None:

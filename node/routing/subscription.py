@@ -19,6 +19,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import Digest
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements import barrier
 from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters, send_changes
 from roamcast.node.routing.announcements.announcer import Announcer
@@ -35,6 +36,7 @@ from roamcast.node.wire.events import AnyEvent
 RETRY_DELAY = 2.0  # s from a withdrawal until full links try again to announce all their filters
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class SubscriptionForwarding(PropagatingStrategy):
     """Simple, identity-based, covering or merging forwarding. Table changes accumulate until `flush` sends them."""
 

@@ -7,12 +7,14 @@ argument.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import ClassVar
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
     Digest,
 )
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.overrides import AllFilters
@@ -22,10 +24,11 @@ from roamcast.node.types import LinkId, NodeId, link_text
 from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class TreeStrategy(Strategy):
     """Forwards each event to its `next_hops`. Recovery, if enabled, sees each passing event once."""
 
-    uses_tree = True
+    uses_tree: ClassVar[bool] = True
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)

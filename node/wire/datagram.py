@@ -46,7 +46,7 @@ def overhead(authenticated: bool = False) -> int:
 
 PORT = _HEADER.port
 MAX_DATAGRAM: Final = _HEADER.max_datagram  # bytes, including header and MAC; encryption adds its overhead
-MAX_BODY: Final = MAX_DATAGRAM - overhead(authenticated=True)  # bytes of messages
+MAX_BODY: Final[int] = MAX_DATAGRAM - overhead(authenticated=True)  # bytes of messages
 
 
 class Datagram(NamedTuple):

@@ -24,6 +24,7 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import Context, can_add_link
 from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState
 from roamcast.node.types import LinkId, NodeId, Peer, Route, route_index
@@ -75,6 +76,7 @@ def _lost_link(message: wire.Join | wire.Activate) -> LinkId | None:
     return None if message.reconfiguration_id is None else LinkId(*message.reconfiguration_id)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Join:
     """Originates this root's joins, and forwards or answers those of other roots."""
 

@@ -11,9 +11,11 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from functools import partial
+from typing import ClassVar
 
 from roamcast.node import wire
 from roamcast.node.interfaces import HopHandlers, LinkHandlers, TreeStatus
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import MAX_DEPTH, Context
 from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.merge import Merge
@@ -33,10 +35,11 @@ RATE_LIMIT_CLASSES: dict[type[wire.Message], str] = {
 }
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class RootedTree(ABC):
     """The base of a `Tree` with leader beacons and joins. Every node starts as its own leader."""
 
-    join_class = Join
+    join_class: ClassVar[type[Join]] = Join
 
     def __init__(self, ctx: Context) -> None:
         self._endpoint, self._relay = ctx.endpoint, ctx.relay

@@ -23,16 +23,20 @@ OWNER_BYTES = 8  # enough, because equal owners only join subscriptions to the s
 class Subscription(Filter):
     """One subscriber's filter. It equals the plain filter, but has its own `hash`."""
 
-    __slots__ = ("owner", "plain")
+    __slots__ = ("owner", "_plain")
 
     owner: bytes
-    plain: Filter
+    _plain: Filter
 
     def __init__(self, subscription: Filter, owner: bytes) -> None:
         super().__init__(subscription.constraints)
         object.__setattr__(self, "owner", owner)
-        object.__setattr__(self, "plain", subscription.plain)
+        object.__setattr__(self, "_plain", subscription.plain)
         object.__setattr__(self, "hash", _key(self.hash, owner))
+
+    @property
+    def plain(self) -> Filter:
+        return self._plain
 
 
 class OwnerAdapter(ChannelAdapter):

@@ -1,0 +1,80 @@
+"""A program that simulates short scenarios across the features, and prints a digest of each run's files."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from tests.support.checkout import ROOT
+
+PLUGINS = Path(__file__).with_name("plugins.py"), ROOT / "docs/examples/prophet/roamcast_prophet.py"
+SMALL = {
+    "hosts.count": 7,
+    "mobility.area": [330, 330],
+    "mobility.speed": [5, 15],
+    "mobility.pause": [0, 1],
+    "radio.loss": 0.03,
+    "run.duration": 25,
+    "run.warm_up": 2,
+    "workload.kinds": 4,
+    "workload.publish_interval": 2,
+}
+TYPED_VALUES = {  # mypyc converts between bool, int and float wherever an annotation says so
+    "workload.publish": [{"every": 3, "retain": True, "lifetime": 9, "event": {"a": True, "b": 1, "c": 1.0, "d": "é"}}],
+    "workload.subscribe": [{"filters": ["a = true and b < 1.5", "a = 1", 'c in [1, true] and d prefix "é"']}],
+}
+VARIANTS = [
+    TYPED_VALUES,
+    TYPED_VALUES | {"node.forwarding": "merging"},
+    {"run.journal": True},
+    {"node.secret": "emulated", "node.encryption": True, "node.signatures": True},
+    {"node.time_scale": 2},
+    {"node.retransmission": False},
+    {"workload.payload": 5000, "radio.base_rate": 2e5, "radio.data_rate": 2e5},
+    {"workload.kinds": 300, "workload.subscriptions": 80, "node.forwarding": "covering"},
+    {"faults": [{"at": 10, "action": "corrupt", "what": ["tables", "messages"]}], "node.strategy": "wrapped"},
+]
+SHORT = {"run.duration": 20, "run.warm_up": 2}
+SHIPPED = {
+    "corrupted-grid": {},
+    "fading-links": SHORT | {"hosts.count": 15},
+    "fixed-network": {},
+    "one-way-links": SHORT,
+    "park-areas": SHORT | {"hosts.count": 15},
+    "roaming-clients": {"run.duration": 70},
+}
+
+
+def cases() -> Iterator[tuple[str, dict]]:
+    """Yield a shipped scenario's name and the overrides for each run."""
+    from roamcast.node.schema.config import keys
+
+    yield from SHIPPED.items()
+    for variant in VARIANTS:
+        yield "park-churn", SMALL | variant
+    for key in "strategy reconcile forwarding advertisements recovery carry optimize make_before_break".split():
+        for choice in keys()[key].choices:
+            if choice != keys()[key].default:
+                yield "park-churn", SMALL | {f"node.{key}": choice}
+
+
+def digest(name: str, overrides: dict, folder: Path) -> str:
+    """Run a case into `folder`, and return the digest of its records, captures and journals."""
+    from roamcast import compiled, topologies
+    from roamcast.emulation import runner
+
+    run = runner.run(topologies.load(ROOT / f"topologies/{name}.toml", overrides), folder)
+    manifest = json.loads((run / "manifest.json").read_text())
+    assert manifest["compiled"] == compiled.is_active() and manifest["workload"]["delivered"] > 0
+    files = sorted(path for path in run.rglob("*") if path.is_file() and path.name != "manifest.json")
+    return hashlib.sha256(b"".join(map(Path.read_bytes, files))).hexdigest()
+
+
+if __name__ == "__main__":
+    os.environ["ROAMCAST_PARTS"] = os.pathsep.join(map(str, PLUGINS))
+    for number, (name, overrides) in enumerate(cases()):
+        print(number, name, digest(name, overrides, Path(sys.argv[1], str(number))), flush=True)
