@@ -16,6 +16,9 @@ from types import SimpleNamespace
 import pytest
 from hypothesis import HealthCheck, settings
 
+# Many tests replace methods and constants, which compiled code would not notice. tests/cli/compiler tests the build.
+os.environ.setdefault("ROAMCAST_PURE_PYTHON", "1")
+
 # No deadlines, so that a busy machine fails no test. `roamcast test --all` selects the profile "thorough".
 settings.register_profile("thorough", max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("quick", settings.get_profile("thorough"), max_examples=15)

@@ -196,7 +196,7 @@ def _union(a: Constraint, b: Constraint) -> Constraint | None:
     finite = ("=", "in")
     if a.op in finite and b.op in finite and len(distinct := {*_keys(a), *_keys(b)}) <= MAX_CHOICES:
         return Constraint(a.name, "in", [value for _, value in distinct])
-    if len(a.values) != 1 or b.op not in (*finite, "<", ">"):
+    if len(a.values) != 1 or b.op not in ("=", "in", "<", ">"):
         return None
     value = a.values[0]
     if (a.op, b.op) == ("<", ">") and Constraint(a.name, "=", (value,)) == Constraint(b.name, "=", b.values):

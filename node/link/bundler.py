@@ -120,7 +120,7 @@ class Bundler:
         The rate falls as the loss rises, as in TFRC (RFC 5348). Frames collide at a busy receiver, so its neighbors
         slow down while the receiver itself does not: this is the backpressure that lets it drain its backlog.
         """
-        loss = sum(channel.broadcast_loss for channel in served) / max(len(served), 1)
+        loss = sum([channel.broadcast_loss for channel in served]) / max(len(served), 1)
         retries = loss / max(1 - loss, 1e-3)
         pause = broadcast_cost(size, self._rate) * (1 + min(LOSS_PAUSE * retries**2 / links, MAX_PAUSE))
         if served and not more and 2 * size < self._max_bytes:

@@ -6,7 +6,7 @@ goes. A *hop* is the target of a table entry: a tree link, or a local client's n
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import ClassVar, NamedTuple
 
 from roamcast.node import wire
@@ -23,6 +23,7 @@ from roamcast.node.interfaces import (
 )
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
@@ -73,7 +74,7 @@ class Strategy:
         # Signatures do not cover the hop count, so a forged count must not stop a signed event.
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
         self.table = ctx.table
-        self.links: Collection[LinkId] = ()  # the open tree links
+        self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
         self.link_handlers: LinkHandlers = {}
         self.hop_handlers: HopHandlers = {}
 

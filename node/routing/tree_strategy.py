@@ -37,7 +37,6 @@ class TreeStrategy(Strategy):
         self._quiet = ctx.quiet
         self._recent: RecentEvents | None = None  # the cache for backfill
         self.blocked_link: LinkId | None = None  # closed to events during an exchange (node/exchange/colors.py)
-        self.links: dict[LinkId, AnnouncedFilters] = {}
         self.link_handlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
             wire.Late: self._late_received,

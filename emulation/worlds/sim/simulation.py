@@ -18,6 +18,7 @@ from roamcast.mobility import Movement
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.roaming.device import Device
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
@@ -82,11 +83,11 @@ class Simulation:
         self._make_broker = make_broker
         self._signals = config.make_before_break == "on"  # they cost time, and nothing else uses them
         self._decode = wire.DecodeCache()
-        self.brokers: list[Broker | None] = [None] * len(movement.names)
+        self.brokers: list[Broker | Device | None] = [None] * len(movement.names)
         self._environments: list[SimEnvironment | None] = [None] * len(movement.names)
         self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
         self._epochs = [0] * len(movement.names)
-        self.started: list[Callable[[int, Broker], None]] = []  # called after each start of a node
+        self.started: list[Callable[[int, Broker | Device], None]] = []  # called after each start of a node
         self.medium = Medium(
             self.clock,
             movement,

@@ -120,7 +120,8 @@ class Merge:
     def on_offer(self, sender: Peer, message: wire.Offer) -> None:
         if (
             not is_valid_route_record(message.route, self._local, sender.node)
-            or message.neighbor in (*message.route, self._local)
+            or message.neighbor in message.route
+            or message.neighbor == self._local
             or not self._tree.is_child(sender.node)
         ):
             self._endpoint.dropped("bad_route")

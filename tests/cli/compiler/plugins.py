@@ -1,0 +1,15 @@
+"""A plug-in that extends compiled classes."""
+
+from roamcast.node.strategy import SubscriptionStrategy
+
+
+class Near(SubscriptionStrategy):
+    def on_start(self):
+        self.max_hops = 1
+
+    def next_hops(self, event, in_link):
+        links, clients = super().next_hops(event, in_link)
+        return (links if event.hop_count < self.max_hops else []), clients
+
+
+PARTS = {"strategy": {"near": {"part": Near, "doc": "one hop", "supplies": ["announcements"], "needs": ["links"]}}}
