@@ -16,6 +16,7 @@ operator, value, value, ...], sorted; the filter's hash is BLAKE2s over the CBOR
 from __future__ import annotations
 
 import math
+import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from hashlib import blake2s
 from typing import Any
@@ -369,28 +370,20 @@ def _test(op: str, values: tuple[Value, ...]) -> Test:
         choices = frozenset((_TYPES[type(value)], value) for value in values)
         return lambda value: (_TYPES[type(value)], value) in choices
     operand = values[0]
-    kind = type(operand)
+    kind, compare = type(operand), _COMPARISONS[op]
     if kind is int or kind is float:
-        return _NUMBER_TESTS[op](operand)
-    return _TESTS[op](operand, kind)
+        return lambda value: (type(value) is int or type(value) is float) and compare(value, operand)
+    return lambda value: type(value) is kind and compare(value, operand)
 
 
-_TESTS: dict[str, Callable[[Any, Any], Test]] = {
-    "=": lambda operand, kind: lambda value: type(value) is kind and value == operand,
-    "!=": lambda operand, kind: lambda value: type(value) is kind and value != operand,
-    "<": lambda operand, kind: lambda value: type(value) is kind and value < operand,
-    "<=": lambda operand, kind: lambda value: type(value) is kind and value <= operand,
-    ">": lambda operand, kind: lambda value: type(value) is kind and value > operand,
-    ">=": lambda operand, kind: lambda value: type(value) is kind and value >= operand,
-    "prefix": lambda operand, kind: lambda value: type(value) is kind and value.startswith(operand),
-    "suffix": lambda operand, kind: lambda value: type(value) is kind and value.endswith(operand),
-    "contains": lambda operand, kind: lambda value: type(value) is kind and operand in value,
-}
-_NUMBER_TESTS: dict[str, Callable[[Any], Test]] = {
-    "=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value == operand,
-    "!=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value != operand,
-    "<": lambda operand: lambda value: (type(value) is int or type(value) is float) and value < operand,
-    "<=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value <= operand,
-    ">": lambda operand: lambda value: (type(value) is int or type(value) is float) and value > operand,
-    ">=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value >= operand,
+_COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
+    "=": operator.eq,
+    "!=": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+    "prefix": lambda value, operand: value.startswith(operand),
+    "suffix": lambda value, operand: value.endswith(operand),
+    "contains": operator.contains,
 }
