@@ -25,6 +25,7 @@ class Subscription(Filter):
 
     __slots__ = ("owner", "_plain")
 
+    hash: bytes  # mypyc needs it declared where it is set
     owner: bytes
     _plain: Filter
 
