@@ -12,12 +12,10 @@ from collections.abc import Hashable, Iterable
 
 from roamcast.node.filters.bitmap import BLOCK_SIZE, Block, Entry, key_of
 from roamcast.node.filters.language import Attributes, Constraint, Filter
-from roamcast.node.mypyc import mypyc_attr
 
 _MAX_LINEAR = 8  # up to this many filters, a linear search is faster and smaller
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class Index:
     """A set of (filter, hop) pairs, where a hop is any hashable. Its length counts distinct filters."""
 

@@ -23,8 +23,6 @@ from typing import Any
 
 import cbor2
 
-from roamcast.node.mypyc import mypyc_attr
-
 Value = str | int | float | bool | bytes
 Attributes = Mapping[str, Value]
 
@@ -188,7 +186,6 @@ def _hash(key: bytes) -> bytes:
     return blake2s(key, digest_size=half).digest() + blake2s(key, digest_size=half, person=b"second").digest()
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class Filter:
     """An immutable, canonical conjunction of constraints. The empty filter matches all events.
 

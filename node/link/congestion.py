@@ -102,7 +102,7 @@ class CongestionWindow:
     """
 
     def __init__(self) -> None:
-        self.size: float = INITIAL_WINDOW_BYTES
+        self.size = float(INITIAL_WINDOW_BYTES)
         self._decreased_at = -math.inf
 
     def on_acknowledged(self, size: int) -> None:

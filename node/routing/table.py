@@ -14,7 +14,6 @@ from roamcast.node import capacity
 from roamcast.node.filters import Attributes, Filter, Index
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import HASH_BYTES
-from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId
 
 Hop = LinkId | str
@@ -47,7 +46,6 @@ def batches(filters: Iterable[Filter]) -> Iterator[tuple[Filter, ...]]:
         yield tuple(batch)
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class SubscriptionTable:
     """A set of (hop, filter) entries, iterated in insertion order. Its length counts distinct filters."""
 

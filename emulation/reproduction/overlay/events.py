@@ -11,6 +11,7 @@ import random
 from functools import cache
 
 from roamcast.node.filters import Attributes, Constraint, Filter, Index
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
 
@@ -38,6 +39,7 @@ def character(number: int) -> str:
     return chr(0x21 + number) if number < 94 else chr(0xA1 + number - 94)
 
 
+@mypyc_attr(native_class=False)
 class Text(dict[str, str]):
     """An event's attributes and statistics, shared by all copies of the event.
 

@@ -171,7 +171,7 @@ class Repair:
         if (cost := link_cost(self._neighbors.etx(parent))) >= POOR_COST:
             max_cost = cost / SWITCH_GAIN
         elif self._neighbors.is_fading(parent):
-            max_cost = 1  # where all links lose beacons, a few more losses are chance
+            max_cost = 1.0  # where all links lose beacons, a few more losses are chance
         else:
             return False
         return self._relay.was_quiet() and bool(self._likely_parents(tree.depth, tree.root_path, max_cost))
