@@ -45,6 +45,7 @@ nav:
       - how-to/location.md
       - how-to/obstacles.md
       - how-to/sweeps.md
+      - how-to/compile.md
       - how-to/analysis.md
       - how-to/clusters.md
       - how-to/netns.md

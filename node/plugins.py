@@ -64,7 +64,7 @@ def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
     if needs_base and not issubclass(cls, SubscriptionForwarding):
         yield f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionStrategy'
     for name, required in inspect.getmembers(interface):
-        if name.startswith("_") or not inspect.isfunction(required):
+        if name.startswith("_") or not inspect.isroutine(required):
             continue
         method = getattr(cls, name, None)
         expected = f"expected {name}({_parameters(required)}), as in {interface.__module__}.{interface.__name__}"

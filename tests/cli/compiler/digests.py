@@ -38,6 +38,7 @@ VARIANTS = [
     {"workload.kinds": 300, "workload.subscriptions": 80, "node.forwarding": "covering"},
     {"faults": [{"at": 10, "action": "corrupt", "what": ["tables", "messages"]}], "node.strategy": "wrapped"},
 ]
+PREREQUISITES = {"colored": {"node.diameter": 6}, "flooding": {"node.strategy": "leased"}}  # by choice
 SHORT = {"run.duration": 20, "run.warm_up": 2}
 SHIPPED = {
     "corrupted-grid": {},
@@ -59,7 +60,7 @@ def cases() -> Iterator[tuple[str, dict]]:
     for key in "strategy reconcile forwarding advertisements recovery carry optimize make_before_break".split():
         for choice in keys()[key].choices:
             if choice != keys()[key].default:
-                yield "park-churn", SMALL | {f"node.{key}": choice}
+                yield "park-churn", SMALL | PREREQUISITES.get(choice, {}) | {f"node.{key}": choice}
 
 
 def digest(name: str, overrides: dict, folder: Path) -> str:

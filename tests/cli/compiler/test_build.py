@@ -1,0 +1,133 @@
+"""A real, unoptimized build of a copy of the checkout."""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from roamcast import compiled
+from roamcast.cli.compiler.build import missing_tools
+from tests.support.checkout import ROOT, copy_checkout
+
+pytestmark = pytest.mark.extended
+
+PLAIN = {compiled.PURE_PYTHON: "1"}
+# mypyc refuses an undeclared subclass only when it is instantiated.
+INSTANTIATE_SUBCLASSES = """
+import gc, importlib, inspect, pkgutil
+from roamcast import compiled, emulation, node
+for package in emulation, node:
+    for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
+        if "mininet" not in module.name:
+            importlib.import_module(module.name)
+modules = compiled.current_modules()
+for cls in [one for one in gc.get_objects() if issubclass(type(one), type) and one.__module__ not in modules]:
+    if any(base.__module__ in modules for base in cls.__mro__) and not issubclass(cls, tuple):
+        print(type(cls.__new__(cls)).__name__)
+"""
+
+
+def environment(checkout: Path) -> dict[str, str]:
+    return os.environ | {"PYTHONPATH": f"{checkout / 'src'}:{ROOT}", compiled.PURE_PYTHON: "0", "MYPYC_OPT_LEVEL": "0"}
+
+
+def python(checkout: Path, *arguments: object, status: int = 0, **variables: str) -> str:
+    """Run Python on a checkout, and return all its output."""
+    command = [sys.executable, "-P", *map(str, arguments)]
+    done = subprocess.run(command, cwd=checkout, env=environment(checkout) | variables, capture_output=True, text=True)
+    assert done.returncode == status, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def roamcast(checkout: Path, *arguments: object, **options) -> str:
+    return python(checkout, "-m", "roamcast.cli", *arguments, **options)
+
+
+def is_compiled(checkout: Path, **variables: str) -> bool:
+    program = "from roamcast.node.broker import Broker; print(type(Broker.start).__name__)"
+    native = python(checkout, "-c", program, **variables) == "method_descriptor\n"
+    assert ("(compiled)" in roamcast(checkout, "--version", **variables)) == native
+    return native
+
+
+@pytest.fixture(scope="module")
+def built(tmp_path_factory) -> Path:
+    """A compiled checkout, which all of pytest's workers share."""
+    pytest.importorskip("hatch_mypyc")
+    if problems := missing_tools():
+        pytest.skip(problems[0])
+    base = tmp_path_factory.getbasetemp()
+    checkout = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "compiled"
+    with checkout.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        roamcast(checkout if checkout.exists() else copy_checkout(checkout), "compile")
+    return checkout
+
+
+@pytest.fixture
+def copy(built, tmp_path) -> Path:
+    return shutil.copytree(built, tmp_path / "copy", symlinks=True)
+
+
+def test_records_and_captures_equal_those_of_plain_python(built, tmp_path):
+    assert is_compiled(built) and not is_compiled(built, **PLAIN)
+    native = python(built, "-m", "tests.cli.compiler.digests", tmp_path / "native").splitlines()
+    plain = python(built, "-m", "tests.cli.compiler.digests", tmp_path / "plain", **PLAIN).splitlines()
+    assert len(plain) > 40 and native == plain
+
+
+def test_uncompiled_modules_extend_only_classes_that_allow_it(built):
+    assert "JournaledBroker" in python(built, "-c", INSTANTIATE_SUBCLASSES)
+
+
+def test_a_current_build_needs_no_compiler_and_can_be_removed(copy):
+    assert "up to date" in roamcast(copy, "compile", CC="absent-cc", **PLAIN)
+    roamcast(copy, "compile", "--remove")
+    assert not is_compiled(copy)
+
+
+def test_an_edit_takes_effect_at_once(copy):
+    source = copy / "node/broker.py"
+    original = source.read_text()
+    source.write_text(original + "EDITED: int = 'yes'\n")
+    assert python(copy, "-c", "from roamcast.node import broker; print(broker.EDITED)") == "yes\n"
+    assert roamcast(copy, "run", "chain-5", "--no-analyse").count("out of date") == 1
+    assert "node/broker.py:" in roamcast(copy, "compile", status=1)
+    source.write_text(original)
+    assert is_compiled(copy)
+
+
+def test_a_build_for_another_python_is_ignored(copy):
+    index = copy / "build/compiled" / compiled.INDEX
+    index.write_text(index.read_text().replace(compiled.SUFFIX, ".cpython-310-aarch64-linux-gnu.so"))
+    assert not is_compiled(copy)
+
+
+def test_a_wheel_includes_the_build_on_request(copy, tmp_path):
+    for enabled in (False, True):
+        out = tmp_path / str(enabled)
+        python(copy, "-m", "hatchling", "build", "-t", "wheel", "-d", out, HATCH_BUILD_HOOKS_ENABLE=str(int(enabled)))
+        (wheel,) = out.iterdir()
+        zipfile.ZipFile(wheel).extractall(out / "src")
+        assert is_compiled(out) == enabled != wheel.name.endswith("-none-any.whl")
+
+
+def test_ctrl_c_ends_a_run(built, tmp_path):
+    run = tmp_path / "run"
+    command = [sys.executable, "-Pm", "roamcast.cli", "run", "park-12", "--set", "run.duration=20000", "--out", run]
+    with subprocess.Popen(command, env=environment(built)) as process:
+        while process.poll() is None and not any(path.stat().st_size for path in run.glob("nodes/*")):
+            time.sleep(0.05)
+        process.send_signal(signal.SIGINT)
+    manifest = json.loads((run / "manifest.json").read_text())
+    assert process.returncode == 130 and manifest["compiled"] and 0 < manifest["ended"] < 10000
