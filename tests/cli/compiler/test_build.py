@@ -101,7 +101,7 @@ def test_an_edit_takes_effect_at_once(copy):
     original = source.read_text()
     source.write_text(original + "EDITED: int = 'yes'\n")
     assert python(copy, "-c", "from roamcast.node import broker; print(broker.EDITED)") == "yes\n"
-    assert roamcast(copy, "run", "chain-5", "--no-analyse").count("out of date") == 1
+    assert roamcast(copy, "run", "chain-5", "--no-analysis").count("out of date") == 1
     assert "node/broker.py:" in roamcast(copy, "compile", status=1)
     source.write_text(original)
     assert is_compiled(copy)
