@@ -102,6 +102,8 @@ def test_the_node_needs_only_cbor2_and_trio():
         allowed = sys.stdlib_module_names | {"node", "cbor2"}
         if relative(path).startswith(NODE_IO):
             allowed |= {"trio"}
+        if relative(path) == "node/mypyc.py":
+            allowed |= {"mypy_extensions"}  # only for type checkers
         if relative(path) == "node/mqtt/connection.py":
             allowed |= {"paho"}  # an optional extra
         if relative(path) in ("node/auth/signing.py", "node/schema/encryption.py"):
@@ -217,9 +219,11 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
 def test_subcommands_import_libraries_lazily():
     wrong = []
     for path in modules("cli"):
+        if path.name == "wheel_hook.py":  # only the build backend loads it
+            continue
         for item in parsed(path).body:
             for line, name in imports(item) if isinstance(item, ast.Import | ast.ImportFrom) else ():
-                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli"}:
+                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli", "compiled"}:
                     wrong.append(f"{relative(path)}:{line} imports {name} at its top")
     assert not wrong
 
