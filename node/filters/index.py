@@ -4,13 +4,16 @@ Fabret et al., "Filtering algorithms and implementation for very fast publish/su
 filter is stored in the cluster of one of its equalities, its *access predicate*, and an event visits only the clusters
 of its own values. Filters without an equality share one cluster. A small cluster is searched linearly. A large one is
 grouped by attributes, and large groups use a bitmap index (bitmap.py).
+
+A filter that is a single equality, a *topic*, needs no cluster: a hash table leads from its value to its hops. Every
+node of a tree holds every topic, so their size decides the memory of a large simulation.
 """
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 
-from roamcast.node.filters.bitmap import BLOCK_SIZE, Block, Entry, key_of
+from roamcast.node.filters.bitmap import BLOCK_SIZE, Block, Entry, Hops, key_of
 from roamcast.node.filters.language import Attributes, Constraint, Filter
 
 _MAX_LINEAR = 8  # up to this many filters, a linear search is faster and smaller
@@ -20,17 +23,23 @@ class Index:
     """A set of (filter, hop) pairs, where a hop is any hashable. Its length counts distinct filters."""
 
     def __init__(self) -> None:
-        self._entries: dict[bytes, Entry] = {}  # by the filter's key
+        self._topics: dict[str, dict[Hashable, Hops]] = {}  # by attribute and value
+        self._entries: dict[bytes, Entry] = {}  # all other filters, by their keys
         self._clusters: dict[Constraint, _Cluster] = {}  # by access predicate
         # The clusters by attribute and value. An `in` appears under each of its values.
         self._equal: dict[str, dict[Hashable, dict[Constraint, _Cluster]]] = {}
         self._others = _Cluster()  # filters without an equality
 
     def __len__(self) -> int:
-        return len(self._entries)
+        return len(self._entries) + sum(map(len, self._topics.values()))
 
     def add(self, filter: Filter, hop: Hashable) -> bool:
         """Add a pair and return whether it is new."""
+        if topic := _topic_of(filter):
+            hops = self._topics.setdefault(topic.name, {}).setdefault(key_of(topic.values[0]), {})
+            is_new = hop not in hops
+            hops[hop] = None
+            return is_new
         entry = self._entries.get(filter.key)
         if entry is None:
             entry = self._entries[filter.key] = Entry(filter, self._access_of(filter))
@@ -46,6 +55,8 @@ class Index:
 
     def remove(self, filter: Filter, hop: Hashable) -> bool:
         """Remove a pair and return whether it existed."""
+        if topic := _topic_of(filter):
+            return self._remove_topic(topic, hop)
         entry = self._entries.get(filter.key)
         if entry is None or hop not in entry.hops:
             return False
@@ -63,7 +74,10 @@ class Index:
     def match(self, attributes: Attributes) -> set[Hashable]:
         """Return the hops that have a filter matching these attributes."""
         hops: set[Hashable] = set()
-        equal = self._equal
+        topics, equal = self._topics, self._equal
+        for name in topics if len(topics) < len(attributes) else attributes:
+            if name in topics and name in attributes:
+                hops.update(topics[name].get(key_of(attributes[name]), ()))
         for name in equal if len(equal) < len(attributes) else attributes:
             if name in equal and name in attributes:
                 clusters = equal[name].get(key_of(attributes[name]))
@@ -73,6 +87,17 @@ class Index:
         if self._others.size:
             self._others.match(attributes, hops)
         return hops
+
+    def _remove_topic(self, topic: Constraint, hop: Hashable) -> bool:
+        values, key = self._topics.get(topic.name, {}), key_of(topic.values[0])
+        if hop not in values.get(key, ()):
+            return False
+        del values[key][hop]
+        if not values[key]:
+            del values[key]
+        if not values:
+            del self._topics[topic.name]
+        return True
 
     def _access_of(self, filter: Filter) -> Constraint | None:
         """Choose the filter's access predicate: the equality with the smallest cluster."""
@@ -244,6 +269,12 @@ class _Group:
             block = Block()
             self.blocks.append(block)
         block.add(entry)
+
+
+def _topic_of(filter: Filter) -> Constraint | None:
+    """Return the filter's only constraint, if that is an equality."""
+    constraints = filter.constraints
+    return constraints[0] if len(constraints) == 1 and constraints[0].op == "=" else None
 
 
 def _names(entry: Entry) -> tuple[str, ...]:

@@ -20,9 +20,8 @@ HOPS = ["north", "south", 7]
 
 def is_empty(index: Index) -> bool:
     rest = index._others
-    return not (
-        index._entries or index._clusters or index._equal or rest.bare or rest.linear or rest.groups or rest.size
-    )
+    tables = index._topics, index._entries, index._clusters, index._equal
+    return not (any(tables) or rest.bare or rest.linear or rest.groups or rest.size)
 
 
 def brute(pairs: set, event: dict) -> set:
