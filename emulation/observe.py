@@ -9,7 +9,7 @@ from typing import Any
 from roamcast.emulation.runner import check
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.involvement import Involvement
-from roamcast.emulation.worlds.sim.world import ScenarioSimulation, reduced_gc
+from roamcast.emulation.worlds.sim.world import ScenarioSimulation, manual_gc
 from roamcast.node.broker import Broker
 from roamcast.topologies import Scenario
 
@@ -25,12 +25,13 @@ def observe(scenario: Scenario, listener: Listener, involvement: Involvement | N
     check(scenario)
     clock = Clock()
     make = Broker if involvement is None else involvement.broker
-    with reduced_gc():
+    with manual_gc():
         simulated = ScenarioSimulation(
             scenario, scenario.movement(), _ListenerRecorders(clock, listener), clock, make_broker=make
         )
         clock.run(scenario.run.duration)
         simulated.simulation.flush_records()
+        del simulated, clock
 
 
 class _ListenerRecorders:

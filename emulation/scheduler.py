@@ -36,7 +36,7 @@ class Clock:
         self._heap: list[tuple[float, int, Callable[[], None] | Timer]] = []
         self._order = 0  # tie-breaker, and count of scheduled actions
         self._cancelled = 0  # cancelled timers still in the heap
-        self._swept = 0  # cancelled timers removed by `sweep`
+        self._swept = 0  # actions removed by `sweep` and `clear`
 
     @property
     def actions(self) -> int:
@@ -83,6 +83,12 @@ class Clock:
                     callback()
         if not self.stopping:
             self.time = until
+
+    def clear(self) -> None:
+        """Drop all scheduled actions, and with them the references to their owners."""
+        self._swept += len(self._heap)
+        self._heap.clear()
+        self._cancelled = 0
 
     def sweep(self) -> None:
         """Remove cancelled timers from the heap, to bound its size."""

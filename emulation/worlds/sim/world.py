@@ -16,7 +16,7 @@ from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.workload.driver import Driver
+from roamcast.emulation.workload.driver import Counts, Driver
 from roamcast.emulation.worlds.base import Notify, Progress, Report, WorldError
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
@@ -30,7 +30,8 @@ from roamcast.topologies.schema.faults import HostFault, LinkFault
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
 TICK = 1.0  # s between two records of the medium's traffic, and two reports of progress
 FLUSH_INTERVAL = 10.0  # s of virtual time after which all records are written out
-GC_THRESHOLD = 50_000  # allocations between two collections; a run makes few cycles
+GC_INTERVAL = 120.0  # s of virtual time, at least, between two garbage collections
+GC_THRESHOLD = 50_000  # net allocations, at least, between two collections; only lost links and nodes leave cycles
 
 
 class Recorders(Protocol):
@@ -110,12 +111,14 @@ class ScenarioSimulation:
             getattr(self.simulation.medium.neighborhood, fault.action)(*fault.link)
 
     def _tick(self) -> None:
-        """Record the medium's traffic, report progress, and periodically flush the records."""
+        """Record the medium's traffic, report progress, and periodically flush the records and collect garbage."""
         now = self._clock.time
         if now > 0.0:
             self.simulation.medium.record_traffic()
             if round(now) % FLUSH_INTERVAL == 0:
                 self._recorders.flush()
+            if round(now) % GC_INTERVAL == 0 and gc.get_count()[0] > GC_THRESHOLD:
+                gc.collect()
         if self._progress is not None:
             self._progress(
                 Progress(now, self._duration, self.workload.counts.published, self.workload.counts.delivered)
@@ -129,13 +132,14 @@ class SimRun:
     def __init__(self, scenario: Scenario, movement: mobility.Movement, progress: Report | None) -> None:
         self._scenario, self._movement, self._progress = scenario, movement, progress
         self._clock = Clock()
-        self._simulated: ScenarioSimulation | None = None
+        self._counts: Counts | None = None  # None until the run begins
+        self._receptions = 0
         self._start = time.perf_counter()
         self.now = self._clock.now
 
     @property
     def begun(self) -> bool:
-        return self._simulated is not None
+        return self._counts is not None
 
     @property
     def stopping(self) -> bool:
@@ -147,12 +151,19 @@ class SimRun:
 
     def run(self, directory: RunDirectory) -> None:
         try:
-            with reduced_gc():
-                self._simulated = self._build(directory)
-                self._clock.run(self._scenario.run.duration)
-                self._simulated.simulation.flush_records()
+            with manual_gc():
+                self._simulate(self._build(directory))
         except mobility.TooDense as error:
             raise WorldError(str(error)) from None
+
+    def _simulate(self, simulated: ScenarioSimulation) -> None:
+        self._counts = simulated.workload.counts
+        try:
+            self._clock.run(self._scenario.run.duration)
+            simulated.simulation.flush_records()
+        finally:
+            self._receptions = simulated.simulation.medium.receptions
+            self._clock.clear()
 
     def _build(self, directory: RunDirectory) -> ScenarioSimulation:
         scenario, hosts = self._scenario, len(self._movement)
@@ -170,23 +181,18 @@ class SimRun:
 
     def manifest_entries(self) -> dict[str, object]:
         """Return the manifest's entries for simulation speed and workload counts."""
-        seconds, simulated = time.perf_counter() - self._start, self._simulated
+        seconds, counts = time.perf_counter() - self._start, self._counts
         fidelity = {
             "real_time": False,
             "speed": round(self._clock.time / seconds, 2),
             "run_seconds": round(seconds, 3),
             "actions": self._clock.actions,
-            "receptions": simulated.simulation.medium.receptions if simulated else 0,
+            "receptions": self._receptions,
         }
         return {
             "fidelity": fidelity,
             "epoch": EPOCH,
-            "workload": {
-                "published": simulated.workload.counts.published,
-                "delivered": simulated.workload.counts.delivered,
-            }
-            if simulated
-            else {},
+            "workload": {"published": counts.published, "delivered": counts.delivered} if counts else {},
         }
 
 
@@ -208,6 +214,22 @@ WORLD = Sim()
 def _journaled_factory(journals: dict[int, AppendOnlyFile]) -> Callable[..., Broker]:
     """Return a factory of brokers that write their inputs to their host's journal."""
     return lambda host, *rest: JournaledBroker(journals[host], host, *rest)
+
+
+@contextmanager
+def manual_gc() -> Iterator[None]:
+    """Leave garbage collection to a ScenarioSimulation inside the context.
+
+    Python's generations would scan the live nodes again and again, and hardly ever reach the stopped ones. Drop the
+    simulation before leaving the context, so that the next collection frees the nodes in one pass.
+    """
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 @contextmanager

@@ -1,10 +1,20 @@
-"""A long run without the wait: a simulated run, repeated in time with a new life of every host in each round."""
+"""Long runs: the simulator's memory over hours of churn, and long inputs for the analysis.
+
+Run by name: python -m tests.bench.performance.long_run [HOURS]
+Target: the resident memory is flat after the first of 6 simulated hours.
+
+`lengthen` makes a long run without the wait: one round, repeated in time with a new life of every host in each round.
+"""
 
 from __future__ import annotations
 
 import json
+import random
 import re
+import resource
 import struct
+import sys
+import tempfile
 import tomllib
 from collections.abc import Iterator
 from itertools import takewhile
@@ -14,7 +24,13 @@ import tomli_w
 
 from roamcast import topologies
 from roamcast.emulation import runner
+from roamcast.emulation.worlds.base import Progress
 from roamcast.node import schema
+
+PARK = Path(__file__).resolve().parents[3] / "topologies" / "park-30.toml"
+HOUR = 3600  # s
+CHURNING_HOSTS = range(0, 30, 2)  # the others never restart, so that a leak inside a node shows too
+UPTIME, DOWNTIME = (60, 540), (10, 110)  # s, the bounds of uniform distributions
 
 FILE_HEAD, PACKET_HEAD, UP_TO_UDP = 24, 16, 42  # bytes of pcap's headers, and of Ethernet, IPv4 and UDP
 _BEFORE_EPOCH = takewhile(lambda field: field[0] != "epoch", schema.header().fields)
@@ -22,6 +38,37 @@ EPOCH_AT = PACKET_HEAD + UP_TO_UDP + struct.calcsize("!" + "".join(form for _, f
 TIME = re.compile(r'(?:(?<="t":)|(?<="published":))([-+.\de]+)')
 EPOCH = re.compile(r'("epoch":|(?<!"version":)"\d+\.)1(?=[,}]|\.\d+")')  # as a field, and in the name of an event
 NONCE = re.compile(r'("\d+-\d+\.)[0-9a-f]{4}')  # its first half, in the name of a link
+
+
+def measure(hours: int) -> list[float]:
+    """Simulate park-30 with churn, records and captures, and return the resident MB after each simulated hour.
+
+    Call this in a fresh process, where no memory freed earlier can hide growth. Needs Linux.
+    """
+    resident = []
+
+    def sample(progress: Progress) -> None:
+        if progress.now >= (len(resident) + 1) * HOUR:
+            pages = int(Path("/proc/self/statm").read_text().split()[1])
+            resident.append(pages * resource.getpagesize() / 1e6)
+
+    tables = tomllib.loads(PARK.read_text()) | {"faults": list(_restarts(hours * HOUR))}
+    tables["run"]["duration"] = hours * HOUR + 1  # the end of a run reports no progress
+    with tempfile.TemporaryDirectory() as folder:
+        runner.run(topologies.build(tables, PARK), Path(folder) / "run", sample)
+    if len(resident) < hours:
+        raise RuntimeError(f"the run ended in hour {len(resident) + 1} of {hours}: interrupted, or the disk is full")
+    return resident
+
+
+def _restarts(duration: float) -> Iterator[dict[str, object]]:
+    """Yield the faults of hosts that stop or crash, and return, until `duration` (s)."""
+    for host in CHURNING_HOSTS:
+        rng, at = random.Random(host), 0.0
+        while (at := at + rng.uniform(*UPTIME)) + max(DOWNTIME) < duration:
+            yield {"at": at, "host": host, "action": rng.choice(["stop", "crash"])}
+            at += rng.uniform(*DOWNTIME)
+            yield {"at": at, "host": host, "action": "start"}
 
 
 def one_round(scenario: Path, out: Path) -> Path:
@@ -94,3 +141,8 @@ def _later(packet: bytes, turn: int, length: int) -> bytearray:
     struct.pack_into("<I", data, 0, struct.unpack_from("<I", data)[0] + turn * length)
     struct.pack_into("!I", data, EPOCH_AT, struct.unpack_from("!I", data, EPOCH_AT)[0] + turn)
     return data
+
+
+if __name__ == "__main__":
+    for hour, megabytes in enumerate(measure(int(sys.argv[1]) if sys.argv[1:] else 6), 1):
+        print(f"hour {hour}: {megabytes:.1f} MB")
