@@ -94,6 +94,17 @@ class Head(NamedTuple):
 class Channel:
     """The send queue and the reorder buffer of one link incarnation."""
 
+    # Beyond 30 attributes, CPython would give each instance a dictionary of its own.
+    __slots__ = (
+        "link", "link_token", "peer", "owner", "ack_listener", "closed", "_window", "_give_up", "rtt", "_monitor",
+        "congestion", "backlog", "_max_event_bytes", "queue", "_control_position", "_bytes_in_flight", "bundled",
+        "lossy", "_ack_delay", "_timeouts", "in_flight", "lost", "next_sequence", "acknowledged_position",
+        "queued_bytes", "control_bytes", "transmissions", "broadcast_loss", "_unicast_success", "_sacked_events",
+        "_newest_acked", "_timer_started_at", "progress_at", "retransmit_timer", "retransmit_at", "next_expected",
+        "reorder_buffer", "reassembly", "unacknowledged", "unacknowledged_bytes", "_received_at", "ack_now",
+        "ack_repeats", "ack_timer", "gap_timer", "idle_timer",
+    )  # fmt: skip
+
     def __init__(
         self,
         link: LinkId,
