@@ -54,6 +54,7 @@ HEARD_GRACE, BUNDLED_GRACE = 0.5, 8.0  # s beyond `channel_give_up` for a peer t
 MAX_BROADCAST_PENALTY: Final = 1.5  # the ratio of the rates up to which bundles pay on a busy channel
 LOSSY_ETX: Final = 1.2
 LONG_QUEUE_BYTES: Final = 2048
+DECODED_EVENT_BYTES: Final = 8192  # up to this length of a queue, its events stay decoded while they wait
 SHORT_QUEUE: Final = 128  # segments
 STEPS_PER_BYTE: Final = 4  # in the work queue, for decoding and handling a message
 MAX_RECENT_RESETS: Final = 64
@@ -98,7 +99,7 @@ class ChannelManager:
         self._flush_scheduled = False
         self._ready: dict[Channel, None] = {}
         self._overflowed: dict[Channel, None] = {}
-        self._decoded: list[Segment] = []
+        self._decoded: list[Segment] = []  # only their bytes are kept after the flush
         self._unreliable: dict[Segment, list[Channel]] = {}
         self._unreliable_bytes = 0
         self.hop_handlers: HopHandlers = {
@@ -175,7 +176,8 @@ class ChannelManager:
                 while kind not in URGENT and channel.backlog.bytes:
                     channel.advance_backlog(now)
                 channel.enqueue(segments, size)
-            self._decoded.append(first)
+            if first.event_id is None or channel.queued_bytes + channel.backlog.bytes > DECODED_EVENT_BYTES:
+                self._decoded.append(first)
             self._schedule_flush(channel)
 
     def is_congested(self) -> bool:

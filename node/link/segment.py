@@ -38,7 +38,7 @@ class Segment:
         of_event: bool = False,
     ) -> None:
         """`message` is the decoded `data`, or None for a fragment of a larger message."""
-        self.message = message  # cleared while the segment waits: decoded, it can take 100 times the memory
+        self.message = message  # may be cleared while the segment waits: it can take 100 times the memory
         self.is_fragment = message is None
         self.of_event = of_event  # a fragment that counts as event traffic
         self.data = data
