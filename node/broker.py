@@ -66,7 +66,7 @@ from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.store import EventStore
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.wire.events import AnyEvent, id_of, key_of, untagged, unwrap_event
+from roamcast.node.wire.events import AnyEvent, id_of, key_of, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 
 if TYPE_CHECKING:
@@ -541,13 +541,13 @@ class Broker:
 
     def _overheard(self, overhearing: Overhearing, sender: NodeId, message: wire.Message) -> None:
         now = self.endpoint.env.now()
-        heard = unwrap_event(message, now)
-        if heard is None or not self.clients.subscribers(heard.event.attributes, now):
+        event, age = (message.event, message.age) if type(message) is wire.Late else (message, 0)
+        if type(event) is not wire.Event or not self.clients.has_subscriber(event.attributes, now):
             return
-        if options_of(heard.event).key:  # carrying brings retained events to every node
+        if options_of(event).key:  # carrying brings retained events to every node
             return
-        if overhearing.is_new(heard.event) and (self.signatures is None or self.signatures.verify(message, sender)):
-            overhearing.hold(heard.event, now if heard.published_at is None else heard.published_at)
+        if overhearing.is_new(event) and (self.signatures is None or self.signatures.verify(message, sender)):
+            overhearing.hold(event, now - age / 1000)
 
     def _deliver_overheard(self, event: wire.Event, published_at: float) -> None:
         if self.signatures is not None:

@@ -232,9 +232,17 @@ class LocalClients:
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s), in the event's area."""
-        if not self.locator.is_addressed(attributes, published_at):
-            return False
-        return any(cast(float, since) <= published_at for since in self._time_index[client].match(attributes))
+        for since in self._time_index[client].match(attributes):
+            if cast(float, since) <= published_at:
+                return self.locator.is_addressed(attributes, published_at)
+        return False
+
+    def has_subscriber(self, attributes: Attributes, published_at: float) -> bool:
+        """Return whether `subscribers` would find a client."""
+        for client in self._callbacks:
+            if self.was_subscribed(client, attributes, published_at):
+                return True
+        return False
 
     def subscribers(self, attributes: Attributes, published_at: float) -> list[str]:
         """Return the clients with a matching subscription that existed at `published_at` (s)."""
