@@ -1,15 +1,13 @@
 """Fault injection for all worlds: state corruption, and restarts from stale state.
 
-The simulator has one `Corrupter` for all hosts. In real time, each node's process has its own.
+The simulator has one `Corrupter` for all hosts. In real time, each host has its own.
 """
 
 from __future__ import annotations
 
-import json
 import random
 from collections.abc import Callable, Collection, Iterator
 from functools import partial
-from pathlib import Path
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.radio import keyed_random
@@ -47,11 +45,9 @@ class Corrupter:
         scenario: Scenario,
         hosts: Collection[int],
         node_of: Callable[[int], object],
-        folder: Path | None = None,
     ) -> None:
-        """Schedule the faults of `hosts`. `node_of(host)` is its running node, or None while it is down.
-        Saved tables go into `folder` if they must outlive this process."""
-        self._node_of, self._folder = node_of, folder
+        """Schedule the faults of `hosts`. `node_of(host)` is its running node, or None while it is down."""
+        self._node_of = node_of
         self._hosts, self._seed = hosts, scenario.run.seed
         self._faults = damaging(scenario.faults)
         self._saved: dict[int, SavedTable] = {}  # by fault
@@ -70,7 +66,7 @@ class Corrupter:
             self._inject(host, Injection("watch"))
         for number, fault in self._faults.items():
             if isinstance(fault, HostFault) and fault.host == host and fault.at <= now:
-                if (saved := self._pop_saved(number)) is not None:
+                if (saved := self._saved.pop(number, None)) is not None:  # only one restart uses it
                     self._inject(host, Injection("restart", number, saved=saved))
 
     def _inject(self, host: int, injection: Injection) -> None:
@@ -89,18 +85,5 @@ class Corrupter:
                     self._inject(host, Injection(what, number, fault.share, draws.getrandbits(48), fault.duration))
 
     def _save(self, number: int, host: int) -> None:
-        if not isinstance(node := self._node_of(host), Broker):
-            return
-        self._saved[number] = save_table(node.routing, host)
-        if self._folder is not None:
-            self._folder.mkdir(exist_ok=True)
-            temporary = self._folder / f"{number}.new"  # the host may crash while it writes
-            temporary.write_text(json.dumps(self._saved[number]))
-            temporary.replace(temporary.with_suffix(".json"))
-
-    def _pop_saved(self, number: int) -> SavedTable | None:
-        """Remove and return the routing table saved for this fault, so that only one restart uses it."""
-        if self._folder is not None and (path := self._folder / f"{number}.json").exists():
-            self._saved[number] = json.loads(path.read_text())
-            path.unlink()
-        return self._saved.pop(number, None)
+        if isinstance(node := self._node_of(host), Broker):
+            self._saved[number] = save_table(node.routing, host)

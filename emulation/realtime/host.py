@@ -1,49 +1,30 @@
-"""A host's process, which creates the namespace, takes part in the self-check and then runs the node."""
+"""The child processes that create a host and that become its command."""
 
 from __future__ import annotations
 
 import os
 import signal
+import time
 
 from roamcast.emulation.linux import kernel, link_monitor
-from roamcast.emulation.realtime import live, middleware, node, probe
-from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime import live, probe
+from roamcast.emulation.realtime.ipc import Channel, await_start
 from roamcast.emulation.realtime.plan import Plan
 
 OWN_NAMESPACE = "/proc/self/ns/net"
 
 
 def make(plan: Plan, host: int, channel: Channel) -> None:
-    """Create the host, send its device, namespace and link monitor to the supervisor, and serve its requests."""
-    descriptors = plan.backend.make(plan, host), os.open(OWN_NAMESPACE, os.O_RDONLY), link_monitor.open_monitor()
-    channel.send({"made": host}, descriptors)
-    for descriptor in descriptors:
-        os.close(descriptor)
-    prober = probe.Socket(host)
-    while (request := channel.receive()) is not None:
-        if "probe" in request:
-            channel.send({"heard": prober.round(*request["probe"])})
-            continue
-        prober.close()
-        if request["node"]:
-            _run_node(plan, host, request["epoch"], None, channel)
-        return
-
-
-def restart(plan: Plan, host: int, namespace: int, epoch: int, began: float, channel: Channel) -> None:
-    """Run the node again in the host's existing namespace."""
-    kernel.setns(namespace, kernel.CLONE_NEWNET)
-    _run_node(plan, host, epoch, began, channel)
-
-
-def _run_node(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
-    run = node.run if plan.scenario.middleware is None else middleware.run
-    run(plan, host, epoch, began, channel)
+    """Create the host, and send its device, namespace, link monitor and probe socket to the supervisor."""
+    device = plan.backend.make(plan, host)
+    namespace = os.open(OWN_NAMESPACE, os.O_RDONLY)
+    channel.send({"made": host}, (device, namespace, link_monitor.open_monitor(), probe.open_socket()))
 
 
 def execute(plan: Plan, host: int, namespace: int, command: list[str], channel: Channel) -> None:
-    """Replace this process with a host command. A failure to start is reported on `channel`."""
+    """Replace this process with a host command once the run has begun. A failure is reported on `channel`."""
     os.setpgid(0, 0)  # so that faults reach the programs that it starts
+    os.nice(-kernel.NICE)  # yields to the run's own processes, even if they could not raise their priority
     kernel.setns(namespace, kernel.CLONE_NEWNET)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     log = os.open(plan.path / "programs" / f"{host}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
@@ -52,6 +33,7 @@ def execute(plan: Plan, host: int, namespace: int, command: list[str], channel: 
         os.dup2(descriptor, target)
     os.chdir(plan.cwd)
     variables = live.environment(plan.path, host, plan.interface(host).name, plan.interface(host).ip)
+    time.sleep(max(await_start(channel) - time.monotonic(), 0.0))
     try:
         os.execvpe(command[0], command, {**os.environ, **variables})
     except OSError as error:

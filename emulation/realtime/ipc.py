@@ -6,10 +6,11 @@ import json
 import os
 import select
 import socket
+from array import array
 from typing import Any, Protocol
 
 MAX_MESSAGE_BYTES = 1 << 18
-MAX_DESCRIPTORS = 3
+MAX_DESCRIPTORS = 4
 
 
 class HasFileno(Protocol):
@@ -35,10 +36,9 @@ class Channel:
 
     def send(self, message: dict[str, Any], descriptors: tuple[int, ...] = (), wait: bool = True) -> bool:
         """Send a message, and return whether the peer is still connected. Without `wait`, a full buffer drops it."""
-        try:
-            socket.send_fds(
-                self._socket, [json.dumps(message).encode()], descriptors, 0 if wait else socket.MSG_DONTWAIT
-            )
+        rights = socket.SOL_SOCKET, socket.SCM_RIGHTS, array("i", descriptors)
+        try:  # socket.send_fds ignores its flags
+            self._socket.sendmsg([json.dumps(message).encode()], [rights], 0 if wait else socket.MSG_DONTWAIT)
         except BlockingIOError:
             return True
         except (BrokenPipeError, ConnectionError):
@@ -58,6 +58,15 @@ class Channel:
 
     def close(self) -> None:
         self._socket.close()
+
+
+def await_start(supervisor: Channel) -> float:
+    """Report readiness, and return the run's start on the monotonic clock. Exit if the run is called off."""
+    supervisor.send({"prepared": True})
+    answer = supervisor.receive()
+    if answer is None:
+        raise SystemExit(1)
+    return float(answer["began"])
 
 
 def wait_readable(readable: int | HasFileno, timeout: float) -> bool:

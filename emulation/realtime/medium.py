@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import gc
+import math
 import select
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -55,12 +55,19 @@ class MediumProcess:
         self._initial_drops = Drops([0] * plan.hosts, [0] * plan.hosts)
         plan.poll.register(channel.fileno(), select.EPOLLIN)
 
-    def self_check(self, until: float) -> None:
-        """Carry the probes of the self-check, with the hosts where they are at time 0."""
+    def self_check(self) -> None:
+        """Carry the probes of the self-check, with the hosts where they are at time 0, until told to end."""
         scheduler = RealTimeScheduler()
         self.carrier.self_check(scheduler)
+        self._channel.send({"probing": True})
         scheduler.began = time.monotonic()
-        self._event_loop(scheduler, until - scheduler.began, lambda: None)
+        self._event_loop(scheduler, math.inf)
+
+    def prepare(self) -> None:
+        """Do the work that must precede the run and takes long with many hosts."""
+        self._initial_drops = self._count_drops()
+        gc.collect()
+        gc.freeze()
 
     def run(self, began: float, epoch: float) -> None:
         """Carry frames until the run ends.
@@ -68,7 +75,6 @@ class MediumProcess:
         It starts at monotonic time `began`, which is `epoch` in Unix seconds. Raises DiskFull.
         """
         scheduler, carrier = self.scheduler, self.carrier
-        self._initial_drops = self._count_drops()
         scheduler.call_at(0.0, self._start)
         carrier.begin(epoch)
         scheduler.call_at(FLUSH, partial(self._flush, 0))
@@ -76,7 +82,7 @@ class MediumProcess:
         carrier.discard()
         scheduler.began = began
         try:
-            self._event_loop(scheduler, self._plan.scenario.run.duration, self._handle_request)
+            self._event_loop(scheduler, self._plan.scenario.run.duration)
         finally:
             carrier.end()
             carrier.air.record_traffic()
@@ -124,8 +130,9 @@ class MediumProcess:
         self._files[turn % len(self._files)].flush()
         self.scheduler.call_at(self.scheduler.elapsed() + FLUSH, partial(self._flush, turn + 1))
 
-    def _event_loop(self, scheduler: RealTimeScheduler, until: float, on_request: Callable[[], None]) -> None:
-        """Process input and timers until `until` seconds."""
+    def _event_loop(self, scheduler: RealTimeScheduler, until: float) -> None:
+        """Process input and timers until `until` seconds, or until the supervisor asks to end."""
+        self._running = True
         poll, channel, read = self._plan.poll, self._channel.fileno(), self.carrier.read
         descriptors = [poll.fileno()]  # select() takes microseconds, epoll's own wait only milliseconds
         while self._running and scheduler.elapsed() < until:
@@ -139,7 +146,7 @@ class MediumProcess:
                 scheduler.advance(until)
             for descriptor, _ in ready:
                 if descriptor == channel:
-                    on_request()
+                    self._handle_request()
                 else:
                     read(descriptor)
         scheduler.advance(until)
@@ -202,9 +209,11 @@ def run(plan: Plan, endpoints: list[int], namespaces: list[int], channel: Channe
     kernel.minimize_timer_slack()
     process = MediumProcess(plan, endpoints, namespaces, channel)
     report: dict[str, Any] = {"priority": kernel.request_realtime()}
-    while "began" not in (request := channel.receive() or {"began": None}):
-        process.self_check(request["probe"])
-    if request["began"] is None:
+    if plan.self_check:
+        process.self_check()
+    process.prepare()
+    channel.send({"prepared": True})
+    if (request := channel.receive()) is None:
         return  # the run ended before it began
     setup_cpu = time.process_time()
     try:

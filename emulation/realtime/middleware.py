@@ -23,21 +23,26 @@ from roamcast.emulation.linux import kernel
 from roamcast.emulation.middleware import Host, registry
 from roamcast.emulation.middleware.bridge import Bridge
 from roamcast.emulation.realtime import node
+from roamcast.emulation.realtime.client import SharedCounts
 from roamcast.emulation.realtime.fidelity import LAST_HEARTBEAT, RECORDS_LOST, SETUP_CPU
-from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime.ipc import Channel, await_start
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
+from roamcast.node.host.logs import RecordLog
 
+END_SIGNAL = signal.SIGUSR1  # the run is over
 ADAPTER_STOP_TIMEOUT, DAEMON_STOP_TIMEOUT = 0.5, 0.2  # s
 SETTLE_TIME = 2.0  # s after `Adapter.start` in which daemons are still starting
 
 
-def run(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
-    """Run the scenario's adapter for one epoch of a host. The arguments are those of `node.run`."""
+def run(plan: Plan, host: int, namespace: int, epoch: int, channel: Channel) -> None:
+    """Run the scenario's adapter for one epoch of a host, until SIGTERM or END_SIGNAL."""
     os.setpgid(0, 0)  # so that faults reach the daemons
+    os.nice(max(-os.nice(0), 0))  # gives up the supervisor's priority until the system has started
+    kernel.setns(namespace, kernel.CLONE_NEWNET)
     threading.excepthook = threading.__excepthook__  # tracebacks belong in hosts.log, whoever started the run
-    trio.run(_Process(plan, host, epoch).serve, began, channel)
+    trio.run(_Process(plan, host, epoch).serve, channel)
 
 
 class _Process:
@@ -49,9 +54,9 @@ class _Process:
         self._ready = math.inf  # the run time from which lateness counts
         path, folder = Path("nodes", f"{host}.jsonl"), plan.path / "programs" / str(host)
         folder.mkdir(exist_ok=True)
-        self._records = node.UnbufferedRecords(path, host)
+        self._records = RecordLog(path, host)
         delivered = (record["event"] for record in records.read(path) if record["kind"] == "delivered")
-        self._bridge = Bridge(host, epoch, table.topic, self._now, self._records.append, delivered)
+        self._bridge = Bridge(host, epoch, table.topic, self._now, self._record, delivered)
         addresses = [plan.interface(other).ip for other in range(plan.hosts)]
         self._host = Host(host, plan.interface(host).name, addresses, folder, self._bridge.deliver)
         self._thread = threading.Thread(target=self._run_adapter, name=f"adapter of host {host}", daemon=True)
@@ -60,10 +65,14 @@ class _Process:
     def _now(self) -> float:
         return time.monotonic() - self._began
 
-    async def serve(self, began: float | None, channel: Channel) -> None:
-        self._began = await node.await_start(channel) if began is None else began
+    def _record(self, t: float, kind: str, fields: dict[str, object]) -> None:
+        self._records.append(t, kind, fields)
+        self._records.flush()  # a crash must lose none
+
+    async def serve(self, channel: Channel) -> None:
+        self._began = await_start(channel)
         self._stats.counters[SETUP_CPU] += time.process_time_ns()
-        with trio.open_signal_receiver(signal.SIGTERM, node.END_SIGNAL) as signals:
+        with trio.open_signal_receiver(signal.SIGTERM, END_SIGNAL) as signals:
             await trio.sleep(max(-self._now(), 0.0))
             self._bridge.record("node_started", epoch=self._epoch, version=self._system.name)
             self._start_workload()
@@ -88,7 +97,7 @@ class _Process:
 
     def _start_workload(self) -> None:
         plan, scenario, host = self._plan, self._plan.scenario, self._host.id
-        start = plan.churn.last_start(host, self._now() + node.CLOCK_TOLERANCE)
+        start = plan.churn.last_start(host, self._now())
         running: dict[int, Bridge] = {}
         workload = Driver(
             self._clock,
@@ -98,7 +107,7 @@ class _Process:
             scenario.run.duration,
             running.get,
             only=[host],
-            counts=node.SharedCounts(self._stats),
+            counts=SharedCounts(self._stats),
             log=scenario.logged_publications(),
             down=plan.churn.silent_periods(host, start),
         )

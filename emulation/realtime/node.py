@@ -1,41 +1,32 @@
-"""The node daemon in a host's namespace, driven by the scenario's workload.
+"""A host's node for one epoch, inside a worker.
 
-Unlike `roamcast node`, it takes its epoch, random stream and time origin from the run, writes every record immediately
-so that a crash loses none, and measures the lateness of its timers.
+Unlike `roamcast node`, it takes its epoch, random stream and time origin from the run, and measures the lateness of its
+timers. A socket stays in the namespace in which it was opened, so the worker enters a namespace only to open one.
 """
 
 from __future__ import annotations
 
-import math
-import os
-import signal
-import time
-from dataclasses import replace
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 
 import trio
 
 from roamcast.emulation import devices
-from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.realtime.client import Client
 from roamcast.emulation.realtime.fidelity import (
     BROADCASTS_SENT,
-    DELIVERED,
     LAST_HEARTBEAT,
     NODE_RECEIVED,
-    PUBLISHED,
     RECORDS_LOST,
     REFUSED,
-    SETUP_CPU,
     UNSENT,
-    ProcessStats,
 )
-from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.live import control_socket
 from roamcast.emulation.realtime.plan import Plan
-from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.workload.driver import Driver
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
@@ -44,213 +35,134 @@ from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.logs import JournalFile, RecordLog
 from roamcast.node.host.network.routed import RoutedTransport
 from roamcast.node.host.network.udp import UdpTransport
+from roamcast.node.host.reactor import Callback
 from roamcast.node.host.settings import Settings
 from roamcast.node.roaming.device import Device
 
-END_SIGNAL = signal.SIGUSR1  # tells a node that the run is over
 COUNTER_INTERVAL = 0.5  # s between updates of the shared counters
-CLOCK_TOLERANCE = 0.005  # s; a larger difference means a clock step or preemption between two readings
 
 
-class UnbufferedRecords(RecordLog):
-    """Each record is in the file when `append` returns."""
+class Node:
+    """Opens the node's sockets and files, which `serve` closes. Raises DaemonError.
 
-    def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
-        super().append(t, kind, fields)
-        self.flush()
-
-
-def run(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
-    """Run a host's node for one epoch, until SIGTERM. Raises daemon.DaemonError.
-
-    `began` is the run's start on the monotonic clock. If it is None, the supervisor sends it on `channel`.
+    `began` is the run's start on the monotonic clock, or None if `set_origin` will give it.
     """
-    kernel.raise_priority()
-    trio.run(_serve, plan, host, epoch, began, channel)
-
-
-async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
-    control_path = control_socket(host)
-    settings = Settings(
-        node=host,
-        interface=plan.interface(host).name,
-        broadcast="255.255.255.255" if host in plan.interfaces else None,  # Mininet-WiFi sets no broadcast address
-        control=control_path,
-        journal=Path("journals", f"{host}.journal") if plan.scenario.run.journal else None,
-        config=NodeConfig(**plan.scenario.node.model_dump()),
-    )
-    stats = plan.nodes[host]
-    radio = (RoutedTransport if settings.config.tree == "fixed" else UdpTransport)(settings)
-    control = None
-    try:
-        first = began is None
-        origin = await await_start(channel) if began is None else began
-        port = _port(settings, radio, epoch, plan, origin)
-        journal = None if settings.journal is None else JournalFile(settings.journal)
-        broker = _make_node(plan, settings, port, journal)
-        control = ControlServer(control_path, broker, port.tick, port.records, port.totals)
-        client = _Client(plan, host, port, broker, journal)
-        if first:
-            await trio.sleep(max(origin - time.monotonic(), 0.0))
-            stats.late(time.monotonic() - origin)
-        stats.counters[SETUP_CPU] += time.process_time_ns()
-        await daemon.serve(
-            port,
-            broker,
-            control,
-            client.drive,
-            client.count,
-            client.end,
-            lambda: radio.follow(port.tick),
-            started=client.start,
-        )
-    finally:
-        if control is not None:
-            control.close()
-        radio.close()
-    port.records.close()
-
-
-def _make_node(plan: Plan, settings: Settings, port: HostEnvironment, journal: JournalFile | None) -> Broker | Device:
-    """Return the host's broker, or its device if the host roams."""
-    if settings.node in plan.scenario.workload.roam:
-        return Device(
-            settings.node,
-            port.epoch,
-            settings.config,
-            port,
-            token=devices.device_key(plan.scenario.run.seed, settings.node),
-            keys=settings.keys,
-        )
-    return daemon.make_broker(settings, port, journal)
-
-
-async def await_start(channel: Channel) -> float:
-    """Report readiness, and return the run's start on the monotonic clock."""
-    channel.send({"prepared": True})
-    await trio.lowlevel.wait_readable(channel.fileno())
-    answer = channel.receive()
-    if answer is None:
-        raise SystemExit(1)  # the run ended before it began
-    return float(answer["began"])
-
-
-def _port(settings: Settings, radio: UdpTransport, epoch: int, plan: Plan, began: float) -> HostEnvironment:
-    """Return a port whose time counts from monotonic time `began`, even if the wall clock is stepped."""
-    stats = plan.nodes[settings.node]
-    error = 1.0
-    while abs(error) > CLOCK_TOLERANCE:
-        wall = time.time() - (time.monotonic() - began)
-        port = HostEnvironment(replace(settings, began=wall), radio, epoch)
-        error = port.tick() - (time.monotonic() - began)
-    port.random = keyed_random.stream(plan.scenario.run.seed, "node", settings.node, epoch)
-    port.records = UnbufferedRecords(Path("nodes", f"{settings.node}.jsonl"), settings.node)
-    port.on_timer = lambda seconds: stats.late_at(port.now(), seconds)
-    return port
-
-
-class SharedCounts:
-    """Workload counters in shared memory, accumulated over a host's restarts."""
-
-    def __init__(self, stats: ProcessStats) -> None:
-        self._counters = stats.counters
-
-    @property
-    def published(self) -> int:
-        return self._counters[PUBLISHED]
-
-    @published.setter
-    def published(self, count: int) -> None:
-        self._counters[PUBLISHED] = count
-
-    @property
-    def delivered(self) -> int:
-        return self._counters[DELIVERED]
-
-    @delivered.setter
-    def delivered(self, count: int) -> None:
-        self._counters[DELIVERED] = count
-
-
-class _Client:
-    """Runs the host's share of the workload, with the same random streams as in `sim`."""
 
     def __init__(
-        self, plan: Plan, host: int, port: HostEnvironment, broker: Broker | Device, journal: JournalFile | None
+        self, plan: Plan, config: NodeConfig, client: Client, namespace: int, epoch: int, began: float | None
     ) -> None:
-        self._host, self._port, self._broker, self._journal = host, port, broker, journal
-        self._stats = plan.nodes[host]
-        # totals of earlier epochs
-        self._previous = {
-            k: self._stats.counters[k] for k in (RECORDS_LOST, UNSENT, REFUSED, BROADCASTS_SENT, NODE_RECEIVED)
-        }
-        self._clock = Clock()
-        self._up = False
-        scenario, start = plan.scenario, plan.churn.last_start(host, port.tick() + CLOCK_TOLERANCE)
-        self._workload = Driver(
-            self._clock,
-            scenario.workload,
-            plan.hosts,
-            scenario.run.seed,
-            scenario.run.duration,
-            self._running_broker,
-            only=[host],
-            counts=SharedCounts(self._stats),
-            log=scenario.logged_publications(),
-            advertise=scenario.node.advertisements == "on",
-            trajectories=plan.movement.trajectories,
-            down=plan.churn.silent_periods(host, start),
+        host = client.host
+        self.host, self.epoch, self.closed = host, epoch, trio.Event()
+        self._client, self._stats = client, plan.nodes[host]
+        self._previous = self._stats.counters.tolist()  # totals of earlier epochs
+        settings = Settings(
+            node=host,
+            interface=plan.interface(host).name,
+            broadcast="255.255.255.255" if host in plan.interfaces else None,  # Mininet-WiFi sets no broadcast address
+            config=config,
         )
-        self._corrupter = Corrupter(self._clock, scenario, [host], self._running_broker, Path("saved"))
-        # skip the actions of the downtime, but keep those that fell due while this process started
-        self._clock.run(start)
+        with ExitStack() as resources:
+            enter = partial(kernel.setns, namespace, kernel.CLONE_NEWNET)
+            self._transport = (RoutedTransport if config.tree == "fixed" else UdpTransport)(
+                settings, enter_namespace=enter
+            )
+            resources.callback(self._transport.close)
+            records = resources.enter_context(closing(RecordLog(Path("nodes", f"{host}.jsonl"), host)))
+            self._journal = None
+            if plan.scenario.run.journal:
+                self._journal = resources.enter_context(closing(JournalFile(Path("journals", f"{host}.journal"))))
+            self._env = env = HostEnvironment(settings, self._transport, epoch, records, began)
+            env.random = keyed_random.stream(plan.scenario.run.seed, "node", host, epoch)
+            env.on_timer = self._on_timer
+            if began is not None:
+                env.tick()
+            self._broker = _make_broker(plan, settings, env, self._journal)
+            self._control = ControlServer(control_socket(host), self._broker, env.tick, records, env.totals)
+            resources.callback(self._control.close)
+            self._resources = resources.pop_all()
+        self.freeze()
 
-    def _running_broker(self, host: int) -> Broker | Device | None:
-        return self._broker if self._up else None
+    def set_origin(self, began: float) -> None:
+        self._env.origin = began
+
+    async def serve(self) -> None:
+        """Return once the node has stopped or crashed, or raise the error that ended it."""
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._control.serve)
+                await self._env.run(self._broker)
+                nursery.cancel_scope.cancel()
+        finally:
+            self._client.detach()
+            self._count()
+            self._resources.close()
+            self.closed.set()
 
     def start(self) -> None:
-        self._up = True
-        self._workload.started(self._host, self._broker)
-        self._corrupter.started(self._host, self._port.now() + CLOCK_TOLERANCE)
+        self.thaw()
+        self._input(self._start)
 
-    async def drive(self) -> None:
-        """Run each workload action when it is due."""
-        ready = self._port.tick()
-        while (due := self._clock.due()) is not None:
-            await trio.sleep(max(due - self._port.tick(), 0.0))
-            now = self._port.tick()
-            self._stats.late_at(now, now - max(due, ready))
-            self._clock.run(math.nextafter(due, math.inf))
+    def stop(self) -> None:
+        self.thaw()
+        self._input(partial(daemon.shut_down, self._env, self._broker, self._control))
+        self.crash()
 
-    async def end(self) -> None:
-        """Wait for the end of the run, record the final counts, and exit without sending anything."""
-        with trio.open_signal_receiver(END_SIGNAL) as signals:
-            await anext(signals)
-            self._port.tick()
-            self._broker.flush_records()
-            self._count()
-            os._exit(0)  # every record is in its file already
+    def crash(self) -> None:
+        """End the node without a word to its neighbors. Its records so far are kept."""
+        self._env.callbacks.close()
+        self._control.callbacks.close()
 
-    async def count(self) -> None:
-        """Update the shared counters periodically, which also serves as a heartbeat."""
-        due = self._port.tick()
-        while True:
-            now = self._port.tick()
-            self._stats.late_at(now, now - due)
-            self._count()
-            due = max(due + COUNTER_INTERVAL, now)
-            await trio.sleep(due - now)
+    def freeze(self) -> None:
+        self._env.callbacks.pause()
+        self._control.callbacks.pause()
+
+    def thaw(self) -> None:
+        self._env.callbacks.resume()
+        self._control.callbacks.resume()
+
+    def interface_changed(self) -> None:
+        self._input(partial(self._transport.refresh, self._env.tick))
+
+    def finish(self) -> None:
+        """Write the final records and counts at the end of the run, without sending anything."""
+        self._input(self._broker.flush_records)
+        self._env.records.flush()
+        self._count()
+
+    def _input(self, action: Callable[[], None]) -> None:
+        """Run `action` now, or at the thaw of a frozen node. An error ends only this node."""
+        self._env.tick()
+        self._env.callbacks.invoke(Callback(self._env.callbacks, action), None)
+
+    def _start(self) -> None:
+        self._broker.start()
+        self._client.attach(self._broker, self._env)
+        self._heartbeat()
+
+    def _on_timer(self, lateness: float) -> None:
+        self._stats.late_at(self._env.now(), lateness)
+
+    def _heartbeat(self) -> None:
+        self._count()
+        self._env.call_later(COUNTER_INTERVAL, self._heartbeat)
 
     def _count(self) -> None:
-        counters, port = self._stats.counters, self._port
-        assert isinstance(port.transport, UdpTransport)
+        counters, transport = self._stats.counters, self._transport
         ended = self._journal is not None and self._journal.ended  # with a line that could not be written
         for k, count in (
-            (RECORDS_LOST, port.records.lost + ended),
-            (UNSENT, port.transport.unsent),
-            (REFUSED, port.transport.refused),
-            (BROADCASTS_SENT, port.transport.broadcasts_sent),
-            (NODE_RECEIVED, port.transport.received),
+            (RECORDS_LOST, self._env.records.lost + ended),
+            (UNSENT, transport.unsent),
+            (REFUSED, transport.refused),
+            (BROADCASTS_SENT, transport.broadcasts_sent),
+            (NODE_RECEIVED, transport.received),
         ):
             counters[k] = self._previous[k] + count
-        counters[LAST_HEARTBEAT] = int(port.now() * 1e9)
+        counters[LAST_HEARTBEAT] = int(self._env.now() * 1e9)
+
+
+def _make_broker(plan: Plan, settings: Settings, env: HostEnvironment, journal: JournalFile | None) -> Broker | Device:
+    """Return the host's broker, or its device if the host roams."""
+    if settings.node in plan.scenario.workload.roam:
+        token = devices.device_key(plan.scenario.run.seed, settings.node)
+        return Device(settings.node, env.epoch, settings.config, env, token=token, keys=settings.keys)
+    return daemon.make_broker(settings, env, journal)

@@ -155,6 +155,11 @@ class Plan:
         hosts = self.scenario.hosts
         return {host: name for host in range(self.hosts) if (name := hosts.interface_of(host)) is not None}
 
+    @property
+    def self_check(self) -> bool:
+        """Whether the run begins with the self-check. A user's network ignores [radio], so it has none."""
+        return self.scenario.netns.self_check and not self.interfaces
+
     def interface(self, host: int) -> Interface:
         planned = Interface(addresses.INTERFACE, addresses.mac(host).hex(), str(addresses.ipv4(host)))
         return self.interfaces.get(host, planned)

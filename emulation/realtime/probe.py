@@ -6,16 +6,16 @@ computed here, independently of the medium. Further and longer rounds allow for 
 
 from __future__ import annotations
 
+import selectors
 import socket
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
 from roamcast import mobility
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.propagation import LogDistance, UnitDisk
-from roamcast.emulation.realtime.ipc import wait_readable
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 PORT = 4711  # UDP; nothing else runs yet
@@ -27,37 +27,39 @@ EDGE = 1e-6  # m around the range in which rounding decides
 FAR = 1e9  # m between absent hosts
 
 
-class Socket:
-    """A host's probe socket."""
+def open_socket() -> int:
+    """Return the descriptor of a probe socket in this namespace."""
+    sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+    sock.bind(("", PORT))
+    return sock.detach()
 
-    def __init__(self, host: int) -> None:
-        self._host = host
-        self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-        self._socket.bind(("", PORT))
 
-    def close(self) -> None:
-        self._socket.close()
+def run_round(sockets: Mapping[int, socket.socket], timeout: float) -> Iterator[tuple[int, int]]:
+    """Broadcast from each host's socket in turn, and yield (sender, receiver) until `timeout` s after the last."""
+    with selectors.DefaultSelector() as selector:
+        for host, sock in sockets.items():
+            selector.register(sock, selectors.EVENT_READ, host)
 
-    def round(self, start: float, deadline: float) -> list[int]:
-        """Broadcast in this host's slot, and return the hosts heard before the deadline. Times are monotonic."""
-        turn = start + self._host * SLOT
-        heard: set[int] = set()
-        sent = False
-        while (now := time.monotonic()) < deadline:
-            if not sent and now >= turn:
-                sent = True
-                self._socket.sendto(MAGIC + str(self._host).encode(), (str(addresses.IPV4_BROADCAST), PORT))
-            if wait_readable(self._socket, (deadline if sent else turn) - now):
-                heard.add(self._sender(*self._socket.recvfrom(64)))
-        return sorted(heard - {self._host, addresses.NOBODY})
+        def listen(seconds: float) -> Iterator[tuple[int, int]]:
+            deadline = time.monotonic() + seconds
+            while (remaining := deadline - time.monotonic()) > 0.0:
+                for key, _ in selector.select(remaining):
+                    sender = _sender(*sockets[key.data].recvfrom(64))
+                    if sender not in (key.data, addresses.NOBODY):
+                        yield sender, key.data
 
-    @staticmethod
-    def _sender(datagram: bytes, source: tuple[str, int]) -> int:
-        """Return the host named in a probe if the source address matches, otherwise NOBODY."""
-        name = datagram.removeprefix(MAGIC)
-        host = int(name) if name.isdigit() else addresses.NOBODY
-        return host if host >= 0 and source[0] == str(addresses.ipv4(host)) else addresses.NOBODY
+        for host, sock in sockets.items():
+            sock.sendto(MAGIC + str(host).encode(), (str(addresses.IPV4_BROADCAST), PORT))
+            yield from listen(SLOT)
+        yield from listen(timeout)
+
+
+def _sender(datagram: bytes, source: tuple[str, int]) -> int:
+    """Return the host named in a probe if the source address matches, otherwise NOBODY."""
+    name = datagram.removeprefix(MAGIC)
+    host = int(name) if name.isdigit() else addresses.NOBODY
+    return host if host >= 0 and source[0] == str(addresses.ipv4(host)) else addresses.NOBODY
 
 
 def freeze(movement: mobility.Movement) -> mobility.Movement:

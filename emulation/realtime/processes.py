@@ -1,10 +1,16 @@
-"""Starting and reaping the hosts' processes, and applying faults to them."""
+"""Starting and reaping the hosts' processes, and applying faults to them.
+
+Every fault is a signal. A command or a middleware adapter has its own process and gets the signal from the kernel. A
+node shares a worker with other nodes, and gets the signal as a message to that worker.
+"""
 
 from __future__ import annotations
 
+import math
 import os
 import resource
 import signal
+import socket
 import sys
 import time
 import traceback
@@ -16,9 +22,10 @@ from typing import Any
 
 from roamcast.emulation.linux import kernel, port
 from roamcast.emulation.realtime import host as host_process
+from roamcast.emulation.realtime import middleware, worker
 from roamcast.emulation.realtime.fidelity import LAST_HEARTBEAT, THAWED, truncate
 from roamcast.emulation.realtime.ipc import Channel, close_all_but
-from roamcast.emulation.realtime.node import COUNTER_INTERVAL, END_SIGNAL
+from roamcast.emulation.realtime.node import COUNTER_INTERVAL
 from roamcast.emulation.realtime.plan import Plan
 
 REPLY_TIMEOUT = 60.0  # s for any answer before the run
@@ -69,19 +76,33 @@ def fork(job: Callable[[Channel], None], keep: Iterable[int] = ()) -> tuple[int,
 
 
 @dataclass(slots=True)
+class Worker:
+    """The supervisor's handle on the process that runs the nodes of `hosts`."""
+
+    hosts: list[int]
+    pid: int | None = None  # None if it is not running
+    channel: Channel | None = None
+
+    def send(self, request: dict[str, Any], wait: bool = True) -> None:
+        if self.channel is not None:
+            self.channel.send(request, wait=wait)
+
+
+@dataclass(slots=True)
 class Host:
     """The processes and descriptors of one host."""
 
     number: int
-    channel: Channel | None = None  # to the node's process until the run begins
+    worker: Worker | None = None  # None with middleware or without a node
     namespace: int = -1  # its network namespace; none for a real device
     tap: int = -1
     monitor: int = -1  # the descriptor of its link monitor
     epoch: int = 0  # incremented at each start
-    node: int | None = None  # pid
-    stopping: int | None = None  # pid of a node that is shutting down
+    node: int | None = None  # pid of the worker or adapter, while the node runs
+    stopping: int | None = None  # likewise, while it shuts down
     command: int | None = None
     group: int | None = None  # of the command and the programs that it starts, which may outlast it
+    adapter: Channel | None = None  # to the middleware adapter
     errors: Channel | None = None  # receives a command's failure to start
     # a start and any later faults, deferred until the stopping node has exited
     deferred: list[Callable[[int], None]] = field(default_factory=list)
@@ -89,12 +110,6 @@ class Host:
     stop_time: float = 0.0  # run time of the latest stop, in s
     up: bool = False  # its radio is on and its programs are wanted
     frozen: bool = False
-
-    @property
-    def control(self) -> Channel:
-        """The channel to the host's process, which must exist."""
-        assert self.channel is not None
-        return self.channel
 
     def state(self) -> str:
         """Return the state shown by `run --watch`."""
@@ -109,10 +124,15 @@ class Host:
 
     def send(self, number: int) -> None:
         """Send a signal to all its programs."""
-        for pid in (self.node, self.stopping, self.group and -self.group):
-            if pid is not None:
-                _kill(pid, number)
-        if self.node is not None and number != signal.SIGTERM:  # an adapter stops its own daemons, after its client
+        if self.group is not None:
+            _kill(-self.group, number)
+        if self.node is None:
+            return
+        if self.worker is not None:
+            self.worker.send({"host": self.number, "signal": number})
+            return
+        _kill(self.node, number)
+        if number != signal.SIGTERM:  # an adapter stops its own daemons, after its client
             _kill(-self.node, number)
 
 
@@ -123,16 +143,24 @@ class Hosts:
         self._plan = plan
         self._notify = notify
         self._now = now
-        self._began = 0.0
+        self._began = math.inf
         self.all = [Host(number) for number in range(plan.hosts)]
         self.disturbances: list[str] = []
         self.started: Callable[[int], None] = lambda number: None  # called at each restart
-        # externally suspended processes: pid -> (host, role, since)
-        self._suspended: dict[int, tuple[Host, str, float]] = {}
+        self.creation_cpu = 0.0  # s
+        nodes = [host.number for host in self.all if self._has_node(host) and plan.scenario.middleware is None]
+        self.workers = [Worker(hosts) for hosts in worker.partition(nodes, len(os.sched_getaffinity(0)))]
+        for process in self.workers:
+            for number in process.hosts:
+                self.all[number].worker = process
+        self.exits, self._exits_sender = Channel.pair()  # on which all workers report the nodes that have ended
+        self._waiting: list[tuple[int, Channel]] = []  # the processes that wait for the run to begin, with a host each
+        # externally suspended processes: (host, pid) -> (role, since)
+        self._suspended: dict[tuple[int, int], tuple[str, float]] = {}
 
     # ---- before the run --------------------------------------------------------------------------
-    def make(self) -> None:
-        """Create the namespaces, devices and processes of all hosts in parallel. Raises Failed."""
+    def make(self) -> dict[int, socket.socket]:
+        """Create the namespaces and devices of all hosts in parallel, and return their probe sockets. Raises Failed."""
         plan = self._plan
         ports = {} if plan.backend.moves_ports else plan.ports
         for number, interface in ports.items():
@@ -140,53 +168,43 @@ class Hosts:
                 self.all[number].tap = port.open_port(interface)
             except kernel.Unsupported as error:
                 raise Failed(f"host {number}: {error}") from None
-        emulated = [host for host in self.all if host.number not in ports]
-        for host in emulated:
-            host.node, host.channel = fork(
-                partial(host_process.make, plan, host.number), keep=plan.stations[host.number : host.number + 1]
-            )
-        for host in emulated:
-            self.expect(host, "made")
-            host.tap, host.namespace, host.monitor = host.control.descriptors
+        children = {
+            number: fork(partial(host_process.make, plan, number), keep=plan.stations[number : number + 1])
+            for number in range(plan.hosts)
+            if number not in ports
+        }
+        probes = {}
+        for number, (pid, channel) in children.items():
+            _expect(number, channel, "made")
+            host = self.all[number]
+            host.tap, host.namespace, host.monitor, probe = channel.descriptors
+            probes[number] = socket.socket(fileno=probe)
+            channel.close()
+            wait_for([pid])
+        self.creation_cpu = self.cpu_seconds()
+        return probes
 
-    def expect(self, host: Host, key: str) -> dict[str, Any]:
-        """Return the host's next message, which must contain `key`. Raises Failed."""
-        reply = host.control.receive(REPLY_TIMEOUT)
-        if reply and key in reply:
-            return reply
-        reason = (reply or {}).get("failed") or (
-            f"it did not answer for {REPLY_TIMEOUT:g} s" if reply == {} else "its process ended"
-        )
-        raise Failed(f"host {host.number} cannot be created: {reason}")
-
-    def prepare(self, late: set[int]) -> None:
-        """Initialize the nodes. The processes of `late` hosts and of hosts without a node exit."""
+    def prepare(self) -> None:
+        """Fork all processes of the hosts that are up at the start, and wait until they are ready. Raises Failed."""
+        late = self._plan.late()
+        for process in self.workers:
+            self._start_worker(process, [number for number in process.hosts if number not in late])
         for host in self.all:
-            runs_node = self._has_node(host) and host.number not in late
-            if host.channel is not None:
-                host.channel.send({"node": runs_node, "epoch": 1})
-            if not runs_node:
-                host.node = None
-        for host in self.all:
-            if host.node is not None:
-                self.expect(host, "prepared")
             if host.number not in late:
                 host.epoch, host.up = 1, True
+                self._start_programs(host)
+        for number, channel in self._waiting:
+            _expect(number, channel, "prepared")
 
     def begin(self, began: float) -> None:
         """Announce the run's start on the monotonic clock."""
         self._began = began
-        for host in self.all:
-            if host.channel is None:
-                continue  # a real device, which does not wait for us
-            host.channel.send({"began": began})
-            host.channel.close()
-            host.channel = None
+        self._announce_start()
 
-    def start_commands(self, late: set[int]) -> None:
-        for host in self.all:
-            if host.number not in late:
-                self._start_command(host)
+    def _announce_start(self) -> None:
+        for _, channel in self._waiting:
+            channel.send({"began": self._began})
+        self._waiting.clear()
 
     # ---- faults ----------------------------------------------------------------------------------
     def start(self, number: int) -> None:
@@ -199,14 +217,10 @@ class Hosts:
             host.epoch += 1
             self._notify(number, "up", "host_up", epoch=host.epoch)
             self.started(number)
-            if self._has_node(host):
-                plan, epoch, began, namespace = self._plan, host.epoch, self._began, host.namespace
-                host.node, channel = fork(
-                    lambda channel: host_process.restart(plan, number, namespace, epoch, began, channel),
-                    keep=[namespace],
-                )
-                channel.close()
-            self._start_command(host)
+            self._start_programs(host)
+            self._announce_start()
+            if host.worker is not None:
+                host.worker.send({"host": number, "start": host.epoch})
 
     def stop(self, number: int) -> None:
         """Shut a host down gracefully. Its radio stays on until the node has exited."""
@@ -252,51 +266,65 @@ class Hosts:
         self.all[number].send(signal.SIGCONT)
         self._notify(number, "nothing", "host_thawed")
 
+    def interface_changed(self, number: int) -> None:
+        """Have the host's node look at its interface again."""
+        if (process := self.all[number].worker) is not None:
+            process.send({"host": number, "interface": True}, wait=False)
+
     # ---- termination -----------------------------------------------------------------------------
     def on_status(self, pid: int, status: int) -> None:
         """Handle a wait status: a process exited, was suspended or was resumed."""
-        host = next((host for host in self.all if pid in host.pids()), None)
-        if host is None:
-            return  # killed by a fault, or an orphan of a host command
-        if os.WIFSTOPPED(status):
-            if not host.frozen and pid not in self._suspended:
-                self._suspended[pid] = host, "command" if pid == host.command else "node", self._now()
-            return
-        self._on_resume(pid, f"{self._now():.1f} s")
-        if os.WIFCONTINUED(status):
-            return
-        code = os.waitstatus_to_exitcode(status)
-        if pid != host.command:
-            _kill(-pid, signal.SIGKILL)  # an adapter's daemons
-        if pid == host.stopping:
+        ended = not os.WIFSTOPPED(status) and not os.WIFCONTINUED(status)
+        for process in self.workers:
+            if ended and process.pid == pid:
+                process.pid = None
+        # none, if the process was killed by a fault or is an orphan of a host command
+        for host in [host for host in self.all if pid in host.pids()]:
+            if not os.WIFSTOPPED(status):
+                self._on_resume(host.number, pid, f"{self._now():.1f} s")
+            elif not host.frozen:
+                role = "command" if pid == host.command else "node"
+                self._suspended.setdefault((host.number, pid), (role, self._now()))
+            if ended and pid == host.command:
+                host.command = None
+                self._command_ended(host, os.waitstatus_to_exitcode(status))
+            elif ended:
+                _kill(-pid, signal.SIGKILL)  # an adapter's daemons
+                self._node_ended(host, os.waitstatus_to_exitcode(status))
+
+    def on_exit(self) -> None:
+        """Handle the next report on `exits`."""
+        report = self.exits.receive()
+        if report and (host := self.all[report["host"]]).epoch == report["epoch"]:
+            self._node_ended(host, report["code"])
+
+    def _node_ended(self, host: Host, code: int) -> None:
+        if host.stopping is not None:
             host.stopping = None
             self._notify(host.number, "leave")
             deferred, host.deferred = host.deferred, []
             for action in deferred:
                 action(host.number)
-        elif pid == host.node:
+        elif host.node is not None:
             host.node, host.up = None, False
             cause = (
                 f"was killed externally (signal {-code})" if code < 0 else f"ended (exit code {code}; see hosts.log)"
             )
             self.disturbances.append(f"host {host.number}'s node {cause} at {self._now():.1f} s")
             self._notify(host.number, "down", "host_down", how="died")
-        else:
-            host.command = None
-            self._command_ended(host, code)
 
-    def _on_resume(self, pid: int, until: str) -> None:
+    def _on_resume(self, number: int, pid: int, until: str) -> None:
         """Report a process that was suspended externally for longer than the stall limit."""
-        host, role, since = self._suspended.pop(pid, (None, "", 0.0))
-        if host is not None and self._now() - since > self._plan.scenario.run.fidelity.stall:
+        role, since = self._suspended.pop((number, pid), ("", math.inf))
+        if self._now() - since > self._plan.scenario.run.fidelity.stall:
             self.disturbances.append(
-                f"host {host.number}'s {role} was stopped externally (SIGSTOP) from {since:.1f} s to {until}"
+                f"host {number}'s {role} was stopped externally (SIGSTOP) from {since:.1f} s to {until}"
             )
 
     def check_stalls(self) -> None:
         """Account for processes that are still stalled at the end, and so cannot report their own lateness."""
-        for pid in list(self._suspended):
-            self._on_resume(pid, "the end")
+        for number, pid in list(self._suspended):
+            self._on_resume(number, pid, "the end")
         now, max_stall = self._now(), self._plan.scenario.run.fidelity.stall
         for host in self.all:
             if host.stopping is not None and now - host.stop_time > max_stall:
@@ -311,9 +339,11 @@ class Hosts:
                 stats.late(now - last, last)
 
     def _command_ended(self, host: Host, code: int) -> None:
-        errors = (host.errors.receive(0.0) if host.errors else None) or {}
         if code == 0:
             return
+        errors: dict[str, Any] = {}
+        while host.errors is not None and (message := host.errors.receive(0.0)):
+            errors |= message
         cause = f"was killed externally (signal {-code})" if code < 0 else f"ended with exit code {code}"
         name = (self._plan.scenario.hosts.command_of(host.number) or [""])[0]
         reason = errors.get("failed") or f"{name} {cause}; see programs/{host.number}.log"
@@ -325,10 +355,14 @@ class Hosts:
         Nodes flush their records but send no farewell messages, which would not belong to the run.
         """
         remaining = {pid for host in self.all for pid in host.pids()}
+        for process in self.workers:
+            if process.pid is not None:
+                remaining.add(process.pid)
+                process.send({"end": True}, wait=False)
         for host in self.all:
             for pid in (host.node, host.stopping):
-                if pid is not None:
-                    _kill(pid, signal.SIGKILL if host.frozen else END_SIGNAL)
+                if pid is not None and host.worker is None:
+                    _kill(pid, signal.SIGKILL if host.frozen else middleware.END_SIGNAL)
             if host.group is not None:
                 _kill(-host.group, signal.SIGTERM)
                 _kill(-host.group, signal.SIGCONT)
@@ -354,18 +388,47 @@ class Hosts:
     def _has_node(self, host: Host) -> bool:
         return self._plan.scenario.hosts.runs_node(host.number)
 
-    def _start_command(self, host: Host) -> None:
-        command = self._plan.scenario.hosts.command_of(host.number)
-        if command:
+    def _fork(self, job: Callable[[Channel], None], hosts: list[int], *keep: int) -> tuple[int, Channel]:
+        """Fork a process that has the namespaces of `hosts` and calls `ipc.await_start`."""
+        pid, channel = fork(job, keep=[*keep, *(self.all[number].namespace for number in hosts)])
+        self._waiting.append((hosts[0], channel))
+        return pid, channel
+
+    def _start_worker(self, process: Worker, initial: list[int]) -> None:
+        namespaces = {number: self.all[number].namespace for number in process.hosts}
+        job = partial(worker.run, self._plan, namespaces, initial, self._exits_sender)
+        process.pid, process.channel = self._fork(job, process.hosts, self._exits_sender.fileno())
+
+    def _start_programs(self, host: Host) -> None:
+        """Fork the processes that the host needs in its new epoch."""
+        plan, number = self._plan, host.number
+        if host.worker is not None:
+            if host.worker.pid is None:  # it was killed externally
+                self._start_worker(host.worker, [])
+            host.node = host.worker.pid
+        elif self._has_node(host):
+            if host.adapter is not None:
+                host.adapter.close()
+            job = partial(middleware.run, plan, number, host.namespace, host.epoch)
+            host.node, host.adapter = self._fork(job, [number])
+        if command := plan.scenario.hosts.command_of(number):
             if host.errors is not None:
                 host.errors.close()
-            plan, number, namespace = self._plan, host.number, host.namespace
-            host.command, host.errors = fork(
-                lambda channel: host_process.execute(plan, number, namespace, list(command), channel), keep=[namespace]
-            )
+            job = partial(host_process.execute, plan, number, host.namespace, list(command))
+            host.command, host.errors = self._fork(job, [number])
             host.group = host.command
             with suppress(OSError):  # it has done this itself, but a fault may come first
                 os.setpgid(host.command, host.command)
+
+
+def _expect(host: int, channel: Channel, key: str) -> None:
+    """Receive a message that must contain `key` from a process of `host`. Raises Failed."""
+    reply = channel.receive(REPLY_TIMEOUT)
+    if reply is None:
+        reply = {"failed": "its process ended"}
+    if key not in reply:
+        reason = reply.get("failed", f"it did not answer for {REPLY_TIMEOUT:g} s")
+        raise Failed(f"host {reply.get('host', host)} cannot be created: {reason}")
 
 
 def reap() -> list[tuple[int, int]]:

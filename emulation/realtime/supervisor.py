@@ -10,6 +10,7 @@ import json
 import os
 import selectors
 import signal
+import socket
 import time
 from collections.abc import Callable
 from functools import partial
@@ -37,7 +38,6 @@ from roamcast.emulation.realtime.processes import Failed, Hosts, fork, reap, wai
 from roamcast.node.auth.keys import Keyring
 
 LEAD = 0.05, 0.002  # s between the announcement and the start: fixed, and per host
-PROBE_LEAD = 0.05, 0.0002  # the same for a round of the self-check
 REPORT_TIMEOUT = 60.0  # s
 GRACE = 1.0  # s for commands to exit after SIGTERM
 MAX_WATCHED_HOSTS = 1000  # larger runs report no per-host progress
@@ -71,7 +71,8 @@ class Supervisor:
         launch_time = time.monotonic()
         hosts = self._hosts
         self._plan.backend.begin(self._plan)
-        hosts.make()
+        kernel.raise_priority()  # which the medium and the workers inherit
+        probes = hosts.make()
         taps, namespaces = [host.tap for host in hosts.all], [host.namespace for host in hosts.all]
         self._medium_pid, self._channel = fork(
             partial(medium.run, self._plan, taps, namespaces),
@@ -80,8 +81,10 @@ class Supervisor:
         for tap in taps:
             os.close(tap)
         self._caller.send({"made": round(time.monotonic() - launch_time, 3)})
-        if self._plan.scenario.netns.self_check and not self._plan.interfaces:  # a user's network ignores [radio]
-            self._self_check()
+        if self._plan.self_check:
+            self._self_check(probes)
+        for sock in probes.values():
+            sock.close()
         self._begin(launch_time)
         self._end(self._supervise())
 
@@ -95,8 +98,8 @@ class Supervisor:
         """Return the descriptor of the channel to Mininet-WiFi, if any."""
         return [] if self._plan.network is None else [self._plan.network.fileno()]
 
-    def _self_check(self) -> None:
-        plan, hosts = self._plan, self._hosts
+    def _self_check(self, sockets: dict[int, socket.socket]) -> None:
+        plan = self._plan
         propagation = propagation_of(
             plan.scenario.radio, plan.movement, plan.scenario.run.seed, plan.scenario.radio_overrides
         )
@@ -105,25 +108,23 @@ class Supervisor:
         mute = (
             off if plan.backend.switches_interfaces else plan.ports.keys()
         )  # an interface that is down refuses to send
-        probers = [host for host in hosts.all if host.channel is not None and host.number not in mute]
+        sockets = {host: sock for host, sock in sockets.items() if host not in mute}
         heard: list[set[int]] = [set() for _ in range(plan.hosts)]
-        for settle in probe.ROUND_TIMEOUTS:
-            start = time.monotonic() + PROBE_LEAD[0] + PROBE_LEAD[1] * plan.hosts
-            deadline = start + plan.hosts * probe.SLOT + settle
-            self._medium.send({"probe": deadline})
-            for host in probers:
-                host.control.send({"probe": [start, deadline]})
-            for host in probers:
-                heard[host.number].update(hosts.expect(host, "heard")["heard"])
+        self._from_medium("probing")
+        for timeout in probe.ROUND_TIMEOUTS:
+            for sender, receiver in probe.run_round(sockets, timeout):
+                heard[receiver].add(sender)
             if probe.complete(heard, expected):
                 break
+        self._medium.send({"end": True})
         if disagreement := probe.disagreement(heard, expected):
             raise Failed(disagreement)
 
     def _begin(self, launch_time: float) -> None:
         """Initialize the nodes, then announce a common start time."""
-        plan, hosts, late = self._plan, self._hosts, self._plan.late()
-        hosts.prepare(late)
+        plan, hosts = self._plan, self._hosts
+        hosts.prepare()
+        self._from_medium("prepared")
         self._monitors = self._interfaces.begin({host.number: host.monitor for host in hosts.all if host.monitor >= 0})
         self._began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts
         epoch = time.time() + (self._began - time.monotonic())
@@ -131,7 +132,6 @@ class Supervisor:
         hosts.begin(self._began)
         self._write_live()
         self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - launch_time, 3)})
-        self._call_at(0.0, partial(hosts.start_commands, late))
         for change in plan.churn.host_changes():
             self._call_at(change.at, partial(getattr(hosts, change.action), change.host))
         self._call_at(TICK, self._tick)
@@ -189,8 +189,8 @@ class Supervisor:
         """Run the event loop, and return whether the run ended early. Raises Failed."""
         duration = self._plan.scenario.run.duration
         with selectors.DefaultSelector() as selector:
-            readables: tuple[int | HasFileno, ...] = (self._wake, self._caller, self._medium, *self._monitors)
-            for readable in readables:
+            readables: tuple[int | HasFileno, ...] = (self._wake, self._caller, self._medium, self._hosts.exits)
+            for readable in (*readables, *self._monitors):
                 selector.register(readable, selectors.EVENT_READ)
             while self._now() < duration:
                 while self._due and self._due[0][0] <= self._now():
@@ -203,24 +203,26 @@ class Supervisor:
                     os.read(self._wake, 4096)
                 for pid, status in reap():
                     self._hosts.on_status(pid, status)
-                for monitor in [monitor for monitor in self._monitors if monitor in ready]:
-                    self._interfaces.handle_changes(self._monitors[monitor])
+                if self._hosts.exits in ready:
+                    self._hosts.on_exit()
+                for host in [host for monitor, host in self._monitors.items() if monitor in ready]:
+                    self._interfaces.handle_changes(host)
+                    self._hosts.interface_changed(host)
                 if self._caller in ready:
                     return True
                 if self._medium in ready:
-                    self._report = self._receive_report()
+                    self._report = self._from_medium("report")
                     return self._now() < duration
             self._plan.supervisor.late(self._now() - duration, duration)
         return False
 
-    def _receive_report(self) -> dict[str, Any]:
-        """Return the medium's final report. Raises Failed if its process died."""
+    def _from_medium(self, key: str) -> Any:
+        """Return the value of `key` in the medium's next message. Raises Failed if its process died."""
         reply = self._medium.receive(REPORT_TIMEOUT)
-        if not reply or "report" not in reply:
+        if not reply or key not in reply:
             reason = (reply or {}).get("failed") or ("it does not answer" if reply == {} else "it was killed")
-            raise Failed(f"the medium's process ended at {self._now():.1f} s: {reason}")
-        report: dict[str, Any] = reply["report"]
-        return report
+            raise Failed(f"the medium's process ended at {max(self._now(), 0.0):.1f} s: {reason}")
+        return reply[key]
 
     # ---- the end ----------------------------------------------------------------------------------
     def _end(self, early: bool) -> None:
@@ -229,7 +231,7 @@ class Supervisor:
         self._hosts.check_stalls()
         notes = self._interfaces.notes()
         self._hosts.end(GRACE)
-        report = self._receive_report() if self._report is None else self._report
+        report = self._from_medium("report") if self._report is None else self._report
         self._medium.close()
         wait_for([self._medium_pid])
         measured = self._measurements(report)
@@ -302,7 +304,7 @@ class Supervisor:
         """Return the manifest's fidelity table without the verdict."""
         plan = self._plan
         counters = [stats.counters for stats in plan.nodes]
-        setup_cpu = sum(row[SETUP_CPU] for row in counters) * 1e-9
+        setup_cpu = self._hosts.creation_cpu + sum(row[SETUP_CPU] for row in counters) * 1e-9
         hosts = self._hosts.cpu_seconds() - report["total_processor"] - setup_cpu
         optional = {
             name: report[name] for name in ("ports", "links", "capture_drops", "without_monitor") if report.get(name)
@@ -321,6 +323,7 @@ class Supervisor:
             "tap_refused": report["tap_refused"],
             "records_lost": sum(row[RECORDS_LOST] for row in counters),
             "unsent": sum(row[UNSENT] for row in counters),
+            "workers": len(self._hosts.workers),
             "medium_priority": report["priority"],
             "medium_processors": round(report["processor"] / max(report["ended"], 1e-3), 3),
             "setting_up_processor_seconds": round(setup_cpu, 3),

@@ -71,10 +71,10 @@ class Driver:
         self._clock = clock
         self._end, self._downtime = end, down or {}
         self._broker_of = broker_of
-        self._filters: list[dict[Filter, tuple[str, float]]] = [{} for _ in range(hosts)]  # source text, start time
-        self._advertising = advertise
-        self._advertised: list[Counter[Filter]] = [Counter() for _ in range(hosts)]  # reference counts
         driven = range(hosts) if only is None else only
+        self._filters: dict[int, dict[Filter, tuple[str, float]]] = {host: {} for host in driven}  # text, start time
+        self._advertising = advertise
+        self._advertised: dict[int, Counter[Filter]] = {host: Counter() for host in driven}  # reference counts
         self._positions = {
             host: PositionSource(clock, trajectories[host], end, partial(broker_of, host))
             for host in (driven if trajectories and workload.has_positions else ())

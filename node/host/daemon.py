@@ -166,11 +166,16 @@ async def serve(
                 started()
                 await (anext(signals) if stop is None else stop.wait())
                 programs.cancel_scope.cancel()  # programs leave before the node does
-            env.tick()
-            for client in control.connections if control is not None else ():
-                broker.detach(client)  # at the time of the stop, so that the analysis sees no deliberate unsubscription
-            broker.stop()
-            env.callbacks.close()
+            shut_down(env, broker, control)
+
+
+def shut_down(env: HostEnvironment, broker: Broker | Device, control: ControlServer | None) -> None:
+    """Stop the node cleanly."""
+    env.tick()
+    for client in control.connections if control is not None else ():
+        broker.detach(client)  # at the time of the stop, so that the analysis sees no deliberate unsubscription
+    broker.stop()
+    env.callbacks.close()
 
 
 def make_broker(settings: Settings, env: HostEnvironment, journal: JournalFile | None = None) -> Broker:

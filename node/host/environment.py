@@ -82,7 +82,7 @@ class HostEnvironment:
         if origin is None:
             ahead = max(time.time() - time.monotonic() for _ in range(5))  # the reading that was delayed least
             origin = time.monotonic() if settings.began is None else settings.began - ahead
-        self._origin: float = origin
+        self.origin: float = origin
         self._now = min(time.monotonic() - origin, 0.0)  # it must not go back if the origin lies ahead
         self._wall_offset: float | None = None  # wall clock minus now(), as last recorded
         self.totals = Totals()
@@ -94,14 +94,14 @@ class HostEnvironment:
 
     def tick(self) -> float:
         """Advance now() and return it. Call this before each input; time stands still while the input is handled."""
-        self._now = time.monotonic() - self._origin
+        self._now = time.monotonic() - self.origin
         # `collect` dates a sleep of the machine by this record, so it must come before those of the input
         if self._wall_offset is not None and abs(time.time() - self._now - self._wall_offset) > CLOCK_TOLERANCE:
             self._record_clock()
         return self._now
 
     def _record_clock(self) -> None:
-        self._now, wall = time.monotonic() - self._origin, time.time()  # read both clocks together
+        self._now, wall = time.monotonic() - self.origin, time.time()  # read both clocks together
         self._wall_offset = wall - self._now
         self.record("clock", wall=round(wall, 6))
 
@@ -167,12 +167,12 @@ class HostEnvironment:
             print_status(f"{warning} (further cases appear only in the records)")
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Callback:
-        return self.callbacks.call_at(self._origin + self._now + delay, action)
+        return self.callbacks.call_at(self.origin + self._now + delay, action)
 
     def _before_timer(self, due: float) -> None:
         now = self.tick()
         if self.on_timer is not None:
-            self.on_timer(self._origin + now - due)
+            self.on_timer(self.origin + now - due)
 
     async def run(self, receiver: Receiver) -> None:
         """Pass datagrams to `receiver` and commit the records, until cancelled or until `callbacks` is closed.
@@ -194,7 +194,7 @@ class HostEnvironment:
         """Record the machine's monotonic clock once, and the wall clock periodically and after each step."""
         if (machine := machine_clock()) is not None:
             self.tick()
-            self.record("machine_clock", machine=machine, zero=round(self._origin, 6))
+            self.record("machine_clock", machine=machine, zero=round(self.origin, 6))
         while True:
             self._record_clock()
             await trio.sleep(CLOCK_INTERVAL)

@@ -394,8 +394,9 @@ class JournalFile:
                 rotate(path)
                 shrink(path, budget // 2, 0)  # leaves at least half for this incarnation
             self._file: TextIO | None = open_journal(path)
-            with contextlib.suppress(OSError):
-                sync_folder(path.parent)
+            if budget is not None:  # an emulated node has none, and would block the others in its process
+                with contextlib.suppress(OSError):
+                    sync_folder(path.parent)
         except OSError as error:
             raise DaemonError(f"{path}: {error.strerror}; give another path for --journal") from None
         self._used = sum(p.stat().st_size for p in [*rotated_files(path), path] if p.is_file())

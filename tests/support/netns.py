@@ -112,6 +112,12 @@ def supervisor(out: Path) -> int:
     return json.loads((out / "live.json").read_text())["pid"]
 
 
+def node_of(out: Path, host: int) -> int:
+    """Return the process that runs a host's node, once the node has started."""
+    until(lambda: any(r["node"] == host for r in runs.of_kind(out, "node_started")), "the node does not start")
+    return next(pid for pid in family(supervisor(out)) if str(out / "nodes" / f"{host}.jsonl") in runs.open_files(pid))
+
+
 def family(pid: int) -> dict[int, str]:
     """Return the network namespace of each process in a supervisor's pid namespace, by pid."""
     space, found = os.readlink(f"/proc/{pid}/ns/pid"), {}

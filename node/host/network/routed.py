@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Callable
 
 from roamcast.node.host import DaemonError
 from roamcast.node.host.network.interface import InterfaceState
@@ -15,7 +16,7 @@ from roamcast.node.types import Address, NodeId
 class RoutedTransport(UdpTransport):
     """The interface only supplies the node's address. Datagrams may leave and arrive on any interface."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, enter_namespace: Callable[[], None] = lambda: None) -> None:
         if settings.family != "ipv4":
             raise DaemonError('family: found ipv6, whose link-local addresses are not routed; tree "fixed" needs ipv4')
         if settings.more_interfaces:
@@ -23,7 +24,7 @@ class RoutedTransport(UdpTransport):
                 'interface: found several with tree "fixed", which follows the routes of the kernel; give the one '
                 "whose address all other brokers can reach"
             )
-        super().__init__(settings)
+        super().__init__(settings, enter_namespace=enter_namespace)
 
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
         if isinstance(destination, bytes) and len(destination) == seeds.ADDRESS_BYTES:

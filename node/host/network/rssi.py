@@ -40,7 +40,8 @@ MAX_ADDRESSES = 1024  # senders that are remembered
 class SignalMonitor:
     """Caches signal strengths by IP address. `resolve(address)` must trigger address resolution."""
 
-    def __init__(self, resolve: Callable[[str], object]) -> None:
+    def __init__(self, resolve: Callable[[str], object], enter_namespace: Callable[[], None] = lambda: None) -> None:
+        self._enter_namespace = enter_namespace
         self._resolve = resolve
         self._refreshed_at = -math.inf
         self._stations: dict[bytes, int] = {}
@@ -67,6 +68,7 @@ class SignalMonitor:
         return signal
 
     def _refresh(self, interface: int) -> None:
+        self._enter_namespace()
         try:
             self._stations = stations(interface)
             for address, ethernet in neighbors(interface) if self._stations else ():

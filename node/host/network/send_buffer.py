@@ -13,6 +13,7 @@ import socket
 import sys
 import termios
 import time
+from collections.abc import Callable
 
 from roamcast.node.host.network.interface import bind_to_device
 from roamcast.node.host.network.rssi import CACHE_TIME, MAX_ADDRESSES, neighbors
@@ -30,7 +31,8 @@ def resolve_address(family: int, interface: str, address: str, scope: tuple[int,
 
 
 class SendBufferGuard:
-    def __init__(self) -> None:
+    def __init__(self, enter_namespace: Callable[[], None]) -> None:
+        self._enter_namespace = enter_namespace
         self._resolved: set[str] = set()
         self._refreshed_at = -math.inf
         self._looked_up: BoundedDict[str, float] = BoundedDict(MAX_ADDRESSES)
@@ -42,6 +44,7 @@ class SendBufferGuard:
             return True
         if (now := time.monotonic()) - self._refreshed_at >= CACHE_TIME:
             self._refreshed_at = now
+            self._enter_namespace()
             with contextlib.suppress(OSError, ValueError):  # the last answer stays
                 self._resolved = {resolved for resolved, _ in neighbors(interface)}
         return address.partition("%")[0] in self._resolved

@@ -77,7 +77,12 @@ class Receiver(Protocol):
 class UdpTransport:
     """Sends and receives on one interface. Raises DaemonError if the interface or port is unusable."""
 
-    def __init__(self, settings: Settings, needs_address: bool = True) -> None:
+    def __init__(
+        self, settings: Settings, needs_address: bool = True, enter_namespace: Callable[[], None] = lambda: None
+    ) -> None:
+        """`enter_namespace` is called before any socket is opened, for a process with nodes in several namespaces."""
+        enter_namespace()
+        self._enter_namespace = enter_namespace
         self.address = self.broadcast_address = ""
         self.samples_sent = True  # record some sent datagrams
         self.unsent = 0  # datagrams
@@ -93,8 +98,10 @@ class UdpTransport:
         self._addresses: BoundedDict[NodeId, str] = BoundedDict(MAX_ADDRESSES)
         self._queue: deque[tuple[str, int, bytes]] = deque()  # source address, source port, datagram
         self._echoes: dict[int, None] = {}  # by their hashes
-        self._signals = SignalMonitor(self._resolve) if settings.config.make_before_break == "on" else None
-        self._buffer_guard = SendBufferGuard()
+        self._signals = (
+            SignalMonitor(self._resolve, enter_namespace) if settings.config.make_before_break == "on" else None
+        )
+        self._buffer_guard = SendBufferGuard(enter_namespace)
         self._scope: tuple[int, ...] = ()
         self._ancillary: list[tuple[int, int, bytes]] = []
         self._listener: tuple[InputClock, Receiver] | None = None
@@ -232,6 +239,7 @@ class UdpTransport:
         return self._signals.of(self._state.number, self._sender_address.partition("%")[0], known)
 
     def _resolve(self, address: str) -> None:
+        self._enter_namespace()
         resolve_address(self._socket.family, self.interface, address, self._scope)
 
     # ---- the interface
@@ -274,6 +282,7 @@ class UdpTransport:
 
     def refresh(self, tick: Callable[[], object]) -> None:
         """Read the interface's state, and adopt and record a change."""
+        self._enter_namespace()
         state = interface_state(self.interface, self._family)
         if state != self._state:
             self._changed(state, tick)

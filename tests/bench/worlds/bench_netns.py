@@ -1,10 +1,8 @@
-"""The namespace world on this machine: how soon hosts are up, how late they run, and where that ends.
+"""The most hosts that the world netns carries in a valid run on this machine, at 20 events a second.
 
-Hosts walk as dense as in park-30 (about six neighbors each), 20 events a second in all unless said otherwise
-(`200:5`: 200 hosts, 5 events a second; `200:5:1`: and a HELLO a second, a leader's beacon every four). Beside each line
-the load of the machine by others is printed: figures taken on a busy machine say nothing.
+Only the command line of a checkout is used, so any commit can be measured. Use an idle machine.
 
-Run by name: python -m tests.bench.worlds.bench_netns [seconds of each run] [hosts[:events[:hello]] ...]
+Run by name: python -m tests.bench.worlds.bench_netns [HOSTS of the first run]
 """
 
 from __future__ import annotations
@@ -12,85 +10,68 @@ from __future__ import annotations
 import json
 import math
 import os
+import subprocess
 import sys
 import tempfile
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from roamcast import topologies
-from roamcast.emulation import runner
-from roamcast.emulation.realtime.capacity import forecast
+from tests.bench.performance.scenarios import park
 
-RUNS = ("30", "100", "200:5", "200", "300:5", "500:1")
-EVENTS = 20.0  # a second, all hosts together
-SIDE, OF = 600.0, 30  # m of park-30's area, hosts in it
-
-SCENARIO = """
-[run]
-name = "bench"
-duration = {seconds}
-deadline = 1
-world = "netns"
-[hosts]
-count = {hosts}
-[mobility]
-model = "random_waypoint"
-area = [{side}, {side}]
-[netns]
-neighbors = "{neighbors}"
-[workload]
-publish_interval = {interval}
-[node]
-hello_interval = {hello}
-leader_interval = {leader}
-"""
-HELLO = 0.5  # s, the default
+COMMAND = sys.executable, "-P", "-m", "roamcast.cli"  # of this checkout
+DURATION = 30  # s of each run
+FIRST = 100  # hosts
+MAX_RUNS = 7
+RESOLUTION = 1.1  # the search ends when an invalid run has at most this many times the hosts of a valid one
+INVALID = 3  # exit code
 
 
-def run(hosts: int, events: float, hello: float, seconds: float, folder: Path) -> dict:
-    """One run's fidelity, with the load that was expected of it and that of others before it."""
-    path = folder / f"{hosts}.toml"
-    path.write_text(
-        SCENARIO.format(
-            seconds=seconds,
-            hosts=hosts,
-            side=SIDE * math.sqrt(hosts / OF),
-            interval=hosts / events,
-            hello=hello,
-            leader=4 * hello,
-            neighbors="frames" if hosts <= 100 else "permanent",
-        )
-    )
-    scenario = topologies.load(path)
-    others = os.getloadavg()[0]
-    expected = forecast(scenario, scenario.movement())
-    manifest = json.loads((runner.run(scenario, folder / str(hosts)) / "manifest.json").read_text())
-    return {**manifest["fidelity"], "expected": expected.processors, "others": others, "workload": manifest["workload"]}
-
-
-def main() -> None:
-    seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 30.0
-    print(
-        f"{'hosts':>5} {'events':>6} {'made s':>7} {'up s':>6} {'cores':>6} {'medium':>7} {'expected':>8} "
-        f"{'medium p99':>11} {'worst ms':>9} {'nodes p50':>10} {'p99 ms':>8} {'heard/s':>8} {'valid':>6} "
-        f"{'others':>7}"
-    )
+def run(hosts: int, duration: float, command: Sequence[str] = COMMAND, env: Mapping[str, str] | None = None) -> dict:
+    """Return the fidelity table of one run without captures. Raises RuntimeError if the run fails."""
     with tempfile.TemporaryDirectory() as folder:
-        for k, word in enumerate(sys.argv[2:] or RUNS):
-            size, rate, hello, *_ = [*word.split(":"), "", ""]
-            hosts, events = int(size), float(rate or EVENTS)
-            place = Path(folder, str(k))
-            place.mkdir()
-            found = run(hosts, events, float(hello or HELLO), seconds, place)
-            medium, nodes = found["medium"], found["nodes"]
-            cores = found["medium_processors"] + found["host_processors"]
-            print(
-                f"{hosts:5} {events:6g} {found['hosts_made_seconds']:7.2f} {found['up_seconds']:6.2f} {cores:6.2f} "
-                f"{found['medium_processors']:7.2f} {found['expected']:8.2f} {1e3 * medium['p99']:11.2f} "
-                f"{1e3 * medium['worst']:9.2f} {1e3 * nodes['median']:10.2f} {1e3 * nodes['p99']:8.1f} "
-                f"{found['receptions'] / seconds:8.0f} {found['valid']!s:>6} {found['others']:7.1f}",
-                flush=True,
-            )
+        scenario, out = Path(folder, "park.toml"), Path(folder, "run")
+        # The kernel's default ARP table overflows at about 128 hosts.
+        scenario.write_text(park(hosts, duration) + '[netns]\nneighbors = "permanent"\n')
+        options = "--world", "netns", "--no-capture", "--no-analysis", "--out", out
+        done = subprocess.run([*command, "run", scenario, *options], env=env, capture_output=True, text=True)
+        if done.returncode not in (0, INVALID):
+            raise RuntimeError(f"the run with {hosts} hosts failed:\n{done.stdout}{done.stderr}")
+        return json.loads((out / "manifest.json").read_text())["fidelity"]
+
+
+def search(is_valid: Callable[[int], bool], first: int) -> int:
+    """Return the most hosts that were valid, or 0: double or halve `first` until the verdict changes, then bisect."""
+    valid, invalid, hosts = 0, math.inf, first
+    for _ in range(MAX_RUNS):
+        if is_valid(hosts):
+            valid = hosts
+        else:
+            invalid = hosts
+        if invalid <= max(RESOLUTION * valid, valid + 2):
+            break
+        hosts = 2 * valid if invalid == math.inf else round(math.sqrt(valid * invalid)) or hosts // 2
+    return valid
+
+
+def most_hosts(command: Sequence[str], env: Mapping[str, str], first: int = FIRST, duration: float = DURATION) -> int:
+    """Return the most hosts in a valid run of `command`, a checkout's `roamcast`. Prints each run on standard error.
+
+    It takes five runs if the result is within a factor of two of `first`.
+    """
+
+    def is_valid(hosts: int) -> bool:
+        found = run(hosts, duration, command, env)
+        print(
+            f"{hosts} hosts: {'valid' if found['valid'] else 'not valid'}; "
+            f"nodes {found['host_processors']:.2f} cores, p99 {1e3 * found['nodes']['p99']:.1f} ms; "
+            f"medium {found['medium_processors']:.2f} cores, p99 {1e3 * found['medium']['p99']:.1f} ms; "
+            f"expected {found['expected_processors']:.2f} cores",
+            file=sys.stderr,
+        )
+        return found["valid"]
+
+    return search(is_valid, first)
 
 
 if __name__ == "__main__":
-    main()
+    print(most_hosts(COMMAND, os.environ, *map(int, sys.argv[1:2])))

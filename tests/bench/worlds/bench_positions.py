@@ -8,8 +8,6 @@ Run by name: python -m tests.bench.worlds.bench_positions [--write]
 from __future__ import annotations
 
 import sys
-import tempfile
-from pathlib import Path
 
 from tests.bench import measured
 from tests.bench.worlds import bench_netns
@@ -19,8 +17,7 @@ COMMAND = "tests/bench/worlds/bench_positions.py --write"
 
 def table(hosts: int = 100, seconds: float = 60.0) -> str:
     """The lag of one run, in Markdown."""
-    with tempfile.TemporaryDirectory() as folder:
-        found = bench_netns.run(hosts, bench_netns.EVENTS, bench_netns.HELLO, seconds, Path(folder))
+    found = bench_netns.run(hosts, seconds)
     lag = found["positions"]
     times = " | ".join(f"{1e3 * lag[key]:.2f}" for key in ("median", "p99", "worst"))
     return (

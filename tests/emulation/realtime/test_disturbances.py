@@ -6,7 +6,6 @@ import os
 import signal
 import sys
 import time
-from pathlib import Path
 
 import pytest
 
@@ -18,10 +17,9 @@ from tests.support.netns import (
     TIMEOUT,
     clique,
     deliveries,
-    family,
+    node_of,
     running,
     supervisor,
-    until,
 )
 
 pytestmark = NETNS_MARKS
@@ -86,14 +84,6 @@ def test_what_hosts_do_is_not_taken_for_lateness_and_one_hides_no_other(tmp_path
         f"host 4's wlan0 was without its address {address}"
         for address in sorted([addresses.ipv6(4), addresses.link_local(4)])
     ]
-
-
-def node_of(out: Path, host: int) -> int:
-    """The process that is a host's node, when it has started."""
-    until(lambda: any(r["node"] == host for r in runs.of_kind(out, "node_started")), "the node does not start")
-    first = supervisor(out)
-    nodes = [pid for pid, space in family(first).items() if space != os.readlink(f"/proc/{first}/ns/net")]
-    return sorted(nodes, key=runs.inner_pid)[host]  # they are forked in the order of their ids
 
 
 STRICT = LIMITS.replace("stall = 60", "stall = 1.5")
