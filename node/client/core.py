@@ -78,7 +78,7 @@ class Request:
         self.reply: dict[str, Any] | None = None
         try:
             self.line = control_protocol.encode(fields)
-        except (TypeError, ValueError) as error:
+        except (TypeError, ValueError, RecursionError) as error:
             raise ClientError(
                 f"found an attribute of another type ({error}); give JSON values, or bytes at the top level"
             ) from None

@@ -28,6 +28,10 @@ def flatten(document: Mapping[str, object]) -> dict[str, object]:
         check_name(name)
         if name[0] == "$" and name[1:].isdecimal():
             raise FilterError(f"attribute {quoted(name)}: this name is reserved; choose another")
+        is_scalar = type(value) in (str, float, bool) or type(value) is int and abs(value) <= MAX_INTEGER
+        if is_scalar and name not in attributes:
+            attributes[name] = value
+            continue
         if isinstance(value, dict | list | tuple):
             _count_values(name, value)
         if (rest := _extract(name, value, attributes)) != 0:

@@ -17,8 +17,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import trio
-
 from roamcast.node.broker import Broker
 from roamcast.node.filters import Filter
 from roamcast.node.host import DaemonError
@@ -58,7 +56,6 @@ class ControlServer:
         self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must follow from the journal
         self.callbacks = CallbackGroup()
         self.connections: dict[str, Connection] = {}  # by the name of the attached client
-        self._nursery: trio.Nursery  # while serving
         if isinstance(broker, Device):
             broker.on_denied = self._denied
         self._totals = totals or Totals()
@@ -78,9 +75,7 @@ class ControlServer:
         """Serve until cancelled. The clients in `connections` are then disconnected, but not detached."""
         self._await_connections()
         try:
-            async with trio.open_nursery() as self._nursery:
-                await self.callbacks.run()
-                self._nursery.cancel_scope.cancel()
+            await self.callbacks.run()
         finally:
             for connection in self.connections.values():
                 connection.disconnect()
@@ -95,14 +90,6 @@ class ControlServer:
         """Return the reply to a status request."""
         status = node_status(self.broker, self._totals, 0 if self.records is None else self.records.lost)
         return status | {"clients": [connection.status() for connection in self.connections.values()]}
-
-    def sync_records(self, done: Callable[[bool], None]) -> None:
-        """Sync the records in the background, and tell `done` whether they are on disk."""
-
-        async def sync() -> None:
-            done(self.records is not None and await self.records.synced())
-
-        self._nursery.start_soon(sync)
 
     def _denied(self, client: str, subscription: Filter) -> None:
         if client in self.connections:

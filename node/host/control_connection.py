@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
-from roamcast.node.config import NodeConfig
+from roamcast.node.broker import Broker
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.nested import flatten, unflatten
@@ -25,9 +25,9 @@ from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
 from roamcast.node.schema.config import FLOODING_STRATEGIES
-from roamcast.node.types import LinkId, Peer
-from roamcast.node.wire.events import id_of
-from roamcast.node.wire.options import EventOptions, options_of
+from roamcast.node.types import LinkId
+from roamcast.node.wire.events import id_text
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 
 if TYPE_CHECKING:
     from roamcast.node.host.control import ControlServer
@@ -190,20 +190,21 @@ class Connection:
 
     def _publish(self, request: dict[str, Any]) -> dict[str, Any]:
         attributes = flatten(control_protocol.decode_attributes(request["attributes"]))
-        attributes |= destination_attributes(request.get("area"), request.get("radius"))
-        payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
-        stamped = dict(self._broker.clients.locator.stamp(attributes))
-        _refuse_oversized(self._broker.config, self._broker.local, stamped, payload)
+        payload, options = b"", NO_OPTIONS
+        if len(request) > 2:  # more than "do" and "attributes"
+            attributes |= destination_attributes(request.get("area"), request.get("radius"))
+            payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
+            options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
+        _refuse_oversized(self._broker, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
-        options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         event = str(self._broker.publish(self._name, attributes, payload, options))
         return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
 
     def _commit(self, reply: dict[str, Any], synced: bool) -> None:
         """Write a publication's record, and reply."""
-        if synced:
-            self._control.sync_records(partial(self._synced, reply))
+        if synced and self._records is not None:
+            self._records.sync(partial(self._synced, reply))
         elif self._records is None or self._records.flush():
             self._reply(reply)
         else:
@@ -238,21 +239,20 @@ class Connection:
         """Queue an event for the program. Return False if it is dropped."""
         if self._closing:
             return False
-        options = options_of(event)
         attributes, location = split_location(event.attributes)
-        raw = encode(
-            {
-                "event": str(id_of(event)),
-                "attributes": control_protocol.encode_attributes(unflatten(attributes)),
-                "payload": control_protocol.encode_bytes(event.payload),
-                "hops": event.hop_count,
-                "published": event.published,
-                "recovered": recovered,
-                **({"retain": options.key, "clear": options.clear} if options.key else {}),
-                **location,
-            }
-        )
-        if self._queued_bytes + len(raw) > min(max(MAX_QUEUED_BYTES, MIN_QUEUED_EVENTS * len(raw)), HARD_QUEUE_BYTES):
+        line: dict[str, object] = {
+            "event": id_text(event),
+            "attributes": control_protocol.encode_attributes(unflatten(attributes)),
+            "payload": control_protocol.encode_bytes(event.payload),
+            "hops": event.hop_count,
+            "published": event.published,
+            "recovered": recovered,
+        }
+        if event.options and (options := options_of(event)).key:
+            line.update(retain=options.key, clear=options.clear)
+        raw = encode(line | location if location else line)
+        total = self._queued_bytes + len(raw)
+        if total > MAX_QUEUED_BYTES and total > min(MIN_QUEUED_EVENTS * len(raw), HARD_QUEUE_BYTES):
             self._count_lost()
             return False
         self._enqueue(raw)
@@ -348,17 +348,19 @@ def _abridged(error: str) -> str:
     return error if len(error) <= MAX_ERROR_LENGTH else f"{error[:half]} ... {error[-half:]}"
 
 
-def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, object], payload: bytes) -> None:
+def _refuse_oversized(broker: Broker | Device, attributes: dict[str, object], payload: bytes) -> None:
     """Raise ClientError if the event is too large to forward, or FilterError if its attributes are invalid."""
-    check_attributes(attributes)
+    config = broker.config
     floods = config.strategy in FLOODING_STRATEGIES
     limit, origin = (
         (flooding.MAX_EVENT_BYTES, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
     )
     if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
         return
+    attributes = dict(broker.clients.locator.stamp(attributes))
+    check_attributes(attributes)
     signature = bytes(SIGNATURE_BYTES if config.signatures else 0)
-    event = wire.Event(*local, 2**32 - 1, 0.1, 1, cast(Attributes, attributes), b"", signature)
+    event = wire.Event(*broker.local, 2**32 - 1, 0.1, 1, cast(Attributes, attributes), b"", signature)
     size = wire.encoded_size(wire.Flood(event)) if floods else len(wire.encode_message(event))
     size += len(payload) + 2 * bool(payload)  # and its length
     if size > limit:

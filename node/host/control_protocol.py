@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precision, unique_keys
+from roamcast.node.util import compact_json
 
 PROTOCOL = 1
 MAX_SETTLE_TIME = 60.0  # s
@@ -20,7 +21,7 @@ class ProtocolError(ValueError):
 
 
 def encode(line: Mapping[str, object]) -> bytes:
-    return json.dumps(line, separators=(",", ":"), ensure_ascii=False).encode("utf-8", "surrogatepass") + b"\n"
+    return compact_json.dumps(line).encode("utf-8", "surrogatepass") + b"\n"
 
 
 def _parse_float(number: str) -> float:
@@ -29,19 +30,23 @@ def _parse_float(number: str) -> float:
     return float(number)
 
 
+_DECODER = json.JSONDecoder(object_pairs_hook=unique_keys, parse_float=_parse_float)
+
+
 def decode(raw: bytes) -> dict[str, Any]:
     """Parse one line. Raises ProtocolError."""
     try:
-        line = json.loads(raw, object_pairs_hook=unique_keys, parse_float=_parse_float)
+        text = raw.strip().decode("utf-8", "surrogatepass").removeprefix("\ufeff")
+        line, end = _DECODER.raw_decode(text)
+        if end == len(text) and isinstance(line, dict):
+            return line
     except ProtocolError:
         raise
     except DuplicateKeyError as error:
         raise ProtocolError(f"{str(error)!r} appears twice") from None
     except (ValueError, RecursionError):
-        line = None
-    if not isinstance(line, dict):
-        raise ProtocolError("not a JSON object on one line")
-    return line
+        pass
+    raise ProtocolError("not a JSON object on one line")
 
 
 # The keys of each request besides "do", as (type, required).
@@ -95,7 +100,7 @@ def check_request(request: Mapping[str, Any]) -> None:
 
 def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:
     return {
-        name: {"bytes": encode_bytes(bytes(value))} if isinstance(value, bytes | bytearray) else value
+        name: {"bytes": encode_bytes(bytes(value))} if isinstance(value, (bytes, bytearray)) else value
         for name, value in attributes.items()
     }
 
@@ -104,17 +109,17 @@ def decode_attributes(encoded: object) -> dict[str, object]:
     """Decode the attributes of a line, without checking their limits. Raises ProtocolError."""
     if not isinstance(encoded, dict):
         raise ProtocolError('"attributes" is an object of names and values')
-    return {name: _decode_value(name, value) for name, value in encoded.items()}
+    return {name: _decode_value(name, value) if type(value) is dict else value for name, value in encoded.items()}
 
 
-def _decode_value(name: str, value: object) -> object:
-    if isinstance(value, dict) and len(value) == 1 and isinstance(value.get("bytes"), str):
+def _decode_value(name: str, value: dict[str, object]) -> object:
+    if len(value) == 1 and isinstance(value.get("bytes"), str):
         return decode_bytes(f"attribute {name!r}", value["bytes"])
     return value
 
 
 def encode_bytes(data: bytes) -> str:
-    return base64.b64encode(data).decode()
+    return base64.b64encode(data).decode() if data else ""
 
 
 def decode_bytes(field: str, text: object) -> bytes:

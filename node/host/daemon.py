@@ -14,7 +14,7 @@ import trio
 
 from roamcast.node import plugins
 from roamcast.node.broker import Broker
-from roamcast.node.host import keyfile, print_status, roster
+from roamcast.node.host import keyfile, print_status, reactor, roster
 from roamcast.node.host.contacts import ContactRecorder
 from roamcast.node.host.control import ControlServer
 from roamcast.node.host.environment import HostEnvironment
@@ -49,6 +49,7 @@ async def _main(settings: Settings) -> None:
         journal = None if settings.journal is None else JournalFile(settings.journal, budget)
         records = resources.enter_context(closing(FieldRecordLog(settings.records, settings.node, budget, journal)))
         env = HostEnvironment(settings, transport, epoch, records)
+        reactor.allow_blocking(records.is_idle)  # only a commit is urgent among the other tasks
         env.logs_neighbors = True
         transport.record = env.record
         broker = make_broker(settings, env, journal)

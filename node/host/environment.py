@@ -111,6 +111,8 @@ class HostEnvironment:
     def record(self, kind: str, **fields: Any) -> None:
         self.records.append(self._now, kind, fields)
         self.totals.add(self._now, kind, fields)
+        if kind in ("published", "forwarded", "delivered"):  # most records
+            return
         self._warn_operator(kind, fields)
         if self.logs_neighbors and kind in ("neighbor_up", "neighbor_down"):
             self._log_neighbor(fields["neighbor"], fields.get("reason"))

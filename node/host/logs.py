@@ -15,7 +15,7 @@ import glob
 import json
 import os
 import time
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from io import FileIO
 from pathlib import Path
 from typing import BinaryIO, TextIO
@@ -28,6 +28,7 @@ from roamcast.node.host.journal import open_journal
 from roamcast.node.host.log_compaction import compact
 from roamcast.node.schema import checksum
 from roamcast.node.types import NodeId
+from roamcast.node.util import compact_json
 
 SEGMENTS = 8  # per budget, including the open file
 SLOW_SYNC = 0.5  # s
@@ -80,14 +81,6 @@ def shrink(path: Path, budget: int, own: int) -> int:
     return used
 
 
-class _Sync:
-    """One fsync, shared by all tasks that wait for it."""
-
-    def __init__(self) -> None:
-        self.done = trio.Event()
-        self.ok = False
-
-
 class RecordLog:
     """Appends records as JSON Lines, or discards them without a path. Raises DaemonError if it cannot open."""
 
@@ -99,7 +92,8 @@ class RecordLog:
         self._pending: list[str] = []
         self._file: FileIO | None = None
         self._sync_requested = trio.Event()
-        self._next_sync = _Sync()
+        self._idle = True
+        self._waiters: list[Callable[[bool], None]] = []  # share the next sync
         if path is not None:
             try:
                 path.parent.mkdir(parents=True, exist_ok=True)
@@ -116,41 +110,47 @@ class RecordLog:
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
         if self._file is not None:
-            self._pending.append(self._line(kind, t, **fields))
+            self._pending.append(self._line(t, kind, fields))
 
-    def _line(self, kind: str, t: float, /, **fields: object) -> str:
-        record = {"t": round(t, 6), "node": self._node, "kind": kind, **fields}
-        return json.dumps(record, separators=(",", ":"), ensure_ascii=False)
+    def _line(self, t: float, kind: str, fields: dict[str, object]) -> str:
+        return compact_json.dumps({"t": round(t, 6), "node": self._node, "kind": kind, **fields})
 
     def flush(self) -> bool:
         """Write the pending records, so that they survive a kill. Return False if they are lost."""
         lines, self._pending = self._pending, []
         return not lines or self._write(lines)
 
-    async def synced(self) -> bool:
-        """Wait until all records so far are on disk. Return False if that fails."""
-        if not self.flush() or self._file is None:
-            return False
-        sync = self._next_sync
+    def sync(self, done: Callable[[bool], None]) -> None:
+        """Call `done` with True when all records so far are on disk, or with False if that fails."""
+        if self.flush() and self._file is not None:
+            self._waiters.append(done)
+            self._request_commit()
+        else:
+            done(False)
+
+    def is_idle(self) -> bool:
+        """Return whether no commit is requested or in progress."""
+        return self._idle
+
+    def _request_commit(self) -> None:
+        self._idle = False
         self._sync_requested.set()
-        await sync.done.wait()
-        return sync.ok
 
     def commit_soon(self) -> None:
         """Start the periodic commit. This log only flushes, and so wakes no task."""
         self.flush()
 
     async def run_commits(self) -> None:
-        """Commit whenever `synced` or `commit_soon` asks for it, until cancelled."""
+        """Commit whenever `sync` or `commit_soon` asks for it, until cancelled."""
         try:
             while True:
                 await self._sync_requested.wait()
                 self._sync_requested = trio.Event()
-                sync, self._next_sync = self._next_sync, _Sync()
-                try:
-                    sync.ok = await self.commit()
-                finally:
-                    sync.done.set()
+                waiters, self._waiters = self._waiters, []
+                ok = await self.commit()
+                for done in waiters:
+                    done(ok)
+                self._idle = not self._sync_requested.is_set()
         finally:
             self.flush()
 
@@ -185,14 +185,14 @@ class RecordLog:
     def _append_lines(self, lines: list[str]) -> None:
         """Write all lines or none. Raises OSError."""
         data = ("\n".join(lines) + "\n").encode("utf-8", "replace")
-        size = os.fstat(self._open_file.fileno()).st_size
+        file, done = self._open_file, 0
         self._written += len(data)
         try:
-            while data:
-                data = data[self._open_file.write(data) :]
+            while done < len(data):
+                done += file.write(data[done:])
         except OSError:
             with contextlib.suppress(OSError):
-                self._open_file.truncate(size)
+                file.truncate(os.fstat(file.fileno()).st_size - done)
             raise
 
 
@@ -220,10 +220,10 @@ class FieldRecordLog(RecordLog):
                 sync_folder(self._path.parent)
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
-        super().append(t, kind, fields)
         self._now = t
         if self._file is None:
             return
+        self._pending.append(self._line(t, kind, fields))
         if kind in STATE_ENDINGS:
             began = STATE_ENDINGS[kind]
             self._state.pop((began, *(fields[name] for name in STATE_RECORDS[began])), "")
@@ -240,7 +240,8 @@ class FieldRecordLog(RecordLog):
             return True
         lost = self.lost
         if lost > self._reported_lost:  # dated like the first record after the gap
-            lines.insert(0, self._line("records_lost", json.loads(lines[0])["t"], records=lost - self._reported_lost))
+            t = json.loads(lines[0])["t"]
+            lines.insert(0, self._line(t, "records_lost", {"records": lost - self._reported_lost}))
         ok = self._write_checksummed(lines)
         self._synced = False  # after the write, which a concurrent sync may have missed
         if ok:
@@ -253,7 +254,7 @@ class FieldRecordLog(RecordLog):
         """Write the lines, and a checksum if one is due."""
         if not self._write(lines):
             return False
-        self._crc = checksum.update(self._crc, (line.encode("utf-8", "replace") for line in lines))
+        self._crc = checksum.update(self._crc, ["".join(lines).encode("utf-8", "replace")])
         if self._unchecked_since is None:
             self._unchecked_since = json.loads(lines[0])["t"]
         if self._now - self._unchecked_since >= checksum.INTERVAL:
@@ -264,11 +265,11 @@ class FieldRecordLog(RecordLog):
         """Write a checksum. A failure loses nothing, because the next checksum covers the same lines."""
         if self._unchecked_since is not None:
             with contextlib.suppress(OSError):
-                self._append_lines([self._line(checksum.KIND, self._now, crc=self._crc)])
+                self._append_lines([self._line(self._now, checksum.KIND, {"crc": self._crc})])
                 self._unchecked_since, self._synced = None, False
 
     def commit_soon(self) -> None:
-        self._sync_requested.set()
+        self._request_commit()
 
     async def commit(self) -> bool:
         """Flush, rotate if the file is full, and sync in a thread. Return whether the records are on disk."""
@@ -306,7 +307,7 @@ class FieldRecordLog(RecordLog):
                 f"the disk took {took:.1f} s to sync {self._path}: a power cut may lose that much more than "
                 "the last second"
             )
-            self._from_thread.append(self._line("slow_sync", self._now, seconds=round(took, 3)))
+            self._from_thread.append(self._line(self._now, "slow_sync", {"seconds": round(took, 3)}))
         self._advance_cleanup()
         return ok
 
@@ -347,7 +348,7 @@ class FieldRecordLog(RecordLog):
         full, self._file = self._file, new_file
         self._crc = 0
         self._write_checksummed(
-            [self._line("continued", self._now, piece=int(segment.suffix[1:]) + 1, carried=len(state)), *state]
+            [self._line(self._now, "continued", {"piece": int(segment.suffix[1:]) + 1, "carried": len(state)}), *state]
         )
         self._synced, self._carried = False, self._size()
         return full

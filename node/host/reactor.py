@@ -2,6 +2,8 @@
 
 A task switch or a cancel scope costs more than handling a datagram. So the sockets are in an epoll set, the timers in
 a heap with one timerfd, and trio waits only for the epoll set. Times are those of `time.monotonic`.
+
+Even then, each wake-up costs a pass of trio's scheduler. `allow_blocking` lets many wake-ups share one.
 """
 
 from __future__ import annotations
@@ -20,10 +22,12 @@ from roamcast.node.host.timerfd import TimerFd
 READ: Final = select.EPOLLIN
 WRITE: Final = select.EPOLLOUT
 TIME_SLICE: Final = 0.01  # s for which one source of work may keep the others waiting
+BLOCKING_SLICE: Final = 0.05  # s after which a blocking reactor returns to trio
+IDLE_TIME: Final = 0.02  # s without work after which it returns sooner
 MAX_READY: Final = 32  # sockets handled between two looks at the timers
 MIN_SWEEP_SIZE: Final = 1024  # timers
 
-_current: Final[trio.lowlevel.RunVar[Reactor]] = trio.lowlevel.RunVar("reactor")
+_current: Final[trio.lowlevel.RunVar[Reactor | None]] = trio.lowlevel.RunVar("reactor")
 
 
 class Callback:
@@ -43,6 +47,8 @@ class Reactor:
     """Each pass handles the ready sockets, then the due timers, and then the deferred callbacks."""
 
     def __init__(self) -> None:
+        self.may_block: Callable[[], bool] | None = None
+        self._worked_at = -math.inf
         self._epoll = select.epoll()
         self._alarm = TimerFd()
         self._epoll.register(self._alarm.fd, READ | select.EPOLLET)  # edge-triggered, so it need not be read
@@ -93,18 +99,30 @@ class Reactor:
             self._alarm.close()
 
     def _run_slice(self) -> None:
-        """Run passes until nothing is due or the time slice is over, and set the alarm."""
+        """Run passes until the work or the time slice is over, and set the alarm."""
         self._waiting = False
-        end = monotonic() + TIME_SLICE
-        due = self._run_pass()
-        while due <= monotonic() < end:
-            due = self._run_pass()
+        began = monotonic()
+        may_block = self.may_block if began - self._worked_at < IDLE_TIME else None
+        timeout = 0.0
+        while True:
+            ready = self._epoll.poll(timeout, MAX_READY)
+            due = self._run_pass(ready)
+            now = monotonic()
+            if not ready and timeout == IDLE_TIME:
+                break
+            self._worked_at = now
+            timeout = 0.0 if due <= now else min(due - now, IDLE_TIME)
+            if may_block is not None and may_block():
+                if now - began > BLOCKING_SLICE:
+                    break
+            elif timeout or now - began > TIME_SLICE:
+                break
         self._waiting = True
         self._wake_by(due)
 
-    def _run_pass(self) -> float:
+    def _run_pass(self, ready: list[tuple[int, int]]) -> float:
         """Return when the next pass is due. Timers and deferred callbacks that renew themselves run once per pass."""
-        for fd, _ in self._epoll.poll(0, MAX_READY):
+        for fd, _ in ready:
             watcher = self._watchers.get(fd)
             if watcher is not None:
                 watcher.group.invoke(watcher, None)
@@ -135,6 +153,14 @@ def _current_reactor() -> Reactor:
         _current.set(reactor := Reactor())
         trio.lowlevel.spawn_system_task(reactor.run)
     return reactor
+
+
+def allow_blocking(condition: Callable[[], bool]) -> None:
+    """Let a busy reactor wait for its next input without returning to trio, whenever `condition` holds.
+
+    Each step of another task may then be late by BLOCKING_SLICE plus IDLE_TIME, and a timer by a millisecond.
+    """
+    _current_reactor().may_block = condition
 
 
 class CallbackGroup:

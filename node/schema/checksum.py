@@ -15,7 +15,9 @@ RESET_KINDS = ("node_started", "continued")
 
 def update(crc: int, lines: Iterable[bytes]) -> int:
     """Return the CRC after these lines."""
-    return zlib.crc32(b"".join(line.strip() for line in lines), crc)
+    for line in lines:
+        crc = zlib.crc32(line.strip(), crc)
+    return crc
 
 
 class Checker:

@@ -20,6 +20,7 @@ from roamcast.node.host.network.rssi import CACHE_TIME, MAX_ADDRESSES, neighbors
 from roamcast.node.util.containers import BoundedDict
 
 DISCARD = 9  # UDP port, RFC 863
+UNCHECKED = 8  # unicasts that may follow a look at an empty buffer; they fill about a tenth of it
 RESOLVE_INTERVAL = 1.0  # s between two lookups of one address
 
 
@@ -33,13 +34,18 @@ def resolve_address(family: int, interface: str, address: str, scope: tuple[int,
 class SendBufferGuard:
     def __init__(self, enter_namespace: Callable[[], None]) -> None:
         self._enter_namespace = enter_namespace
+        self._unchecked = 0
         self._resolved: set[str] = set()
         self._refreshed_at = -math.inf
         self._looked_up: BoundedDict[str, float] = BoundedDict(MAX_ADDRESSES)
 
     def admits(self, sock: socket.socket, interface: int, address: str) -> bool:
         """Return whether a unicast to this address may enter the socket's buffer."""
+        if self._unchecked:
+            self._unchecked -= 1
+            return True
         queued = int.from_bytes(fcntl.ioctl(sock, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+        self._unchecked = 0 if queued else UNCHECKED
         if not queued or 2 * queued < sock.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF):
             return True
         if (now := time.monotonic()) - self._refreshed_at >= CACHE_TIME:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import socket
 from functools import partial
 from time import monotonic
+from types import SimpleNamespace
 
 import pytest
 import trio
 
-from roamcast.node.host.reactor import MIN_SWEEP_SIZE, READ, CallbackGroup
+from roamcast.node.host.reactor import MIN_SWEEP_SIZE, READ, CallbackGroup, allow_blocking
 
 
 def run(main) -> None:
@@ -104,3 +105,28 @@ def test_a_paused_group_catches_up():
     with near, far:
         run(main)
     assert fired == ["socket", "timer", "deferred"]
+
+
+@pytest.mark.parametrize("allowed", [False, True])
+def test_a_busy_reactor_blocks_only_if_allowed_and_still_lets_tasks_run(monkeypatch, allowed):
+    waits = []
+
+    async def main() -> None:
+        def again() -> None:
+            group.call_at(monotonic() + 0.005, again)
+
+        def poll(timeout, limit):
+            waits.append(timeout)
+            return epoll.poll(timeout, limit)
+
+        group = CallbackGroup()
+        epoll = group._reactor._epoll
+        group._reactor._epoll = SimpleNamespace(poll=poll, fileno=epoll.fileno, close=epoll.close)
+        allow_blocking(lambda: allowed)
+        again()
+        while len(waits) < 10:
+            await trio.sleep(0.01)
+
+    monkeypatch.setattr("roamcast.node.host.reactor.IDLE_TIME", 60.0)  # a loaded machine must not look idle
+    run(main)
+    assert any(waits) == allowed
