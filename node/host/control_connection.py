@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import socket
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from itertools import islice
 from time import monotonic
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, Protocol, cast
 
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
@@ -17,7 +18,8 @@ from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import control_protocol
 from roamcast.node.host.control_protocol import MAX_LINE_BYTES, PROTOCOL, encode
-from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE
+from roamcast.node.host.logs import RecordLog
+from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES
 from roamcast.node.local_clients import ClientError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
@@ -26,11 +28,9 @@ from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.types import LinkId
+from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
-
-if TYPE_CHECKING:
-    from roamcast.node.host.control import ControlServer
 
 MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
 MIN_QUEUED_EVENTS, HARD_QUEUE_BYTES = 8, 3 << 20  # a burst of large events may exceed it, up to this size
@@ -41,6 +41,19 @@ SETTLE_POLL = 0.02  # s
 LINGER = 1.0  # s for which a program may still read after it has sent an overlong line
 
 
+class Server(Protocol):
+    """The parts of `control.ControlServer` that its connections share."""
+
+    broker: Broker | Device
+    tick: Callable[[], object]
+    records: RecordLog | None
+    limiter: RateLimiter
+    callbacks: CallbackGroup
+    connections: dict[str, Connection]
+
+    def status(self) -> dict[str, Any]: ...
+
+
 class Connection:
     """Attaches a program to the broker as client `name`. Raises ClientError if the broker refuses it.
 
@@ -48,7 +61,7 @@ class Connection:
     of the reactor shares one write.
     """
 
-    def __init__(self, name: str, sock: socket.socket, control: ControlServer) -> None:
+    def __init__(self, name: str, sock: socket.socket, control: Server) -> None:
         self._name = name
         self._socket = sock
         self._control = control

@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 import signal
 from collections.abc import Awaitable, Callable
-from contextlib import ExitStack, closing
+from contextlib import closing
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -147,25 +147,21 @@ async def serve(
     *tasks: Callable[[], Awaitable[None]],
     started: Callable[[], object] = lambda: None,
     receiver: Receiver | None = None,
-    stop: trio.Event | None = None,
 ) -> None:
-    """Run the broker and `tasks` until `stop` is set or, without it, until SIGTERM or SIGINT.
+    """Run the broker and `tasks` until SIGTERM or SIGINT. Calls `started` once the signal handlers are set.
 
-    Calls `started` once the signal handlers are set. `receiver` takes the datagrams in front of the broker. If this is
-    cancelled, the node ends without a word to its neighbors.
+    `receiver` takes the datagrams in front of the broker.
     """
     env.tick()
     broker.start()
-    with ExitStack() as stack:
-        if stop is None:
-            signals = stack.enter_context(trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT))
+    with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(env.run, receiver or broker)
             async with trio.open_nursery() as programs:
                 for program in (*tasks, *([control.serve] if control is not None else [])):
                     programs.start_soon(program)
                 started()
-                await (anext(signals) if stop is None else stop.wait())
+                await anext(signals)
                 programs.cancel_scope.cancel()  # programs leave before the node does
             shut_down(env, broker, control)
 
