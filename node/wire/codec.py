@@ -188,9 +188,11 @@ def _encode(message: Any, position: _MessageType) -> bytes:
     if known.encoded:
         return known.encoded
     values = known.astuple()
-    while len(values) > form.required and type(values[-1]) is bytes and not values[-1]:
-        values = values[:-1]
-    out = [form.heads[len(values)]]
+    count = len(values)
+    while count > form.required and values[-1] == b"":
+        count -= 1
+        values = values[:count]
+    out = [form.heads[count]]
     try:
         exact = fields.write_items(form.types, values, out)
     except (Invalid, UnicodeEncodeError):

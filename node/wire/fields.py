@@ -15,13 +15,20 @@ from typing import Any, Final
 import cbor2
 
 from roamcast.node import schema
-from roamcast.node.filters.language import MAX_ATTRIBUTES, MAX_FILTER, Filter, FilterError, check_attributes
+from roamcast.node.filters.language import (
+    MAX_ATTRIBUTES,
+    MAX_FILTER,
+    MAX_INTEGER,
+    MAX_VALUE,
+    Filter,
+    FilterError,
+    check_attributes,
+)
 from roamcast.node.schema import canonical
 
 MAX_DEPTH: Final = schema.header().max_depth
 # Initial bytes (RFC 8949, section 3)
 UNSIGNED: Final = 0x00
-NEGATIVE: Final = 0x20
 BYTES: Final = 0x40
 TEXT: Final = 0x60
 ARRAY: Final = 0x80
@@ -127,7 +134,11 @@ def read_items(types: list[FieldType], data: bytes, pos: int, depth: int, out: l
         if number < 24 and number >= kind.low:
             pos += 1
         else:
-            number, pos = read_head(data, pos, UNSIGNED)
+            if number == 26 and data[pos + 1]:  # epochs and link tokens
+                number = ((data[pos + 1] * 256 + data[pos + 2]) * 256 + data[pos + 3]) * 256 + data[pos + 4]
+                pos += 5
+            else:
+                number, pos = read_head(data, pos, UNSIGNED)
             if number < 24 or number > kind.high:
                 raise kind.invalid()
         out.append(number)
@@ -212,11 +223,13 @@ class TupleType(FieldType):
         self.initial_byte = ARRAY + len(items)
 
     def write(self, value: Any, out: list[bytes]) -> bool:
-        exact = type(value) is tuple
-        if not (exact or isinstance(value, (list, tuple))) or len(value) != len(self.items):
+        if type(value) is tuple and ARRAY + len(value) == self.initial_byte:
+            out.append(_BYTE[self.initial_byte])
+            return write_items(self.items, value, out)
+        if type(value) is tuple or not isinstance(value, (list, tuple)):
             raise self.invalid()
-        out.append(_BYTE[self.initial_byte])
-        return write_items(self.items, tuple(value), out) and exact
+        self.write((*value,), out)
+        return False
 
     def read(self, data: bytes, pos: int, depth: int, out: list[Any]) -> int:
         if data[pos] != self.initial_byte:
@@ -230,7 +243,7 @@ class TupleType(FieldType):
 class ListType(FieldType):
     def __init__(self, item: FieldType, max_items: int) -> None:
         super().__init__(f"an array of at most {max_items} items", 1 + item.depth)
-        self.items = [item]
+        self.item = item
         self.max_items = max_items
 
     def write(self, value: Any, out: list[bytes]) -> bool:
@@ -241,14 +254,20 @@ class ListType(FieldType):
         if count > self.max_items:
             raise ListTooLong(f"is not {self.expected}")
         out.append(head(ARRAY, count))
-        return write_items(self.items * count, tuple(value), out) and exact
+        kind = self.item
+        if kind.high >= 0:
+            return write_items([kind] * count, tuple(value), out) and exact
+        for item in value:
+            if not kind.write(item, out):
+                exact = False
+        return exact
 
     def read(self, data: bytes, pos: int, depth: int, out: list[Any]) -> int:
         count, pos = read_head(data, pos, ARRAY)
         if not 0 <= count <= self.max_items:
             raise self.invalid()
         values: list[Any] = []
-        pos = read_items(self.items * count, data, pos, depth + 1, values)
+        pos = read_items([self.item] * count, data, pos, depth + 1, values)
         out.append(tuple(values))
         return pos
 
@@ -278,7 +297,9 @@ class AttributesType(FieldType):
         exact = type(value) is MappingProxyType
         if not (exact or isinstance(value, Mapping)):
             raise self.invalid()
-        out.append(cbor2.dumps(_checked(dict(value))))
+        attributes = dict(value.items())
+        _check(attributes)
+        out.append(cbor2.dumps(attributes))
         return exact
 
     def read(self, data: bytes, pos: int, depth: int, out: list[Any]) -> int:
@@ -286,37 +307,50 @@ class AttributesType(FieldType):
         if not 0 <= count <= MAX_ATTRIBUTES or (depth >= MAX_DEPTH and count):
             raise self.invalid()
         attributes: dict[Any, Any] = {}
+        start, short_names = pos, True
         for _ in range(count):
-            name, pos = _read_scalar(data, pos)
+            size = data[pos] - TEXT
+            name: object
+            if 0 < size < 24:
+                pos += 1 + size
+                name = data[pos - size : pos].decode()
+            else:
+                name, pos = _read_scalar(data, pos)
+                short_names = False
             attributes[name], pos = _read_scalar(data, pos)
         if len(attributes) != count:
             raise Invalid("has a name twice")
-        out.append(MappingProxyType(_checked(attributes)))
+        if not short_names or pos - start > MAX_VALUE:  # otherwise no name or string can be out of bounds
+            _check(attributes)
+        out.append(MappingProxyType(attributes))
         return pos
 
 
-def _checked(attributes: dict[Any, Any]) -> dict[Any, Any]:
+def _check(attributes: dict[Any, Any]) -> None:
     try:
         check_attributes(attributes)
     except FilterError as error:
         raise Invalid(f"is invalid: {error}") from None
-    return attributes
 
 
 def _read_scalar(data: bytes, pos: int) -> tuple[Any, int]:
+    """Return an attribute's name or value, and the next position. Only the length of strings remains unchecked."""
     initial = data[pos]
-    if TEXT <= initial < TEXT + 24:  # nearly every name
-        end = pos + 1 + initial - TEXT
-        return data[pos + 1 : end].decode(), end
-    if initial == DOUBLE and pos + 9 <= len(data):
-        return _DOUBLE.unpack_from(data, pos)[1], pos + 9
-    if FALSE <= initial <= TRUE:
+    if initial < ARRAY:
+        major, number, end = initial & 0xE0, initial & 0x1F, pos + 1
+        if number >= 24:
+            number, end = read_head(data, pos, major)
+        if 0 <= number <= MAX_INTEGER:
+            if major == TEXT:
+                return data[end : end + number].decode(), end + number
+            if major == UNSIGNED:
+                return number, end
+            if major == BYTES:
+                return data[end : end + number], end + number
+            if number < MAX_INTEGER:
+                return -1 - number, end
+    elif FALSE <= initial <= TRUE:
         return initial == TRUE, pos + 1
-    major = initial & 0xE0
-    number, pos = read_head(data, pos, major)
-    if number < 0 or major > TEXT:
-        raise Invalid("has a value that is not text, a number, a bool or bytes")
-    if major <= NEGATIVE:
-        return number if major == UNSIGNED else -1 - number, pos
-    end = min(pos + number, len(data) + 1)
-    return data[pos:end].decode() if major == TEXT else data[pos:end], end
+    elif initial == DOUBLE and pos + 9 <= len(data) and math.isfinite(value := _DOUBLE.unpack_from(data, pos)[1]):
+        return value, pos + 9
+    raise Invalid("has a value that is not text, a number within bounds, a bool or bytes")

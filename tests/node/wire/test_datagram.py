@@ -26,6 +26,7 @@ DATA = wire.Data(((18, 99, 1),), EVENT)
 HELLO = wire.Hello(1, 1000, ((18, 1),), 1, 17, 0, False, ((18, 99, 4, bytes(8)),))
 
 
+COMPILED = not wire.messages.__file__.endswith(".py")
 VERSION = schema.header().version
 
 
@@ -261,6 +262,7 @@ def event_item(**changes: object) -> list:
         {"attributes": {"x": float("nan")}},
         {"attributes": {"x": float("-inf")}},
         {"attributes": {"x": 2**53 + 1}},
+        {"attributes": {"x": -(2**53) - 1}},
         {"attributes": {"x": -(2**60)}},
         {"attributes": {"x": 2**63}},
         {"attributes": {"x": "é" * 513}},
@@ -351,42 +353,47 @@ def test_canonical_encoding_is_accepted():
 @pytest.mark.parametrize(
     ("messages", "error"),
     [
-        ([], "at least one message"),
-        ([EVENT], "EVENT does not travel by itself"),
-        ([wire.Data((), HELLO)], "HELLO does not travel inside others"),
-        ([wire.Reset(2**32)], r"RESET.link_token is not an integer from 0 to 4294967295"),
-        ([wire.Reset(True)], "RESET.link_token"),
-        ([wire.Reset(-1)], "RESET.link_token"),
-        ([wire.Reset(None)], "RESET.link_token"),
-        ([HELLO._replace(heard=((1, 1),) * 65)], "HELLO.heard is not an array of at most 64 items"),
-        ([HELLO._replace(heard=((1, 0),))], "HELLO.heard is not an integer from 1"),
-        ([HELLO._replace(heard=((1, 1, 1),))], "HELLO.heard is not an array of 2 items"),
-        ([HELLO._replace(heard=5)], "HELLO.heard"),
-        ([HELLO._replace(seeking=1)], "HELLO.seeking is not a bool"),
-        ([wire.Data((), EVENT._replace(published=float("nan")))], "EVENT.published is not a finite double"),
-        ([wire.Data((), EVENT._replace(published="soon"))], "EVENT.published"),
+        (lambda: [], "at least one message"),
+        (lambda: [EVENT], "EVENT does not travel by itself"),
+        (lambda: [wire.Data((), HELLO)], "HELLO does not travel inside others"),
+        (lambda: [wire.Reset(2**32)], r"RESET.link_token is not an integer from 0 to 4294967295"),
+        (lambda: [wire.Missed((True,))], "MISSED.nodes"),
+        (lambda: [wire.Reset(-1)], "RESET.link_token"),
+        (lambda: [wire.Reset(None)], "RESET.link_token"),
+        (lambda: [HELLO._replace(heard=((1, 1),) * 65)], "HELLO.heard is not an array of at most 64 items"),
+        (lambda: [HELLO._replace(heard=((1, 0),))], "HELLO.heard is not an integer from 1"),
+        (lambda: [HELLO._replace(heard=((1, 1, 1),))], "HELLO.heard is not an array of 2 items"),
+        (lambda: [HELLO._replace(heard=5)], "HELLO.heard"),
+        (lambda: [HELLO._replace(seeking=1)], "HELLO.seeking is not a bool"),
+        (lambda: [wire.Data((), EVENT._replace(published=float("nan")))], "EVENT.published is not a finite double"),
+        (lambda: [wire.Data((), EVENT._replace(published="soon"))], "EVENT.published"),
         (
-            [wire.Data((), EVENT._replace(attributes={"x": None}))],
+            lambda: [wire.Data((), EVENT._replace(attributes={"x": None}))],
             'EVENT.attributes is invalid: attribute "x": found a value of type NoneType',
         ),
-        ([wire.Data((), EVENT._replace(attributes={"\ud800": 1}))], "EVENT.attributes.*surrogate"),
-        ([wire.Data((), EVENT._replace(attributes=3))], "EVENT.attributes"),
-        ([wire.Data((), wire.Sub(("x = 1",), None))], "SUB.filters is not a Filter"),
-        ([wire.Data((), wire.Unsub((bytes(17),)))], "UNSUB.filters"),
-        ([wire.Data((), 7)], "7 is not a message"),
-        ([(5, 1)], "is not a message"),
-        ([wire.Data((), EVENT._replace(payload=bytes(1200)))], "bytes of DATA; a datagram has at most 1200"),
+        (lambda: [wire.Data((), EVENT._replace(attributes={"\ud800": 1}))], "EVENT.attributes.*surrogate"),
+        (lambda: [wire.Data((), EVENT._replace(attributes=3))], "EVENT.attributes"),
+        (lambda: [wire.Data((), wire.Sub(("x = 1",), None))], "SUB.filters is not a Filter"),
+        (lambda: [wire.Data((), wire.Unsub((bytes(17),)))], "UNSUB.filters"),
+        (lambda: [wire.Data((), 7)], "7 is not a message"),
+        (lambda: [(5, 1)], "is not a message"),
+        (lambda: [wire.Data((), EVENT._replace(payload=bytes(1200)))], "bytes of DATA; a datagram has at most 1200"),
     ],
 )
 def test_invalid_messages_are_not_encoded(messages, error):
+    try:
+        built = messages()
+    except TypeError:
+        assert COMPILED  # then the constructor checks the types
+        return
     with pytest.raises(ValueError, match=error):
-        wire.encode(LOCAL, 1, messages)
+        wire.encode(LOCAL, 1, built)
 
 
 def test_lists_named_tuples_and_whole_seconds_can_be_sent():
     link = LinkId(3, 17, 99)
-    assert wire.decode(wire.encode(LOCAL, 1, [wire.Data([link], EVENT)])).messages == (
-        wire.Data(((3, 17, 99),), EVENT),
+    assert wire.decode(wire.encode(LOCAL, 1, [wire.Data((link, list(link)), EVENT)])).messages == (
+        wire.Data(((3, 17, 99),) * 2, EVENT),
     )
     event = wire.decode(wire.encode(LOCAL, 1, [wire.Data((), EVENT._replace(published=3))])).messages[0].message
     assert event.published == 3.0 and type(event.published) is float
