@@ -230,10 +230,9 @@ class _Format:
         for index, value in enumerate(values):
             try:
                 fields.write_items([self.types[index]], (value,), [])
-            except fields.ListTooLong as error:
-                return TooLong(self.describe(index, error))
             except (Invalid, UnicodeEncodeError) as error:
-                return ValueError(self.describe(index, error))
+                text = self.describe(index, error)
+                return TooLong(text) if isinstance(error, fields.ListTooLong) else ValueError(text)
         raise AssertionError("no invalid field")
 
 

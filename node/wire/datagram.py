@@ -117,7 +117,7 @@ def decrypt(datagram: bytes, keys: MacKeys) -> bytes:
     if not flags & _ENCRYPTED:
         raise Malformed("unencrypted")
     key = keys.get(flags >> _KEY_SHIFT)
-    if key is None or not (body := encryption.decrypt(key.secret, header, datagram[_HEADER_BYTES:-_MAC_BYTES])):
+    if key is None or not (body := encryption.decrypt(key.secret, header, datagram[_HEADER_BYTES:][:-_MAC_BYTES])):
         raise Malformed("cbor", "the body cannot be decrypted")
     header = header[:_FLAGS_OFFSET] + bytes([flags ^ _ENCRYPTED]) + header[_FLAGS_OFFSET + 1 :]
     return header + body + datagram[-_MAC_BYTES:]

@@ -75,7 +75,7 @@ def test_every_message_has_its_class_and_its_names():
             table.scope,
         )
         assert cls._fields == tuple(field.name for field in table.fields) and issubclass(cls, wire.Message)
-        assert cls.__doc__ == table.doc
+        assert COMPILED or cls.__doc__ == table.doc  # mypyc drops docstrings
 
 
 def test_messages_are_values():
@@ -381,13 +381,9 @@ def test_canonical_encoding_is_accepted():
     ],
 )
 def test_invalid_messages_are_not_encoded(messages, error):
-    try:
-        built = messages()
-    except TypeError:
-        assert COMPILED  # then the constructor checks the types
-        return
-    with pytest.raises(ValueError, match=error):
-        wire.encode(LOCAL, 1, built)
+    with pytest.raises((ValueError, TypeError) if COMPILED else ValueError) as found:  # mypyc checks the types first
+        wire.encode(LOCAL, 1, messages())
+    assert found.type is TypeError or found.match(error)
 
 
 def test_lists_named_tuples_and_whole_seconds_can_be_sent():
