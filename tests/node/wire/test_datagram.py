@@ -353,7 +353,7 @@ def test_canonical_encoding_is_accepted():
 @pytest.mark.parametrize(
     ("messages", "error"),
     [
-        (lambda: [], "at least one message"),
+        (list, "at least one message"),
         (lambda: [EVENT], "EVENT does not travel by itself"),
         (lambda: [wire.Data((), HELLO)], "HELLO does not travel inside others"),
         (lambda: [wire.Reset(2**32)], r"RESET.link_token is not an integer from 0 to 4294967295"),
