@@ -1,7 +1,7 @@
 """Measuring the lateness of a real-time run, and deciding whether the run is valid.
 
-Each process keeps a histogram whose buckets grow by 10 %, which bounds the error of percentiles. The histograms are in
-shared memory, so they survive the death of their process.
+The medium, the supervisor and each node keep a histogram whose buckets grow by 10 %, which bounds the error of
+percentiles. The histograms are in shared memory, so they survive the death of their process.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ MAX_REPORTED = 10  # hosts
 
 
 class ProcessStats:
-    """The lateness histogram and counters of one process, as 64-bit integers."""
+    """The lateness histogram and counters of one node or process, as 64-bit integers."""
 
     def __init__(self, counters: memoryview[int]) -> None:
         self.counters = counters

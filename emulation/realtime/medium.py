@@ -22,6 +22,9 @@ from roamcast.emulation.records import DiskFull, Flushable, flush_all
 from roamcast.topologies.schema.faults import LinkFault
 
 MAX_SLEEP = 0.5  # s
+# In a large run, one wake-up serves several timers. Frames still wake the medium at once, and keep their airtimes.
+MIN_SLEEP_PER_HOST, MAX_COALESCING = 2e-6, 0.001  # s
+MAX_READY = 32  # devices read between two looks at the timers
 TICK = 1.0  # s between two records of the traffic
 FLUSH = 0.01  # s between flushes, one file at a time
 EXIT_TIMEOUT = 60.0  # s that the hosts' programs have to end
@@ -135,15 +138,13 @@ class MediumProcess:
         self._running = True
         poll, channel, read = self._plan.poll, self._channel.fileno(), self.carrier.read
         descriptors = [poll.fileno()]  # select() takes microseconds, epoll's own wait only milliseconds
-        while self._running and scheduler.elapsed() < until:
-            scheduler.advance(until)
+        min_sleep = min(MIN_SLEEP_PER_HOST * self._plan.hosts, MAX_COALESCING)
+        while self._running and scheduler.time < until:
             due = scheduler.due()
-            wait = min(until if due is None else due, until) - scheduler.elapsed()
-            if wait > 0.0:
-                select.select(descriptors, (), (), min(wait, MAX_SLEEP))
-            ready = poll.poll(0)
-            if ready:
-                scheduler.advance(until)
+            wait = (until if due is None or due > until else due) - scheduler.elapsed()
+            readable = wait <= 0.0 or select.select(descriptors, (), (), min(max(wait, min_sleep), MAX_SLEEP))[0]
+            ready = poll.poll(0, MAX_READY) if readable else ()
+            scheduler.advance(until)
             for descriptor, _ in ready:
                 if descriptor == channel:
                     self._handle_request()

@@ -27,6 +27,7 @@ from roamcast.emulation.realtime.fidelity import (
 )
 from roamcast.emulation.realtime.live import control_socket
 from roamcast.emulation.realtime.plan import Plan
+from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
@@ -40,6 +41,8 @@ from roamcast.node.host.settings import Settings
 from roamcast.node.roaming.device import Device
 
 COUNTER_INTERVAL = 0.5  # s between updates of the shared counters
+
+_decode = wire.DecodeCache()  # shared by the nodes of this process
 
 
 class Node:
@@ -165,4 +168,4 @@ def _make_broker(plan: Plan, settings: Settings, env: HostEnvironment, journal: 
     if settings.node in plan.scenario.workload.roam:
         token = devices.device_key(plan.scenario.run.seed, settings.node)
         return Device(settings.node, env.epoch, settings.config, env, token=token, keys=settings.keys)
-    return daemon.make_broker(settings, env, journal)
+    return daemon.make_broker(settings, env, journal, _decode)

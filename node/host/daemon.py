@@ -12,7 +12,7 @@ from pathlib import Path
 
 import trio
 
-from roamcast.node import plugins
+from roamcast.node import plugins, wire
 from roamcast.node.broker import Broker
 from roamcast.node.host import keyfile, print_status, reactor, roster
 from roamcast.node.host.contacts import ContactRecorder
@@ -27,6 +27,7 @@ from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.routed import RoutedTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.settings import MEGABYTE, Settings
+from roamcast.node.link.endpoint import Decode
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.schema.config import shared_settings
@@ -175,8 +176,12 @@ def shut_down(env: HostEnvironment, broker: Broker | Device, control: ControlSer
     env.callbacks.close()
 
 
-def make_broker(settings: Settings, env: HostEnvironment, journal: JournalFile | None = None) -> Broker:
+def make_broker(
+    settings: Settings, env: HostEnvironment, journal: JournalFile | None = None, decode: Decode = wire.decode
+) -> Broker:
     """Return the node's broker, which journals its inputs if `journal` is given."""
     factory = Broker if journal is None else partial(JournaledBroker, journal)
     keys, signing = settings.keys, settings.signing
-    return factory(settings.node, env.epoch, settings.config, env, keys=keys, signing=signing, work_budget=HOST_BUDGET)
+    return factory(
+        settings.node, env.epoch, settings.config, env, decode, keys=keys, signing=signing, work_budget=HOST_BUDGET
+    )

@@ -51,9 +51,10 @@ class Taps:
         except OSError:
             self.refused += 1
             return
-        self._unhandled[receiver] += data[12:14] not in ETHER_TYPES
         if self._scheduler.time > 0.0 and _is_node_datagram(data, _FRAGMENT):
             self._nodes[receiver].counters[INTERFACE_RECEIVED] += 1
+        elif data[12:14] not in ETHER_TYPES:
+            self._unhandled[receiver] += 1
 
     def done(self, frame: Frame) -> None:
         """Do nothing: TAP devices take no transmission status."""
@@ -76,5 +77,5 @@ def _is_node_datagram(frame: bytes, fragment_mask: int) -> bool:
         frame[36:38] == _NODE_PORT
         and frame[12:14] == b"\x08\x00"
         and frame[23] == _UDP
-        and not int.from_bytes(frame[20:22]) & fragment_mask
+        and not (frame[20] << 8 | frame[21]) & fragment_mask
     )
