@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import argparse
 import os
+from collections.abc import Callable
+from functools import cache
 
 from roamcast.cli.bootstrap import extras
+from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
 
 
@@ -28,3 +31,16 @@ def check(args: argparse.Namespace) -> None:
         raise UserError(str(error)) from None
     if remote:
         extras.require("connect")
+
+
+def lazy_session(args: argparse.Namespace, message: str) -> Callable[[], object]:
+    """Return a getter of the Spark session. Its first call prints `message` and starts the session."""
+    from roamcast.analysis.spark.session import get_session
+
+    @cache
+    def session() -> object:
+        check(args)
+        info(message)
+        return get_session(master=args.master, remote=args.remote)
+
+    return session

@@ -57,15 +57,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="scenario that the nodes ran, for its warm-up, grace and deadline, and the map of a desk replay",
     )
-    parser.add_argument(
-        "--gpx",
-        type=Path,
-        nargs="+",
-        action="extend",
-        default=[],
-        metavar="PATH",
-        help="GPX tracks for the map, or folders of them; each name ends in its node's id, as in 3.gpx or roam-3.gpx",
-    )
+    add_gpx(parser)
     parser.add_argument(
         "--start",
         type=unix_time,
@@ -83,6 +75,19 @@ def unix_time(text: str) -> float:
         return datetime.fromisoformat(text).timestamp()
     except ValueError:
         raise argparse.ArgumentTypeError(f"found {text!r}; give a time such as 2026-05-01T10:00:00Z") from None
+
+
+def add_gpx(parser: argparse.ArgumentParser) -> None:
+    """Add --gpx."""
+    parser.add_argument(
+        "--gpx",
+        type=Path,
+        nargs="+",
+        action="extend",
+        default=[],
+        metavar="PATH",
+        help="GPX tracks for the map, or folders of them; each name ends in its node's id, as in 3.gpx or roam-3.gpx",
+    )
 
 
 def run(args: Arguments) -> int:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.commands import analyse, collect
+from roamcast.cli.commands.collect import add_gpx
 from roamcast.cli.console import hint, info, print_error, warn
 from roamcast.cli.errors import FAILED, INVALID, UserError
 from roamcast.cli.results import analysis_errors
@@ -71,15 +72,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     option("--out", type=Path, metavar="DIR", help="run directory to create or update (default: runs/FLEET-RUN)")
     option("--run", metavar="ID", help="the run to collect, as `fleet start` printed it (default: the latest)")
     option("--walk", type=int, metavar="NUMBER", help="the part to use, if all devices were off in between")
-    option(
-        "--gpx",
-        type=Path,
-        nargs="+",
-        action="extend",
-        default=[],
-        metavar="PATH",
-        help="GPX tracks for the map, or folders of them; each name ends in its device's id, as in roam-3.gpx",
-    )
+    add_gpx(verbs["collect"])
     option("--no-analysis", action="store_true", help="only create the run directory")
     analyse.add_full(verbs["collect"])
 

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import argparse
-from functools import cache
 from pathlib import Path
 
 from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity
-from roamcast.cli.console import info, print_report
+from roamcast.cli.console import print_report
 from roamcast.cli.errors import UserError
 from roamcast.cli.keys import add_keys_argument, load_secrets
 
@@ -43,14 +42,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from roamcast.analysis.captures import commands
     from roamcast.analysis.errors import AnalysisError
-    from roamcast.analysis.spark.session import get_session
 
-    @cache
-    def session() -> object:
-        spark_options.check(args)
-        info("Reading frames (Spark) ...")
-        return get_session(master=args.master, remote=args.remote)
-
+    session = spark_options.lazy_session(args, "Reading frames (Spark) ...")
     try:
         for line in commands.frames(args.paths, session, args.out, load_secrets(args.keys)):
             print_report(line)

@@ -11,6 +11,7 @@ from roamcast import topologies
 from roamcast.mobility.models import MODELS
 from roamcast.topologies import ScenarioError, loader, study
 from roamcast.topologies.inheritance import merge
+from tests.support.scenario_files import load_with_files
 
 PARK = """
 [run]
@@ -190,13 +191,6 @@ def test_a_file_an_option_and_a_study_read_the_same_keys_alike(tmp_path, base, v
 
 RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
-
-
-def load_with_files(folder, text, overrides=None, **files):
-    for name, content in files.items():
-        (folder / name.replace("_", ".")).write_text(content)
-    (folder / "mine.toml").write_text(text)
-    return topologies.load(folder / "mine.toml", overrides or {})
 
 
 def test_all_radios_of_a_study_keep_the_common_keys_of_the_base(tmp_path):

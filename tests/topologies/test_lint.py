@@ -13,6 +13,7 @@ from roamcast.analysis.quality.run_files import check_files
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.topologies import lint, summary
+from tests.support.scenario_files import load_with_files
 from tests.support.scenarios import chain, codes, flow
 
 LOG = {"radio.model": "log_distance"}
@@ -121,13 +122,6 @@ def test_the_range_and_unexpected_ids_are_in_the_summary_instead():
 
 RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
-
-
-def load_with_files(folder, text, overrides=None, **files):
-    for name, content in files.items():
-        (folder / name.replace("_", ".")).write_text(content)
-    (folder / "mine.toml").write_text(text)
-    return topologies.load(folder / "mine.toml", overrides or {})
 
 
 def test_a_corruption_gets_a_warning_exactly_if_chance_spares_every_running_broker(tmp_path):

@@ -9,10 +9,10 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Callable, Sequence
-from functools import cached_property
 from heapq import heappush
 from typing import NamedTuple, cast
 
+from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable, Text
 from roamcast.emulation.reproduction.overlay.literal import Literal, Staying, on_timers
 from roamcast.emulation.reproduction.overlay.network import End, Network, Timer, loses
@@ -27,9 +27,7 @@ from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.tree_strategy import TreeStrategy
-from roamcast.node.types import LinkId, NodeId, Peer, Route
-from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.wire.events import AnyEvent
 
 
@@ -91,7 +89,7 @@ class OutOfBand:
         network.call_at(network.time + duration, lambda: handler(route, message), network.cause)
 
 
-class Dispatcher:
+class Dispatcher(OverlayEndpoint):
     """Serves as the endpoint and the channels of its components (`node.interfaces`)."""
 
     def __init__(
@@ -104,9 +102,7 @@ class Dispatcher:
         rng: random.Random,
         variant: Variant = DEFAULT_VARIANT,
     ) -> None:
-        self.local = Peer(node, 1)
-        self.config = config
-        self.env = Env(network, records, rng)
+        super().__init__(node, config, Env(network, records, rng))
         self.ends: dict[LinkId, End] = {}
         self._network = network
         self._bit = 1 << node
@@ -178,29 +174,5 @@ class Dispatcher:
         text.recovered |= self._bit
         return 1
 
-    def sent_position(self, link: LinkId) -> int:
-        """Positions matter to the digest in beacons, of which there are none."""
-        return 0
-
-    def received_position(self, link: LinkId) -> int:
-        return 0
-
-    def acknowledged_position(self, link: LinkId) -> int:
-        return 0
-
     def status(self) -> TreeStatus:
         raise NotImplementedError("no strategy of the overlay asks where it stands in its tree")
-
-    def broadcast(self, *messages: wire.Message) -> None:
-        raise NotImplementedError("the overlay has no radio")
-
-    @cached_property
-    def limiter(self) -> RateLimiter:
-        return RateLimiter(self.env)
-
-    @cached_property
-    def work(self) -> WorkQueue:
-        return WorkQueue(self.env, self.limiter)
-
-    def dropped(self, reason: str) -> None:
-        self.env.record("dropped", reason=reason)

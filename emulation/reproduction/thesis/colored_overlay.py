@@ -9,9 +9,10 @@ from __future__ import annotations
 import random
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
-from functools import cached_property, partial
+from functools import partial
 
 from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import overlay, wire
 from roamcast.node.config import NodeConfig
@@ -23,16 +24,14 @@ from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.stabilizing.colored import ColoredRouting
 from roamcast.node.types import LinkId, NodeId, Peer, Route, tree_path
-from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
 
 CLIENT = "c"  # each broker has one
 OLD, CURRENT, NEW = range(COLORS)
 
 
-class Broker:
+class Broker(OverlayEndpoint):
     """The colored tree and routing with their context, wired as in node/broker.py."""
 
     keyed = False
@@ -41,7 +40,8 @@ class Broker:
     counter = 0
 
     def __init__(self, node: NodeId, world: Overlay, brokers: int) -> None:
-        self.local, self.config, self.env, self._world = Peer(node, 1), world.config, self, world
+        super().__init__(node, world.config, self)
+        self._world = world
         self.random: random.Random = keyed_random.stream(world.seed, "colors", node)
         self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != node}
         self.subscriptions: dict[Filter, float] = {}  # -> since when (s)
@@ -96,12 +96,6 @@ class Broker:
     def serves_tree(self, link: LinkId) -> bool:
         return link in self.routing.links
 
-    def sent_position(self, link: LinkId) -> int:
-        """Only backfill and digests use positions, and colored routing has neither."""
-        return 0
-
-    received_position = acknowledged_position = sent_position
-
     # ---- tree listener ----------------------------------------------------------------------
     def gained(self, link: LinkId) -> None:
         self.routing.add_link(link)
@@ -129,19 +123,8 @@ class Broker:
     def record(self, kind: str, **fields: object) -> None:
         self._world.records[kind] += 1
 
-    @cached_property
-    def limiter(self) -> RateLimiter:
-        return RateLimiter(self.env)
-
-    @cached_property
-    def work(self) -> WorkQueue:
-        return WorkQueue(self.env, self.limiter)
-
     def dropped(self, reason: str) -> None:
         self._world.dropped[reason] += 1
-
-    def broadcast(self, *messages: wire.Message) -> None:
-        raise NotImplementedError("the overlay has no radio")
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")

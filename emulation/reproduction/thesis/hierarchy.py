@@ -10,10 +10,11 @@ from __future__ import annotations
 import random
 from collections import Counter
 from collections.abc import Callable, Sequence
-from functools import cache, cached_property, partial
+from functools import cache, partial
 from typing import Any, NamedTuple
 
 from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable, Text, pattern
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.emulation.studies.markov import CompleteTree
@@ -24,10 +25,8 @@ from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.stabilizing.leased import Leased
-from roamcast.node.types import LinkId, Peer
-from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
 
 TREE = CompleteTree(0)
@@ -64,13 +63,13 @@ def _client(number: int) -> str:
     return f"c{number}"
 
 
-class Broker:
+class Broker(OverlayEndpoint):
     """A strategy and its context (`node.interfaces`): environment, endpoint, channels, tree and clients."""
 
     alive = True
 
     def __init__(self, node: int, given: Parameters, clock: Clock, counts: Counter[str]) -> None:
-        self.local, self.config, self.env = Peer(node, 1), config(given.refresh), self
+        super().__init__(node, config(given.refresh), self)
         self.random: random.Random = keyed_random.stream(given.seed, f"clocks/{given}", node)
         self.neighbors: dict[LinkId, Leased] = {}
         self.subscribers: Counter[Filter] = Counter()
@@ -122,13 +121,7 @@ class Broker:
         for link in links:
             self.neighbors[link].link_handlers[kind](link, message)
 
-    def sent_position(self, link: LinkId) -> int:
-        """Return 0: only replay and digests read channel positions."""
-        return 0
-
-    received_position = acknowledged_position = sent_position
-
-    # ---- port, station and tree -------------------------------------------------------------------
+    # ---- runtime and tree -------------------------------------------------------------------
     def now(self) -> float:
         return self._clock.time
 
@@ -138,19 +131,8 @@ class Broker:
     def record(self, kind: str, **fields: object) -> None:
         """Records are not kept."""
 
-    @cached_property
-    def limiter(self) -> RateLimiter:
-        return RateLimiter(self.env)
-
-    @cached_property
-    def work(self) -> WorkQueue:
-        return WorkQueue(self.env, self.limiter)
-
     def dropped(self, reason: str) -> None:
         raise RuntimeError(f"broker {self.local.node} dropped a message: {reason}")
-
-    def broadcast(self, *messages: wire.Message) -> None:
-        raise NotImplementedError("the overlay has no radio")
 
     def status(self) -> TreeStatus:
         return self._status

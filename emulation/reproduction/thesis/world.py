@@ -8,10 +8,11 @@ world's hooks, and may add parts to its brokers.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import cached_property, partial
+from functools import partial
 from typing import Any
 
 from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable
 from roamcast.emulation.reproduction.overlay.scripted_tree import Edge, Script, Scripted
 from roamcast.emulation.reproduction.thesis.underlay import Floats
@@ -25,9 +26,7 @@ from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.types import Epoch, LinkId, NodeId, Peer, Route
-from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.types import Epoch, LinkId, NodeId, Route
 from roamcast.node.wire.events import AnyEvent
 
 EVENTS = frozenset({wire.Event, wire.Gray})
@@ -76,7 +75,7 @@ class _Forgetful(SeenEvents):
         return True
 
 
-class Broker:
+class Broker(OverlayEndpoint):
     """The environment, endpoint, channels and listener of its components, wired as in node/broker.py.
 
     A further part adds its messages to `handlers`.
@@ -85,7 +84,8 @@ class Broker:
     alive = True
 
     def __init__(self, node: NodeId, config: NodeConfig, world: World, seed: int, table: SubscriptionTable) -> None:
-        self.local, self.config, self.env, self.table = Peer(node, 1), config, self, table
+        super().__init__(node, config, self)
+        self.table = table
         self.random = keyed_random.stream(seed, "node", node)
         self.links: dict[LinkId, None] = {}  # of the tree
         self._world, self._clock = world, world.clock
@@ -118,12 +118,6 @@ class Broker:
         if link in self._channels and not self.exchange.received(link, message):
             self.handlers[type(message)](link, message)
 
-    def sent_position(self, link: LinkId) -> int:
-        """Positions matter only to replay and digests, which need a radio."""
-        return 0
-
-    received_position = acknowledged_position = sent_position
-
     # ---- notices of the tree and of the exchange --------------------------------------------------
     def gained(self, link: LinkId) -> None:
         self.open(link)
@@ -151,7 +145,7 @@ class Broker:
     def retired(self, link: LinkId) -> None:
         self.links.pop(link, None)
 
-    # ---- port, station and clients ----------------------------------------------------------------
+    # ---- runtime and clients ----------------------------------------------------------------
     def now(self) -> float:
         return self._clock.time
 
@@ -160,20 +154,6 @@ class Broker:
 
     def record(self, kind: str, **fields: object) -> None:
         self._world.on_record(self.local.node, kind, fields)
-
-    @cached_property
-    def limiter(self) -> RateLimiter:
-        return RateLimiter(self.env)
-
-    @cached_property
-    def work(self) -> WorkQueue:
-        return WorkQueue(self.env, self.limiter)
-
-    def dropped(self, reason: str) -> None:
-        self.record("dropped", reason=reason)
-
-    def broadcast(self, *messages: wire.Message) -> None:
-        raise NotImplementedError("the overlay has no radio")
 
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         self._world.on_delivered(self.local.node, event)

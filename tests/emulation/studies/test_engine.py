@@ -17,32 +17,6 @@ from roamcast.emulation.studies import backends, engine
 from tests.support.command import ENVIRONMENT
 
 
-def result(**sent) -> dict:
-    bins = [0] * 80
-    return {
-        "parameters": {
-            "first": 3.0,
-            "last": 7.0,
-            "settled": 2.0,
-            "repair": 0.1,
-            "dispatchers": 10,
-            "rate": 3.0,
-            "protocol": "timed",
-        },
-        "bin": 0.1,
-        "reconfigurations": 4,
-        "sent": sent,
-        "misrouted": [1] * 80,
-        "events": [10] * 80,
-        "messages": [20] * 80,
-        "involved": [2, 4, 2, 4],
-        "due": bins,
-        "made": bins,
-        "published": bins,
-        "receivers": bins,
-    }
-
-
 def doomed(given: dict) -> dict:
     """A run in a worker of Spark, whose process may go with it, or which never ends."""
     if given.get("how") == "forever":

@@ -11,16 +11,10 @@ from roamcast.emulation.studies import backends, batch
 from roamcast.emulation.studies import study as sweep
 from roamcast.emulation.studies.study import _key, _tables, _values
 from roamcast.topologies import study
+from tests.support.scenario_files import load_with_files
 
 RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
-
-
-def load_with_files(folder, text, overrides=None, **files):
-    for name, content in files.items():
-        (folder / name.replace("_", ".")).write_text(content)
-    (folder / "mine.toml").write_text(text)
-    return topologies.load(folder / "mine.toml", overrides or {})
 
 
 def test_the_table_of_a_study_has_the_values_of_keys_in_bonnmotions_spelling(tmp_path):

@@ -13,6 +13,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.schema.workload import Publish
+from tests.support.scenario_files import load_with_files
 from tests.support.workloads import diary, table
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/workloads.md"
@@ -122,13 +123,6 @@ def test_check_counts_no_events_of_hosts_without_a_node():
 
 RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
-
-
-def load_with_files(folder, text, overrides=None, **files):
-    for name, content in files.items():
-        (folder / name.replace("_", ".")).write_text(content)
-    (folder / "mine.toml").write_text(text)
-    return topologies.load(folder / "mine.toml", overrides or {})
 
 
 def test_the_generators_payload_changes_neither_times_nor_kinds(tmp_path):

@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 
 from roamcast.emulation.reproduction.evaluation import Evaluation, Style
+from roamcast.emulation.reproduction.papers import dynamic_topology
 from roamcast.emulation.reproduction.papers.mobile.claims import CLAIMS
 from roamcast.emulation.reproduction.papers.mobile.figures import FLOOD, PANELS
 from roamcast.emulation.reproduction.papers.mobile.quantities import QUANTITIES
@@ -60,11 +61,7 @@ def priority(given: Params) -> float:
 
 
 STYLES = {
-    "strawman": Style("#6b7280", "x", "Strawman"),
-    "timed": Style("#d97706", "s", "Timed deferred unsubscription"),
-    "notified": Style("#b91c1c", "D", "Notified deferred unsubscription"),
-    "informed": Style("#1d4ed8", "o", "Informed link activation"),
-    "path": Style("#047857", "^", "Reconfiguration path"),
+    **dynamic_topology.STYLES,
     FLOOD: Style("#7c3aed", "v", "Flooding, no tree"),
     "bound": Style("#111827", ".", "Physical bound"),
 }

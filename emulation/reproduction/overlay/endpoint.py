@@ -1,0 +1,35 @@
+"""The base class of the brokers in the papers' simulators, which have neither a radio nor acknowledgements."""
+
+from __future__ import annotations
+
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
+
+
+class OverlayEndpoint:
+    """The parts of `Broadcaster` and `Channels` (node/interfaces.py) that all simulators share."""
+
+    def __init__(self, node: NodeId, config: NodeConfig, env: Runtime) -> None:
+        self.local, self.config, self.env = Peer(node, 1), config, env
+        self.limiter = RateLimiter(env)
+        self.work = WorkQueue(env, self.limiter)
+
+    def dropped(self, reason: str) -> None:
+        self.env.record("dropped", reason=reason)
+
+    def broadcast(self, *messages: wire.Message) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
+    def sent_position(self, link: LinkId) -> int:
+        """Return 0: only backfill and the digests in beacons read channel positions."""
+        return 0
+
+    def received_position(self, link: LinkId) -> int:
+        return 0
+
+    def acknowledged_position(self, link: LinkId) -> int:
+        return 0
