@@ -6,10 +6,9 @@ An event is served for `lifetime` from its publication, so that caches cannot re
 from __future__ import annotations
 
 from collections.abc import Callable
-from itertools import takewhile
 from typing import NamedTuple
 
-from roamcast.node.filters import Filter
+from roamcast.node.filters import Attributes, Filter
 from roamcast.node.recovery.counters import EventTag, tags_of
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import EventId
@@ -23,6 +22,7 @@ MAX_MATCHES = 1 << 16  # memoized matches of all patterns together
 class _Entry(NamedTuple):
     stored: StoredEvent
     serial: int  # counts insertions
+    attributes: Attributes
 
 
 class Cache:
@@ -46,10 +46,10 @@ class Cache:
             return
         if (stored := self.store.add(event, published_at, local, age + self._lifetime)) is None:
             return
-        if stored.event[5:7] == event[5:7] and stored.event.options == event.options:
+        if stored.event is not event and stored.event[5:7] == event[5:7] and stored.event.options == event.options:
             stored.event = event  # carrying may have stored it without its tags
         self._serial += 1
-        self._entries[event_id] = _Entry(stored, self._serial)
+        self._entries[event_id] = _Entry(stored, self._serial, stored.event.attributes)
         for tag in tags_of(stored.event):
             self._by_tag[tag] = event_id
 
@@ -75,8 +75,13 @@ class Cache:
         entries, now = self._entries, self._now()
         scanned, matches = self._scans.get(pattern.hash, (0, []))
         matches = [event_id for event_id in matches if (entry := entries.get(event_id)) and entry.serial <= scanned]
-        added = list(takewhile(lambda item: item[1].serial > scanned, reversed(entries.items())))
-        matches += [event_id for event_id, new in reversed(added) if pattern.matches(new.stored.event.attributes)]
+        added = []
+        for event_id, new in reversed(entries.items()):
+            if new.serial <= scanned:
+                break
+            if pattern.matches(new.attributes):
+                added.append(event_id)
+        matches += reversed(added)
         self._scans.put(pattern.hash, (self._serial, matches))
         excess = sum([len(ids) for _, ids in self._scans.values()]) - max(MAX_MATCHES, len(matches))
         while excess > 0:

@@ -106,10 +106,11 @@ class CounterTable:
 
         The first number is a baseline and skips none. So is one far below the highest, which was probably forged.
         """
-        highest = self._highest.pop(counter, None)
-        if highest is not None and highest - MAX_GAP < number <= highest:
-            self._highest[counter] = highest
-            return None
+        highest = self._highest.get(counter)
+        if highest is not None:
+            self._highest.move_to_end(counter)
+            if highest - MAX_GAP < number <= highest:
+                return None
         self._highest[counter], self._updated_at[counter] = number, self._now()
         if highest is not None:
             return range(max(highest + 1, number - MAX_GAP), number)
@@ -179,6 +180,8 @@ class CounterAnnouncer:
             remaining = [counter for counter in counters if counter[0] in subscribed]
             for _ in range(BATCH_MESSAGES):
                 remaining = self._send_message(link, remaining)
+                if not remaining:
+                    break
             if remaining:
                 self._unsent[link] = dict.fromkeys(remaining)
         if self._unsent:

@@ -77,10 +77,10 @@ class CoveredPatterns:
 
     def links_for(self, key: FilterHash) -> list[LinkId]:
         """Return the links that subscribe to this pattern, directly or through a filter that covers it."""
-        hops = dict(self._table.hops_of(key))
+        hops = self._table.hops_of(key)
         if key in self._leases:
             for wider in self._covering(self._leases[key].pattern):
-                hops |= self._table.hops_of(wider.hash)
+                hops = {**hops, **self._table.hops_of(wider.hash)}
         return [hop for hop in hops if type(hop) is LinkId]
 
     def entry_added(self, key: FilterHash) -> None:

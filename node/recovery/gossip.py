@@ -113,7 +113,9 @@ class Gossip:
     def client_unsubscribed(self, key: bytes) -> None: ...
 
     def _store(self, event: AnyEvent, local: bool, published_at: float | None) -> None:
-        self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, local, published_at)
+        if type(event) is wire.TaggedEvent and event.route:
+            event = event._replace(route=())
+        self.cache.add(event, local, published_at)
 
     # ---- gossip routing ----
     def _is_subscribed(self, key: bytes) -> bool:

@@ -54,4 +54,6 @@ class PublisherPull(Pull):
             else:
                 remaining.append((key, number))
         if remaining and index + 1 < len(route):
-            self._source_router.send(route[index : index + 2], message._replace(lost=pack(remaining)))
+            self._source_router.send(
+                route[index : index + 2], wire.PublisherPull(route, message.epoch, pack(remaining))
+            )

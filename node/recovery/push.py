@@ -43,7 +43,7 @@ class Push(Gossip):
         if self._is_subscribed(message.pattern):
             self._request_missing(route[::-1], message.digest)
         if self._rng.random() < self._config.gossip_forward and (links := self._choose_links(message.pattern, route)):
-            self._channels.send(links, message._replace(route=route))
+            self._channels.send(links, wire.PushGossip(route, message.pattern, message.digest))
 
     def _request_received(self, route: Route, message: wire.GossipRequest) -> None:
         """handleReqMsg"""

@@ -44,7 +44,7 @@ _FILES = {  # file -> (fault, old text, new text)
         ("the lost buffer is unbounded", "BoundedDict(MAX_LOSSES)", "BoundedDict(2**32)"),
     ],
     "cache": [
-        ("a scan skips an event", "serial > scanned", "serial > scanned + 1"),
+        ("a scan skips an event", "new.serial <= scanned", "new.serial <= scanned + 1"),
     ],
     "../store": [
         ("events never expire", "entry.pool is not None and entry.expires_at >= self._now()", "entry.pool is not None"),

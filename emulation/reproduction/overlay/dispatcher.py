@@ -13,7 +13,7 @@ from heapq import heappush
 from typing import NamedTuple, cast
 
 from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
-from roamcast.emulation.reproduction.overlay.events import PatternTable, Text
+from roamcast.emulation.reproduction.overlay.events import PatternTable, SharedSeenEvents, Text
 from roamcast.emulation.reproduction.overlay.literal import Literal, Staying, on_timers
 from roamcast.emulation.reproduction.overlay.network import End, Network, Timer, loses
 from roamcast.emulation.reproduction.overlay.parameters import Parameters
@@ -23,7 +23,6 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.interfaces import LinkHandlers, Recovery, RoutedHandlers, TreeStatus
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.tree_strategy import TreeStrategy
@@ -106,7 +105,7 @@ class Dispatcher(OverlayEndpoint):
         self.ends: dict[LinkId, End] = {}
         self._network = network
         self._bit = 1 << node
-        source_router, seen = OutOfBand(network, peers), SeenEvents()
+        source_router, seen = OutOfBand(network, peers), SharedSeenEvents(node, network.seen)
         self.table = table = PatternTable()
         self.recovery: Recovery | None = None
         if config.recovery != "none":
@@ -138,7 +137,8 @@ class Dispatcher(OverlayEndpoint):
             count = len(links)
             network.events += count
             network.messages += count
-            loss, salt = network.loss, cast(Text, cast(wire.Event, message).attributes).salt
+            loss = network.loss
+            salt = cast(Text, cast(AnyEvent, message).attributes).salt if loss else 0
             if kind is wire.TaggedEvent:
                 duration += network.account_recovery(message, count)
         elif message.family == "recovery":

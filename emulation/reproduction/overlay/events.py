@@ -1,22 +1,25 @@
 """The paper's events and patterns, expressed as the node's events and filters.
 
 cugola-frey-murphy-picco-dynamic-topology, section V-A: an event is a text of mu characters, and a pattern is one
-character, equivalent to the filter `text contains "x"`. PatternTable matches by looking up the event's characters,
-which is ten times faster than the general index.
+character, equivalent to the filter `text contains "x"`. PatternTable matches by intersecting bit sets,
+which is over ten times faster than the general index.
 """
 
 from __future__ import annotations
 
+import math
 import random
 from functools import cache
 
 from roamcast.node.filters import Attributes, Constraint, Filter, Index
 from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.types import LinkId
+from roamcast.node.types import Epoch, LinkId, NodeId
 
 NAME = "text"
 CLIENT = "client"  # the one local client of a dispatcher that subscribes
+_BITS: dict[FilterHash, int] = {}  # of each pattern in a bit set
 
 
 class Pattern(Filter):
@@ -26,13 +29,15 @@ class Pattern(Filter):
 
     def matches(self, attributes: Attributes) -> bool:
         assert isinstance(attributes, Text)
-        return self.hash in attributes.patterns
+        return bool(_BITS[self.hash] & attributes.mask)
 
 
 @cache
 def pattern(number: int) -> Pattern:
     """Return a pattern's filter. Patterns use printable ASCII first, then the code points from U+00A1."""
-    return Pattern([Constraint(NAME, "contains", (character(number),))])
+    created = Pattern([Constraint(NAME, "contains", (character(number),))])
+    _BITS[created.hash] = 1 << number
+    return created
 
 
 def character(number: int) -> str:
@@ -48,7 +53,7 @@ class Text(dict[str, str]):
     all receivers, those reached by recovery, and the core's subscribers at publication other than the publisher.
     """
 
-    __slots__ = ("at", "got", "patterns", "recovered", "salt", "source", "trail", "wanted")
+    __slots__ = ("at", "got", "mask", "patterns", "recovered", "salt", "source", "trail", "wanted")
 
     def __init__(self, at: float, source: int, numbers: list[int], salt: int = 0) -> None:
         super().__init__(text="".join(map(character, numbers)))
@@ -56,6 +61,7 @@ class Text(dict[str, str]):
         self.source = source
         self.salt = salt
         self.patterns: list[FilterHash] = [pattern(number).hash for number in set(numbers)]
+        self.mask = sum([1 << number for number in set(numbers)])  # `patterns` as a bit set
         self.trail: list[int] = []
         self.got = 0
         self.recovered = 0
@@ -64,6 +70,35 @@ class Text(dict[str, str]):
 
 def draw(at: float, source: int, letters: int, available: int, rng: random.Random, salt: int) -> Text:
     return Text(at, source, [int(rng.random() * available) for _ in range(letters)], salt)
+
+
+class SharedSeenEvents(SeenEvents):
+    """An exact duplicate filter. One table for all dispatchers stays in the processor's cache while an event spreads.
+
+    `seen` maps (source, sequence) to a bit set of dispatchers. Nobody restarts or forges events, so that id suffices.
+    """
+
+    def __init__(self, node: NodeId, seen: dict[tuple[NodeId, int], int]) -> None:
+        super().__init__()
+        self._bit, self._seen = 1 << node, seen
+
+    def add_if_new(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
+    ) -> bool:
+        before = self._seen.get((source, sequence), 0)
+        self._seen[source, sequence] = before | self._bit
+        return not before & self._bit
+
+    def has(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
+    ) -> bool:
+        return self.contains(source, epoch, sequence)
+
+    def contains(self, source: NodeId, epoch: Epoch, sequence: int, published_at: float = -math.inf) -> bool:
+        return bool(self._seen.get((source, sequence), 0) & self._bit)
+
+    def is_outside_window(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
+        return False
 
 
 class _NullIndex(Index):
@@ -77,58 +112,45 @@ class _NullIndex(Index):
 
 
 class PatternTable(SubscriptionTable):
-    """A subscription table for patterns. Each pattern's hops are a bit mask, and decoded masks are cached."""
+    """A subscription table for patterns. Each hop's patterns are a bit set."""
 
     def __init__(self) -> None:
         super().__init__()
         self.index = _NullIndex()
-        self._masks: dict[FilterHash, int] = {}
-        self._bits: dict[Hop, int] = {}  # of hops that have a pattern
-        self._decoded: dict[int, tuple[list[LinkId], list[str]]] = {}
+        self._masks: dict[Hop, int] = {}  # links, then clients, both sorted
 
     def add(self, hop: Hop, wanted: Filter) -> bool:
         if not super().add(hop, wanted):
             return False
-        bit = self._bits.get(hop)
-        if bit is None:
-            self._decoded.clear()
-            taken = sum(self._bits.values())
-            bit = self._bits[hop] = ~taken & taken + 1  # the lowest that is free
-        self._masks[wanted.hash] = self._masks.get(wanted.hash, 0) | bit
+        if hop not in self._masks:
+            hops = sorted([*self._masks, hop], key=lambda other: (isinstance(other, str), other))
+            self._masks = {other: self._masks.get(other, 0) for other in hops}
+        self._masks[hop] |= _BITS.get(wanted.hash, 0)
         return True
 
     def remove(self, hop: Hop, key: FilterHash) -> Filter | None:
         removed = super().remove(hop, key)
         if removed is not None:
-            self._masks[key] &= ~self._bits[hop]
-            if not self._masks[key]:
-                del self._masks[key]
+            self._masks[hop] &= ~_BITS.get(key, 0)
             if not self.filters_of(hop):
-                del self._bits[hop]
-                self._decoded.clear()
+                del self._masks[hop]
         return removed
 
     def match(self, attributes: Attributes) -> tuple[list[LinkId], list[str]]:
         assert isinstance(attributes, Text)
-        masks, found = self._masks, 0
-        for key in attributes.patterns:
-            if key in masks:
-                found |= masks[key]
-        decoded = self._decoded.get(found)
-        if decoded is None:
-            hops = [hop for hop, bit in self._bits.items() if found & bit]
-            links = sorted(hop for hop in hops if isinstance(hop, LinkId))
-            decoded = self._decoded[found] = links, sorted(hop for hop in hops if isinstance(hop, str))
-        return decoded[0].copy(), decoded[1]
+        links: list[LinkId] = []
+        clients: list[str] = []
+        for hop, mask in self._masks.items():
+            if mask & attributes.mask:
+                if isinstance(hop, str):
+                    clients.append(hop)
+                else:
+                    links.append(hop)
+        return links, clients
 
     def sole(self) -> dict[Hop, set[FilterHash]]:
         """Return, for each hop, the patterns to which no other hop subscribes."""
-        hop_of = {bit: hop for hop, bit in self._bits.items()}
-        found: dict[Hop, set[FilterHash]] = {}
-        for key, mask in self._masks.items():
-            if mask in hop_of:
-                found.setdefault(hop_of[mask], set()).add(key)
-        return found
+        return {hop: {key for key in self.filters_of(hop) if len(self.hops_of(key)) == 1} for hop in self._masks}
 
     def by_filter(self) -> Index:
         """`matching` needs none here."""
@@ -137,7 +159,7 @@ class PatternTable(SubscriptionTable):
     def matching(self, attributes: Attributes) -> list[FilterHash]:
         """Hashes of the filters that the event matches."""
         assert isinstance(attributes, Text)
-        return [key for key in attributes.patterns if key in self._masks]
+        return [key for key in attributes.patterns if self.hops_of(key)]
 
 
 def useful(text: Text, ends: list[tuple[int, int]]) -> int:

@@ -100,6 +100,7 @@ class Network:
         self.sent: dict[str, list[int]] = {}  # message type -> [messages, patterns in them]
         # message type -> [messages, bits]; of TAGGED_EVENT those of its tags
         self.recovery: dict[str, list[float]] = {}
+        self.seen: dict[tuple[int, int], int] = {}  # see events.SharedSeenEvents
         self.late: list[float] = []  # delays of recovered events, in s
         self.involved: dict[int, set[int]] = {}  # reconfiguration -> dispatchers
         self.event_time = event_bits / bandwidth
@@ -162,7 +163,7 @@ class Network:
             elif end.open:
                 kind = type(payload)
                 if kind in events:
-                    payload[5].trail.append(end.code)
+                    payload.attributes.trail.append(end.code)
                 elif kind in involving and cause >= 0:
                     self.involved[cause].add(end.receiver)
                 end.handlers[kind](end.link, payload)

@@ -38,8 +38,8 @@ def run(parameters: Parameters) -> dict[str, Any]:
         return Run(parameters, write(parameters)).result(began)
     finally:
         if collecting:
+            gc.collect(0)  # all objects of the run are still in the youngest generation
             gc.enable()
-            gc.collect()
 
 
 class Run:

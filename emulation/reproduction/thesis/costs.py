@@ -40,23 +40,27 @@ class Tree:
             neighbors[other].append(one)
         self.degrees = list(map(len, neighbors))
         parents, order = [0] + [-1] * (brokers - 1), [0]
-        self._above = np.eye(brokers, dtype=np.int16)  # [v, u]: whether u is on the path from v to the root
+        paths = [1] * brokers  # bit sets of the brokers from each one to the root
         for near in order:
             for far in neighbors[near]:
                 if parents[far] < 0:
                     parents[far] = near
                     order.append(far)
-                    self._above[far] += self._above[near]
+                    paths[far] = paths[near] | 1 << far
         if len(order) != brokers or sum(self.degrees) != 2 * (brokers - 1):
             raise ValueError(f"no tree: {sum(self.degrees) // 2} links connect {len(order)} of {brokers} brokers")
         self._parents = np.array(parents)
+        packed = np.frombuffer(b"".join([path.to_bytes(brokers // 8 + 1, "little") for path in paths]), np.uint8)
+        # [v, u]: whether u is on the path from v to the root
+        self._above = np.unpackbits(packed.reshape(brokers, -1), 1, brokers, "little").astype(np.int16)
+        self._depths = self._above.sum(axis=1, dtype=np.int16)
 
     def deliveries(self, groups: Groups, costs: Costs) -> Deliveries:
         """An event crosses the link above a broker if some of its group are at or below that broker, but not all."""
         size, brokers = groups.shape[1], np.arange(len(self._parents))
-        below = self._above[groups].sum(axis=1, dtype=np.int16)
+        below = self._above.take(groups.T, axis=0).sum(axis=0, dtype=np.int16)
         crossed = (below > 0) & (below < size)
-        top = np.argmax((below == size) * self._above.sum(axis=1), axis=1)  # the only broker that no link pays for
+        top = np.argmax((below == size) * self._depths, axis=1)  # the only broker that no link pays for
         cost = crossed @ (costs.processing + costs.links[brokers, self._parents]) + costs.processing[top]
         beyond = np.where(self._above[groups[:, 0]], size - below, below)  # subscribers on the far side of each link
         return Deliveries(cost, crossed.sum(axis=1, dtype=float), beyond.sum(axis=1) / (size - 1))

@@ -5,10 +5,13 @@ from __future__ import annotations
 import math
 
 from roamcast.emulation.reproduction.evaluation import Evaluation, Style
+from roamcast.emulation.reproduction.overlay import Parameters
 from roamcast.emulation.reproduction.papers.dynamic_topology.claims import CLAIMS
 from roamcast.emulation.reproduction.papers.dynamic_topology.figures import PANELS
 from roamcast.emulation.reproduction.papers.dynamic_topology.quantities import QUANTITIES
 from roamcast.emulation.studies.engine import Params
+
+_DEFAULTS = {name: value for name, value in Parameters().as_dict().items() if name not in ("protocol", "seed")}
 
 
 def strawman(given: Params) -> Params:
@@ -23,10 +26,11 @@ def strawman(given: Params) -> Params:
 
 
 def normalize(given: Params) -> Params:
-    """Normalize `memory`, which applies neither to the protocol path nor to event forwarding."""
+    """Drop the defaults, and `memory` for the protocol path and event forwarding, to which it does not apply."""
+    given = {name: value for name, value in given.items() if value != _DEFAULTS.get(name)}
     if given.get("protocol") == "strawman":
         return strawman(given)
-    if given.get("memory") == "sent" or given.get("protocol") == "path" or given.get("strategy") == "event":
+    if given.get("protocol") == "path" or given.get("strategy") == "event":
         return {name: value for name, value in given.items() if name != "memory"}
     return given
 
