@@ -315,7 +315,7 @@ class SubscriptionForwarding(PropagatingStrategy):
             self._add_new_entry(hop, subscription, since)
         if since is not None:
             for link, announcer in self._announcers.items():
-                if link != hop and self.is_needed(link, subscription.hash):
+                if link != hop:
                     announcer.request_backfill(subscription.hash, since)
                     self._note_changes(link)
         return is_new

@@ -41,7 +41,9 @@ class ExpiringSet(BoundedDict[K, float]):
 
     def add_if_new(self, key: K, now: float) -> bool:
         """Add the key and return True, or return False if it was added within KEY_LIFETIME of `now` (s)."""
-        if key in self and now - self[key] < KEY_LIFETIME:
+        while self and now - next(iter(self.values())) >= KEY_LIFETIME:
+            self.popitem(last=False)
+        if key in self:
             return False
         self.put(key, now)
         return True

@@ -30,8 +30,9 @@ from roamcast.topologies.schema.faults import HostFault, LinkFault
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
 TICK = 1.0  # s between two records of the medium's traffic, and two reports of progress
 FLUSH_INTERVAL = 10.0  # s of virtual time after which all records are written out
-GC_INTERVAL = 120.0  # s of virtual time, at least, between two garbage collections
-GC_THRESHOLD = 50_000  # net allocations, at least, between two collections; only lost links and nodes leave cycles
+GC_INTERVAL = 300.0  # s of virtual time between two garbage collections; only lost links and nodes leave cycles
+GC_MIN_GROWTH = 5_000  # objects since the last collection, below which the next one is skipped
+GC_THRESHOLD = 50_000  # allocations between two collections under `reduced_gc`
 
 
 class Recorders(Protocol):
@@ -117,7 +118,7 @@ class ScenarioSimulation:
             self.simulation.medium.record_traffic()
             if round(now) % FLUSH_INTERVAL == 0:
                 self._recorders.flush()
-            if round(now) % GC_INTERVAL == 0 and gc.get_count()[0] > GC_THRESHOLD:
+            if round(now) % GC_INTERVAL == 0 and gc.get_count()[0] > GC_MIN_GROWTH:
                 gc.collect()
         if self._progress is not None:
             self._progress(

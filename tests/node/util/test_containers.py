@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
+from roamcast.node.util.containers import KEY_LIFETIME, BoundedDict, ExpiringSet, SeenSet, update_window
 
 
 @given(st.lists(st.integers(0, 9), max_size=60), st.integers(1, 5))
@@ -39,3 +39,11 @@ def test_a_window_detects_duplicates(numbers, width):
 
 def test_a_number_far_ahead_costs_no_memory():
     assert update_window(1, 1, 2**32 - 1, 255) == (2**32 - 1, 1)
+
+
+def test_an_expiring_set_keeps_no_expired_keys():
+    seen = ExpiringSet(8)
+    assert seen.add_if_new("a", 0.0) and seen.add_if_new("b", 0.0) and seen.add_if_new("c", 1.0)
+    assert not seen.add_if_new("c", KEY_LIFETIME)
+    assert seen.add_if_new("b", KEY_LIFETIME)
+    assert list(seen) == ["c", "b"]

@@ -20,7 +20,7 @@ def test_stopped_nodes_are_freed_during_the_run(tmp_path, monkeypatch):
         return Broker(host, epoch, config, env, *rest)
 
     monkeypatch.setattr(world, "Broker", make_broker)
-    monkeypatch.setattr(world, "GC_THRESHOLD", 0)
+    monkeypatch.setattr(world, "GC_MIN_GROWTH", 0)
     actions = ["crash", "start", "stop", "start"]
     tables = {
         "run": {"duration": world.GC_INTERVAL + 1},
