@@ -22,7 +22,7 @@ from roamcast.node.host.timerfd import TimerFd
 READ: Final = select.EPOLLIN
 WRITE: Final = select.EPOLLOUT
 TIME_SLICE: Final = 0.01  # s for which one source of work may keep the others waiting
-BLOCKING_SLICE: Final = 0.05  # s after which a blocking reactor returns to trio
+BLOCKING_SLICE: Final = 0.2  # s after which a blocking reactor returns to trio
 IDLE_TIME: Final = 0.02  # s without work after which it returns sooner
 MAX_READY: Final = 32  # sockets handled between two looks at the timers
 MIN_SWEEP_SIZE: Final = 1024  # timers
