@@ -10,6 +10,7 @@ import struct
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 from pathlib import Path
+from typing import Final
 
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.frame import Frame
@@ -23,7 +24,7 @@ MAX_BUFFERED = 1 << 24  # bytes, over all hosts
 MAX_BUFFERED_PER_HOST = 1 << 15  # bytes; a buffer that fits the CPU cache is written faster
 
 _FILE_HEADER = struct.Struct("<IHHiIII")
-_RECORD_HEADER = struct.Struct("<IIII")
+_RECORD_HEADER: Final = struct.Struct("<IIII")
 _HEADERS = struct.Struct("!6s6sH BBHHHBBHII HHH")  # Ethernet, IPv4, and UDP up to its checksum
 _BROADCAST_IP = int(addresses.IPV4_BROADCAST)
 _BROADCAST_MAC = b"\xff" * 6

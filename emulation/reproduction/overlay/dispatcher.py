@@ -145,7 +145,7 @@ class Dispatcher(OverlayEndpoint):
             duration = network.account_recovery(message, len(links))
             loss, salt = network.loss, network.salt()
         else:
-            loss = salt = 0
+            loss, salt = 0.0, 0
             duration = network.account(message, len(links))
         ends, heap, now, cause = self.ends, network.heap, network.time, network.cause
         order = network.order

@@ -18,12 +18,14 @@ from typing import Any
 from roamcast.emulation.reproduction.overlay.sizes import SINGLE, numbers, patterns
 from roamcast.node import wire
 from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId
 
 MAX_ACTIONS = 50_000_000  # per run
 INVOLVING = (wire.Sub, wire.Unsub, wire.SubFlush, wire.Rec, wire.Snapshot)  # section V-C.5
 
 
+@mypyc_attr(native_class=False)
 class Storm(RuntimeError):
     """The run exceeded MAX_ACTIONS."""
 
