@@ -33,7 +33,7 @@ class Clock:
     def __init__(self) -> None:
         self.time = 0.0
         self.stopping = False
-        self._heap: list[tuple[float, int, Callable[[], None] | Timer]] = []
+        self._heap: list[tuple[float, int, Callable[[], object] | Timer]] = []
         self._order = 0  # tie-breaker, and count of scheduled actions
         self._cancelled = 0  # cancelled timers still in the heap
         self._swept = 0  # actions removed by `sweep` and `clear`
@@ -46,7 +46,7 @@ class Clock:
     def now(self) -> float:
         return self.time
 
-    def call_at(self, time: float, action: Callable[[], None]) -> None:
+    def call_at(self, time: float, action: Callable[[], object]) -> None:
         """Schedule `action` at `time`. A time in the past means now."""
         self._order = order = self._order + 1
         if time < self.time:
@@ -57,7 +57,7 @@ class Clock:
         """Return the time of the next action, or None."""
         return self._heap[0][0] if self._heap else None
 
-    def timer(self, owner: TimerOwner, delay: float, action: Callable[[], None]) -> Timer:
+    def timer(self, owner: TimerOwner, delay: float, action: Callable[[], object]) -> Timer:
         """Run `action` in `delay` s if `owner.alive` then; the timer can be cancelled."""
         timer = Timer(self, owner, action)
         self._order = order = self._order + 1
@@ -104,10 +104,10 @@ class Timer:
 
     __slots__ = ("_clock", "action", "owner")
 
-    def __init__(self, clock: Clock, owner: TimerOwner, action: Callable[[], None]) -> None:
+    def __init__(self, clock: Clock, owner: TimerOwner, action: Callable[[], object]) -> None:
         self._clock = clock
         self.owner = owner
-        self.action: Callable[[], None] | None = action
+        self.action: Callable[[], object] | None = action
 
     def cancel(self) -> None:
         if self.action is not None:

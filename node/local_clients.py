@@ -222,10 +222,11 @@ class LocalClients:
 
     def _complete(self, options: EventOptions, attributes: Attributes) -> EventOptions:
         """Check a publisher's options, and fill in the key and the revision of a retained event."""
-        if options.retain is True or options.clear and options.retain is False:
-            options = options._replace(retain=default_key(self._local.node, attributes))
         try:
             options.check()
+            if options.retain is True or options.clear and options.retain is False:
+                options = options._replace(retain=default_key(self._local.node, attributes))
+                options.check()  # the default key may be too long
         except ValueError as error:
             raise ClientError(str(error)) from None
         return options._replace(revision=self.next_revision(options.key)) if options.key else options

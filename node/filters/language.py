@@ -131,7 +131,7 @@ class Constraint:
     key: bytes  # the CBOR of the wire form; two constraints are equal when their keys are
     test: Test  # whether an attribute's value satisfies it, of whatever type the value is
 
-    def __init__(self, name: str, op: str, values: Iterable[Value] = ()) -> None:
+    def __init__(self, name: Any, op: Any, values: Iterable[Any] = ()) -> None:
         check_name(name)
         op, values = _canonical(op, tuple(values))
         object.__setattr__(self, "name", name)
@@ -329,7 +329,7 @@ def _utf8_size(text: str) -> int:
         raise FilterError("found half a surrogate pair in text; give text that UTF-8 can encode") from None
 
 
-def _canonical(op: str, values: tuple[Value, ...]) -> tuple[str, tuple[Value, ...]]:
+def _canonical(op: Any, values: tuple[Any, ...]) -> tuple[str, tuple[Value, ...]]:
     """Return the canonical operator and values. Raises FilterError if they are incompatible."""
     if type(op) is not str or op not in _RANK:
         raise FilterError(f"found {op!r}, which is not an operator; expected one of {', '.join(OPERATORS)}")

@@ -20,7 +20,7 @@ MAX_LIST_VALUES = 16  # a list with more values, such as a series of samples, st
 MAX_LONG_INTEGER = 2**64  # such as a time in nanoseconds
 
 
-def flatten(document: Mapping[str, object]) -> dict[str, object]:
+def flatten(document: Mapping[Any, object]) -> dict[str, object]:
     """Return a document's attributes, without checking their limits. A flat one is unchanged. Raises FilterError."""
     attributes: dict[str, object] = {}
     template = {}

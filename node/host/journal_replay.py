@@ -122,7 +122,10 @@ class ReplayEnvironment:
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         number = next(self._timer_numbers)
         self.timers[number] = action
-        return SimpleNamespace(cancel=partial(self.timers.pop, number, None))
+        return SimpleNamespace(cancel=partial(self._cancel, number))
+
+    def _cancel(self, number: int) -> None:
+        self.timers.pop(number, None)
 
     def record(self, kind: str, **values: object) -> None:
         self.records.append({"t": round(self.time, 6), "node": self._node, "kind": kind, **values})

@@ -35,9 +35,9 @@ class Callback:
 
     __slots__ = ("action", "group")
 
-    def __init__(self, group: CallbackGroup, action: Callable[[], None]) -> None:
+    def __init__(self, group: CallbackGroup, action: Callable[[], object]) -> None:
         self.group = group
-        self.action: Callable[[], None] | None = action
+        self.action: Callable[[], object] | None = action
 
     def cancel(self) -> None:
         self.action = None
@@ -178,16 +178,16 @@ class CallbackGroup:
         self._closed = trio.Event()
         self._error: BaseException | None = None
 
-    def call_at(self, due: float, action: Callable[[], None]) -> Callback:
+    def call_at(self, due: float, action: Callable[[], object]) -> Callback:
         timer = Callback(self, action)
         self._reactor.schedule(due, timer)
         return timer
 
-    def call_soon(self, action: Callable[[], None]) -> None:
+    def call_soon(self, action: Callable[[], object]) -> None:
         """Run `action` at the end of this pass, or of the next pass if this one is at its end."""
         self._reactor.defer(Callback(self, action))
 
-    def watch(self, fd: int, events: int, action: Callable[[], None]) -> None:
+    def watch(self, fd: int, events: int, action: Callable[[], object]) -> None:
         """Run `action` in each pass in which `fd` may be ready for READ or WRITE. Replaces an earlier call."""
         callback = Callback(self, action)
         self._watched[fd] = events, callback

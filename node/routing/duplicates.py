@@ -22,7 +22,6 @@ from collections.abc import Callable
 from typing import Final
 
 from roamcast.node import capacity
-from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import Epoch, NodeId
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import RateLimiter
@@ -102,7 +101,6 @@ class _Source:
         return len(self.window.checksums) + (0 if self.previous is None else len(self.previous.checksums))
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
 class SeenEvents:
     """The events seen by one node. `signed` turns the third rule off, since it would only permit replay attacks.
 

@@ -283,7 +283,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         if filters := self.table.filters_of(link):  # these have arrived already
             self.handle_sub(link, list(filters.values()), 0)
 
-    def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
+    def _unsub_received(self, link: LinkId, message: wire.Unsub | wire.Unadv) -> None:
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return

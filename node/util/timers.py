@@ -36,7 +36,7 @@ class DriftFreeSchedule:
 class PeriodicTimer:
     """Runs `action` every `period` seconds once set. This is the modulo clock of jaeger-self-managing-thesis."""
 
-    def __init__(self, env: Runtime, period: float, action: Callable[[], None]) -> None:
+    def __init__(self, env: Runtime, period: float, action: Callable[[], object]) -> None:
         self._env = env
         self._period = period
         self._action = action

@@ -318,7 +318,7 @@ class MessageFuzzer:
         cls = getattr(wire, table.class_name)
         message = cls(*[self.value(field.type) for field in table.fields])
         if self.channels and hasattr(message, "recipients"):
-            message = message._replace(recipients=[self.rng.choice(self.channels)])
+            message = message._replace(recipients=(self.rng.choice(self.channels),))
         return message
 
     def value(self, kind):
@@ -326,7 +326,7 @@ class MessageFuzzer:
         if kind.kind in schema.UNSIGNED:
             return choice(self.numbers)
         return {
-            "list": lambda: [self.value(kind.items[0]) for _ in range(min(bound, kind.bound))],
+            "list": lambda: tuple(self.value(kind.items[0]) for _ in range(min(bound, kind.bound))),
             "tuple": lambda: tuple(self.value(item) for item in kind.items),
             "optional": lambda: self.value(kind.items[0]) if bound else None,
             "text": lambda: choice(["", "busy", "met"]),

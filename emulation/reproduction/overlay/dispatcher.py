@@ -21,6 +21,7 @@ from roamcast.node import reconcile, recovery, wire
 from roamcast.node.broker import RECONCILERS, RECOVERIES, STRATEGIES
 from roamcast.node.config import NodeConfig
 from roamcast.node.interfaces import LinkHandlers, Recovery, RoutedHandlers, TreeStatus
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.strategy import Context
@@ -71,10 +72,9 @@ def variant(parameters: Parameters) -> Variant:
 class OutOfBand:
     """Delivers out-of-band messages in one hop, regardless of the tree."""
 
-    last_fragment_at = float("-inf")  # messages travel whole
-
     def __init__(self, network: Network, peers: list[Dispatcher]) -> None:
         self._network, self._peers = network, peers
+        self.last_fragment_at = -math.inf  # messages travel whole
 
     def send(self, route: Route, message: wire.Message) -> None:
         network = self._network
@@ -88,6 +88,7 @@ class OutOfBand:
         network.call_at(network.time + duration, lambda: handler(route, message), network.cause)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Dispatcher(OverlayEndpoint):
     """Serves as the endpoint and the channels of its components (`node.interfaces`)."""
 

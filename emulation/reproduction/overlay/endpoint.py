@@ -5,11 +5,13 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class OverlayEndpoint:
     """The parts of `Broadcaster` and `Channels` (node/interfaces.py) that all simulators share."""
 

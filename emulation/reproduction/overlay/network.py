@@ -49,8 +49,8 @@ class Timer:
 
     __slots__ = ("action",)
 
-    def __init__(self, action: Callable[[], None]) -> None:
-        self.action: Callable[[], None] | None = action
+    def __init__(self, action: Callable[[], object]) -> None:
+        self.action: Callable[[], object] | None = action
 
     def cancel(self) -> None:
         self.action = None
@@ -112,7 +112,7 @@ class Network:
         self._control_bits = control_bits
         self._rng = rng or random.Random(0)
 
-    def call_at(self, time: float, action: Callable[[], None], cause: int) -> None:
+    def call_at(self, time: float, action: Callable[[], object], cause: int) -> None:
         self.order += 1
         heappush(self.heap, (time if time > self.time else self.time, self.order, None, action, cause))
 

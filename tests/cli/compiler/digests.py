@@ -48,6 +48,11 @@ SHIPPED = {
     "park-areas": SHORT | {"hosts.count": 15},
     "roaming-clients": {"run.duration": 70},
 }
+PAPERS = [
+    {"seed": 1, "protocol": "informed", "memory": "none", "dispatchers": 20, "publish": 2},
+    {"seed": 1, "recovery": "combined", "dispatchers": 20, "publish": 5, "loss": 0.1},
+    {"optimizing.seed": 1, "ticks": 1500},
+]
 
 
 def cases() -> Iterator[tuple[str, dict]]:
@@ -75,7 +80,16 @@ def digest(name: str, overrides: dict, folder: Path) -> str:
     return hashlib.sha256(b"".join(map(Path.read_bytes, files))).hexdigest()
 
 
+def paper_result(parameters: dict) -> str:
+    """Return the result of one run in a paper's simulator, without its CPU time."""
+    from roamcast.emulation.reproduction import simulators
+
+    return json.dumps(simulators.backend_for(parameters).run(parameters) | {"cpu": None}, sort_keys=True)
+
+
 if __name__ == "__main__":
     os.environ["ROAMCAST_PARTS"] = os.pathsep.join(map(str, PLUGINS))
     for number, (name, overrides) in enumerate(cases()):
         print(number, name, digest(name, overrides, Path(sys.argv[1], str(number))), flush=True)
+    for parameters in PAPERS:
+        print(paper_result(parameters))

@@ -6,6 +6,8 @@ from roamcast.node.strategy import SubscriptionStrategy
 class Near(SubscriptionStrategy):
     def on_start(self):
         self.max_hops = 1
+        self.call_later(1, self.now)  # an action may return a value
+        self.call_every(5, self.now)
 
     def next_hops(self, event, in_link):
         links, clients = super().next_hops(event, in_link)

@@ -70,7 +70,7 @@ def built(tmp_path_factory) -> Path:
     checkout = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "compiled"
     with checkout.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        roamcast(checkout if checkout.exists() else copy_checkout(checkout), "compile")
+        roamcast(checkout if checkout.exists() else copy_checkout(checkout, "tests"), "compile")
     return checkout
 
 
@@ -84,6 +84,11 @@ def test_records_and_captures_equal_those_of_plain_python(built, tmp_path):
     native = python(built, "-m", "tests.cli.compiler.digests", tmp_path / "native").splitlines()
     plain = python(built, "-m", "tests.cli.compiler.digests", tmp_path / "plain", **PLAIN).splitlines()
     assert len(plain) > 40 and native == plain
+
+
+def test_malformed_input_is_rejected_before_an_annotation_is_enforced(built, tmp_path):
+    paths = "wire", "filters", "roaming/test_bad_input.py", "host/test_journal.py", "carry/test_retained.py"
+    python(built, "-m", "pytest", f"--basetemp={tmp_path}", *(f"tests/node/{path}" for path in paths))
 
 
 def test_uncompiled_modules_extend_only_classes_that_allow_it(built):

@@ -31,8 +31,9 @@ class FakeDevice:
         self.link_token = 77
         self.pause = 0.1  # s after each datagram
 
-    def datagram_received(self, datagram: bytes, *_: object) -> None:
+    def datagram_received(self, datagram: bytes, *_: object) -> bool:
         self.heard += wire.decode(datagram).messages
+        return True
 
     def flush_records(self) -> None:
         """It has none."""
