@@ -18,7 +18,7 @@ def chain(lose=lambda message: False, **config):
     transmit = world.transmit
 
     def heard(sender, receiver, datagram):
-        messages = world.decode(datagram, b"").messages
+        messages = world.decode(datagram, False).messages
         world.sent += [(sender, message) for message in messages]
         return True if any(map(lose, messages)) else transmit(sender, receiver, datagram)
 
