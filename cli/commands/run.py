@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import errno
+import gc
 import json
 import math
 import os
@@ -251,6 +252,7 @@ def _run_once(args: Arguments) -> int:
     from roamcast.diagnostics import warnings
     from roamcast.emulation import rundir
     from roamcast.emulation.realtime import virtual
+    from roamcast.emulation.worlds.sim.world import manual_gc
 
     scenario = _load(args, args.seed)
     out = args.out or rundir.default_path(scenario.run.name, scenario.run.seed)
@@ -258,7 +260,12 @@ def _run_once(args: Arguments) -> int:
         raise UserError(f"{out}: would be lost when the guest ends; use the current folder, or `guest run --share DIR`")
     if not args.no_analysis and scenario.run.world == "sim":  # Spark's startup would disturb a real-time run
         api.start_spark(args.master, args.remote)
-    path = _record(args, scenario, out)
+    if args.no_analysis and scenario.run.world == "sim":
+        with manual_gc():
+            path = _record(args, scenario, out)
+            gc.freeze()  # the process is about to end, which frees the nodes much faster than a collection does
+    else:
+        path = _record(args, scenario, out)
     manifest: Manifest = json.loads((path / "manifest.json").read_text())
     outcome, fidelity = manifest["outcome"], manifest["fidelity"]
     print(_describe_outcome(path, manifest), flush=True)
