@@ -1,7 +1,8 @@
 """Estimating a run's CPU load before it starts.
 
 The constants were fitted to the shipped scenarios: datagram counts in `sim`, and CPU times in `netns` on a machine
-where `_benchmark` takes REFERENCE seconds. Host commands are not included.
+where `_benchmark` takes REFERENCE seconds. They hold for the plain build near the limit; a small run costs more per
+datagram, because fewer share a wake-up. Host commands are not included.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from roamcast.topologies import Scenario
 LEADER_SHARE = 2.5  # datagrams of a host for each beacon of its leader, acknowledgements and repairs included
 EVENT_SHARE = 0.3  # datagrams of a host for each event of the network, retransmissions included
 UNICAST_RECEIVERS = 1.05  # mean receivers of a datagram other than a beacon
-NODE_SENT, NODE_RECEIVED = 330e-6, 220e-6  # s of processor time for each datagram, the kernel's included
-MEDIUM_SENT, MEDIUM_RECEIVED = 70e-6, 40e-6  # the same in the medium
+NODE_SENT, NODE_RECEIVED = 140e-6, 90e-6  # s of processor time for each datagram, the kernel's included
+MEDIUM_SENT, MEDIUM_RECEIVED = 40e-6, 22e-6  # the same in the medium
 REFERENCE = 1.7e-3  # s
 LOOPS = 5
 MAX_UTILIZATION = 0.75  # lateness grows above this

@@ -10,8 +10,8 @@ import pytest
 
 from roamcast.emulation import records
 from roamcast.emulation.realtime import worker
+from roamcast.emulation.realtime.client import Client
 from roamcast.node.host import journal_replay
-from roamcast.node.host.environment import HostEnvironment
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS, clique, deliveries
 
@@ -29,14 +29,14 @@ def faults(*rows: tuple[float, int, str]) -> str:
 
 def strike(monkeypatch, action) -> None:
     """Have a timer of host 2's first node call `action` after a second."""
-    run = HostEnvironment.run
+    attach = Client.attach
 
-    async def with_timer(env, broker):
+    def with_timer(client, broker, env):
         if tuple(broker.local) == (2, 1):
             env.call_later(1.0, action)
-        await run(env, broker)
+        attach(client, broker, env)
 
-    monkeypatch.setattr(HostEnvironment, "run", with_timer)
+    monkeypatch.setattr(Client, "attach", with_timer)
 
 
 @pytest.mark.parametrize("hosts, cores, workers", [(0, 2, 0), (8, 2, 8), (9, 1, 2), (9, 16, 9), (501, 4, 4)])
