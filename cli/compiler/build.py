@@ -23,7 +23,9 @@ PACKAGES = ("emulation", "mobility", "node", "topologies")
 CONFIG = "cli/compiler/mypyc.toml"
 C_FLAGS = (
     "-ffp-contract=off",  # a fused multiply-add rounds differently from Python
+    "-fno-plt",  # shortens each call into the interpreter
     "-fvisibility=hidden",  # allows direct calls and inlining within the library
+    "-Wno-all",  # even when silenced, these checks take minutes on so long a file
     "-w",  # mypyc would treat a new compiler's warnings as errors
 )
 
