@@ -33,7 +33,7 @@ def run(args: Arguments) -> int:
         if problems := build.missing_tools():
             raise UserError("\n".join(problems))
         extras.require("compile")
-        info("compiling; this takes a few minutes")
+        info("compiling; this takes several minutes")
         try:
             build.build(compiled.BUILD)
         except build.BuildError as error:

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.extended
 PLAIN = {compiled.PURE_PYTHON: "1"}
 # mypyc refuses an undeclared subclass only when it is instantiated.
 INSTANTIATE_SUBCLASSES = """
-import gc, importlib, inspect, pkgutil
+import gc, importlib, pkgutil, typing
 from roamcast import compiled, emulation, node
 for package in emulation, node:
     for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
@@ -32,7 +32,7 @@ for package in emulation, node:
             importlib.import_module(module.name)
 modules = compiled.current_modules()
 for cls in [one for one in gc.get_objects() if issubclass(type(one), type) and one.__module__ not in modules]:
-    if any(base.__module__ in modules for base in cls.__mro__) and not issubclass(cls, tuple):
+    if any(base.__module__ in modules for base in cls.__mro__) and typing.Protocol not in cls.__bases__:
         print(type(cls.__new__(cls)).__name__)
 """
 
@@ -106,7 +106,7 @@ def test_an_edit_takes_effect_at_once(copy):
     original = source.read_text()
     source.write_text(original + "EDITED: int = 'yes'\n")
     assert python(copy, "-c", "from roamcast.node import broker; print(broker.EDITED)") == "yes\n"
-    assert roamcast(copy, "run", "chain-5", "--no-analysis").count("out of date") == 1
+    assert roamcast(copy, "run", "topologies/chain-5.toml", "--no-analysis").count("out of date") == 1
     assert "node/broker.py:" in roamcast(copy, "compile", status=1)
     source.write_text(original)
     assert is_compiled(copy)
@@ -129,8 +129,8 @@ def test_a_wheel_includes_the_build_on_request(copy, tmp_path):
 
 def test_ctrl_c_ends_a_run(built, tmp_path):
     run = tmp_path / "run"
-    command = [sys.executable, "-Pm", "roamcast.cli", "run", "park-12", "--set", "run.duration=20000", "--out", run]
-    with subprocess.Popen(command, env=environment(built)) as process:
+    command = [sys.executable, "-Pm", "roamcast.cli", "run", "topologies/park-12.toml", "--out", run]
+    with subprocess.Popen([*command, "--set", "run.duration=20000"], cwd=built, env=environment(built)) as process:
         while process.poll() is None and not any(path.stat().st_size for path in run.glob("nodes/*")):
             time.sleep(0.05)
         process.send_signal(signal.SIGINT)
