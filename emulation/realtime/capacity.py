@@ -37,7 +37,7 @@ class Forecast(NamedTuple):
         return self.processors > MAX_UTILIZATION * self.available or self.medium > MAX_UTILIZATION
 
     def __str__(self) -> str:
-        text = f"expected load: about {self.processors:.1f} of {self.available} cores"
+        text = f"expected load: about {max(self.processors, 0.1):.1f} of {self.available} cores"
         if self.medium > MAX_UTILIZATION:
             return f"{text}, {self.medium:.1f} of one core by the medium: more than it can handle in time"
         return f"{text}: more than this machine can handle in time" if self.overloaded else text

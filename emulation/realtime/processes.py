@@ -110,6 +110,7 @@ class Host:
     stop_time: float = 0.0  # run time of the latest stop, in s
     up: bool = False  # its radio is on and its programs are wanted
     frozen: bool = False
+    ended_frozen: bool = False  # in any epoch, and so left datagrams unread
 
     def state(self) -> str:
         """Return the state shown by `run --watch`."""
@@ -232,6 +233,7 @@ class Hosts:
         host.send(signal.SIGTERM)
         host.send(signal.SIGCONT)
         host.node, host.stopping, host.command = None, host.node, None
+        host.ended_frozen |= host.frozen
         host.up = host.frozen = False
         host.stop_time = self._now()
 
@@ -243,6 +245,7 @@ class Hosts:
             return
         host.send(signal.SIGKILL)
         host.node = host.stopping = host.command = None
+        host.ended_frozen |= host.frozen
         host.up = host.frozen = False
         self._notify(number, "down", "host_down", how="crash")
 

@@ -277,7 +277,8 @@ class Supervisor:
             return messages
         for host, stats in zip(self._hosts.all, self._plan.nodes, strict=True):
             has_node = self._plan.scenario.hosts.runs_node(host.number)
-            if has_node and host.namespace >= 0 and host.epoch and stats.worst <= stall and not host.frozen:
+            left_unread = stats.worst > stall or host.frozen or host.ended_frozen
+            if has_node and host.namespace >= 0 and host.epoch and not left_unread:
                 messages += fidelity.internal_losses(
                     f"host {host.number}", stats.counters, host.epoch, dropped[host.number]
                 )

@@ -77,6 +77,12 @@ def test_a_fault_strikes_only_its_node(tmp_path, one_worker):
         assert list(journal_replay.replay(out / "journals" / f"{host}.journal")) == written[host]
 
 
+def test_a_frozen_node_may_end_with_unread_datagrams(tmp_path, one_worker):
+    more = faults((0.5, 1, "freeze"), (3, 1, "crash"), (0.5, 2, "freeze"), (3, 2, "stop"))
+    out = runs.run(clique(tmp_path, {}, more, 4), tmp_path / "run", node__hello_interval=0.1)
+    assert runs.manifest(out)["fidelity"]["invalid_because"] == []
+
+
 def test_an_error_ends_only_its_node(tmp_path, one_worker, monkeypatch):
     strike(monkeypatch, lambda: 1 / 0)
     out = runs.run(clique(tmp_path, {}, duration=5), tmp_path / "run")
