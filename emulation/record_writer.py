@@ -9,6 +9,7 @@ from typing import Final
 import orjson
 
 from roamcast.emulation.records import AppendOnlyFile
+from roamcast.node.util import compact_json
 
 _JSON_LINE: Final = orjson.OPT_APPEND_NEWLINE | orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY
 
@@ -24,7 +25,11 @@ class RecordWriter:
     def record(self, kind: str, **fields: object) -> None:
         """Append one line: t (s, to the microsecond), node, kind and the fields."""
         line = {"t": round(self._now(), 6), "node": self._node, "kind": kind, **fields}
-        self._file.append(orjson.dumps(line, option=_JSON_LINE))
+        try:
+            data = orjson.dumps(line, option=_JSON_LINE)
+        except TypeError:  # unlike a real node's encoder, orjson refuses named tuples and integers beyond 64 bits
+            data = (compact_json.dumps(line) + "\n").encode()
+        self._file.append(data)
 
     def flush(self) -> None:
         self._file.flush()

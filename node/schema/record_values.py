@@ -191,7 +191,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "unsubscriptions_processed": {"cause": "timer flush rec abandoned broken"},
         "link_activated": {"cause": "informed shared no_path timeout refused broken"},
         "path_refused": {"reason": "busy gone unknown no_path large timeout broken late"},
-        "path_broken": {"reason": "link neighbor timeout"},
+        "path_broken": {"reason": "link neighbor timeout told"},  # the last: older nodes
         "exchange_ended": {"outcome": f"done busy no_path refused {_FALLBACK}"},
         "order_given_up": {"reason": f"queue_full {_FALLBACK}"},
         "moved_out": {"reason": f"unanswered silent restarted better asked stopped {_CHANNEL}"},

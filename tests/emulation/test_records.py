@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 
 from roamcast.emulation import records
 from roamcast.emulation.record_writer import RecordWriter
+from roamcast.node.types import LinkId
 from tests.support.runs import open_files
 
 VALUES = st.recursive(
@@ -66,9 +67,17 @@ def test_nothing_is_written_through_a_link_that_took_the_files_place(tmp_path):
     assert (tmp_path / "victim").read_text() == "mine"
 
 
+@pytest.mark.parametrize(("value", "expected"), [(LinkId(1, 2, 3), [1, 2, 3]), (2**64, 2**64)])
+def test_a_plugin_may_record_the_same_values_as_on_a_real_node(tmp_path, value, expected):
+    writer = RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
+    writer.record("n", value=value)
+    writer.flush()
+    assert [record["value"] for record in records.read(tmp_path / "0.jsonl")] == [expected]
+
+
 def test_a_non_json_value_is_refused(tmp_path):
     writer = RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
-    with pytest.raises(TypeError, match="not JSON serializable: bytes"):
+    with pytest.raises(TypeError, match="bytes is not JSON serializable"):
         writer.record("n", data=b"x")
 
 
