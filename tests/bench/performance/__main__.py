@@ -104,7 +104,9 @@ def _markdown(table: Table) -> Iterator[str]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.performance", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.bench.performance", usage="%(prog)s commit [options]", description=__doc__
+    )
     parser.add_argument("commit", help="the baseline: a hash, a tag or a branch")
     parser.add_argument("--only", nargs="+", choices=BENCHMARKS, default=list(BENCHMARKS), help="default: all")
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs of each build (default: 3)")
