@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import base64
 import json
-from collections import defaultdict
+from collections import Counter, defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,6 +26,8 @@ FIRST, LAST = 1.0, 1.0  # s at both ends of a run that are left out
 BIN = 25.0  # m
 NEAR = 1e-5  # s within which two stamps are of one frame
 UDP = 8 + 20 + 8 + 24  # bytes in front of a datagram: UDP, IPv4, LLC, 802.11
+ETHERNET_UDP = 8 + 20 + 14  # the same in an Ethernet capture
+IPV4, PORTS = b"\x08\x00", wire.PORT.to_bytes(2, "big") * 2
 
 
 class Bin(NamedTuple):
@@ -89,17 +91,30 @@ def _known(run: Path) -> dict[tuple[int, int], float]:
 
 
 def _got(run: Path, hosts: int) -> list[set[tuple[int, int]]]:
-    """For each host the (sender, counter) of all datagrams that its node got."""
+    """For each host the (sender, counter) of the datagrams that its node got by broadcast.
+
+    The rate fallback sends one datagram both as a broadcast and as a unicast, and a journal does not tell them apart.
+    The unicasts that the medium delivered are therefore subtracted.
+    """
     found: list[set[tuple[int, int]]] = []
     for host in range(hosts):
-        heard = set()
+        heard: Counter[tuple[int, int]] = Counter()
         for line in (run / "journals" / f"{host}.journal").read_text().splitlines():
             entry = json.loads(line)
             if entry.get("in") == "datagram":
-                header = wire.decode(base64.b64decode(entry["data"]))
-                heard.add((header.sender.node, header.counter))
-        found.append(heard)
+                heard[_datagram_id(base64.b64decode(entry["data"]))] += 1
+        unicasts = Counter(
+            _datagram_id(frame[ETHERNET_UDP:])
+            for _, frame in pcap.read(run / "captures" / f"{host}.pcap")
+            if frame[:6] == addresses.mac(host) and frame[12:14] == IPV4 and frame.startswith(PORTS, ETHERNET_UDP - 8)
+        )
+        found.append(set(heard - unicasts))
     return found
+
+
+def _datagram_id(data: bytes) -> tuple[int, int]:
+    datagram = wire.decode(data)
+    return datagram.sender.node, datagram.counter
 
 
 def _broadcasts(run: Path, sender: int, duration: float):
@@ -114,11 +129,7 @@ def _broadcasts(run: Path, sender: int, duration: float):
         frame = data[int.from_bytes(data[2:4], "little") :]
         time = round(at / 1e9 - epoch, 6)
         ours = frame[:1] == b"\x08" and frame[10:16] == addresses.mac(sender) and frame[4] & 1
-        if (
-            not ours
-            or frame[24 + 6 : 24 + 8] != b"\x08\x00"
-            or frame[UDP - 8 : UDP - 4] != wire.PORT.to_bytes(2, "big") * 2
-        ):
+        if not ours or frame[24 + 6 : 24 + 8] != IPV4 or frame[UDP - 8 : UDP - 4] != PORTS:
             continue
         note = next(
             (notes[near] for near in (time, round(time - 1e-6, 6), round(time + 1e-6, 6)) if near in notes), None
