@@ -99,7 +99,7 @@ class LiveRun:
         """Run a command in a host and return its shell-style exit code. It ends with the run. Raises NotLive."""
         self.enter(host)
         if str(host) in self._interfaces:  # of a user's own network
-            name, _, address = self._interfaces[str(host)]
+            name, _, address, *_ = self._interfaces[str(host)]
             variables = {**variables, "ROAMCAST_INTERFACE": name, "ROAMCAST_ADDRESS": address}
         try:
             child = os.fork()

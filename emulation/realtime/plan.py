@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import select
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple, Protocol
@@ -25,6 +25,7 @@ class Interface(NamedTuple):
     name: str
     mac: str  # in hex, without colons
     ip: str
+    radios: Sequence[str] = ()  # the radios beneath a virtual interface such as bat0
 
 
 class Neighbors(Protocol):

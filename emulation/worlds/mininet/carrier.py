@@ -230,8 +230,9 @@ class WmediumdCarrier:
     def _device_drops(self, host: int) -> int:
         """Enters the host's namespace. Raises OSError."""
         kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
-        interface = self._stations.name(host)
-        return device_drops(interface) + radio.dropped(interface)
+        # only the radios show overload: bat0 counts the frames for which it has no route
+        devices = self._context.plan.interface(host).radios or [self._stations.name(host)]
+        return sum(device_drops(device) + radio.dropped(device) for device in devices)
 
     def manifest_entries(self) -> dict[str, object]:
         """Return the gaps in the captures, and the observations of a user's network."""

@@ -189,7 +189,8 @@ def interface(net: Any, station: Any) -> dict[str, Any]:
             f"station {station} has no interface {name} with an IPv4 address; give it one, or name another interface "
             "in the station's parameter roamcast_interface"
         )
-    return {"name": name, "mac": link.get("address", "").replace(":", ""), "ip": ips[0]}
+    beneath = [] if name in radios or name in station.intfNames() else linked
+    return {"name": name, "mac": link.get("address", "").replace(":", ""), "ip": ips[0], "radios": beneath}
 
 
 def position(station: Any) -> list[float] | None:
