@@ -111,10 +111,10 @@ class _InterfaceReceiver:
     """Tells the gateway on which interface a datagram has arrived."""
 
     def __init__(self, gateway: GatewayTransport, transport: UdpTransport, broker: Receiver) -> None:
-        self._gateway, self._transport, self._broker = gateway, transport, broker
+        self._owner, self._transport, self._broker = gateway, transport, broker
 
     def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
-        return self._gateway.dispatch(self._transport, self._broker, datagram, signal, source)
+        return self._owner.dispatch(self._transport, self._broker, datagram, signal, source)
 
     def is_established(self, node: NodeId, /) -> bool:
         return self._broker.is_established(node)
