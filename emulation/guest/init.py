@@ -37,6 +37,7 @@ MOUNTS = (
     ("devpts", "/dev/pts"),
 )
 LINKS = {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}  # in /dev, to /proc/self
+STUBS = "/dev/.bin"  # first on the PATH; not in /run, which the worlds mount anew
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 FILES = 1 << 16  # that a process may have open
 
@@ -62,7 +63,10 @@ def main(scratch: Path) -> None:
     socket.sethostname("guest")
     with socket.socket() as any_socket:
         fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
-    path = setup.environment["PATH"]
+    os.mkdir(STUBS)
+    for program in ("modprobe", "lsmod"):  # the drivers are already there, but Mininet-WiFi insists on these
+        os.symlink("/bin/true", f"{STUBS}/{program}")
+    path = f"{STUBS}:{setup.environment['PATH']}"
     overrides = {virtual.VARIABLE: setup.kind, "TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
     overrides[virtual.SHARES] = json.dumps(list(map(str, setup.shares)))
     (scratch / "setup").unlink()  # it holds the user's environment
@@ -103,8 +107,6 @@ def _mount(kind: str, shares: list[Path], read_only: list[Path], user: int) -> N
             kernel.mount(f"/dev/.shared{share}", str(share), "none", kernel.MS_BIND)
         if share in read_only:
             kernel.mount("none", str(share), "none", kernel.MS_REMOUNT | kernel.MS_BIND | kernel.MS_RDONLY)
-    if os.path.exists("/sbin/modprobe"):  # the drivers are already there, and Mininet-WiFi insists on loading one
-        kernel.mount("/bin/true", "/sbin/modprobe", "none", kernel.MS_BIND)
 
 
 def _serve_connection(scratch: Path, number: int, target: Path | None, overrides: dict[str, str]) -> None:
