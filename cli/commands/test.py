@@ -21,6 +21,7 @@ MAX_WORKERS = 3  # one more than two cores, because real-time tests mostly wait
 DEBIAN_PACKAGES = {
     "chromedriver": "chromium-driver",
     "ip": "iproute2",
+    "ping": "iputils-ping",
     "systemctl": "systemd",
     "sshd": "openssh-server",
     "mosquitto_pub": "mosquitto-clients",
@@ -71,7 +72,7 @@ TIERS = {
         static_checks=True,
     ),
     "slow": Tier("also run the extended tier and the long sweeps", "not (hwsim or wifi)", EXTENDED_PROGRAMS),
-    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", ("ip", "iw"), guest="uml"),
+    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", ("ip", "iw", "ping"), guest="uml"),
     "hwsim": Tier("run only the 802.11 test in the QEMU guest", "hwsim", guest="qemu"),
 }
 

@@ -156,6 +156,7 @@ def test_a_bad_topology_is_one_sentence_and_leaves_nothing(tmp_path, body, fragm
     assert not (tmp_path / "run").exists()
 
 
+@pytest.mark.needs("ping")
 def test_the_prompt_runs_commands_and_moves_stations(tmp_path):
     done = run(
         tmp_path,
@@ -191,6 +192,7 @@ adhoc.topology([])
 """
 
 
+@pytest.mark.needs("ping")
 def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, python):
     runs.scenario_file(tmp_path, SCENARIO.replace("duration = 14", "duration = 24").replace("[2]", '["sta3"]'))
     (tmp_path / "example.py").write_text(EXAMPLE)
