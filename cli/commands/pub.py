@@ -117,7 +117,7 @@ def run(args: Arguments) -> int:
 
 
 def _read_payload(args: Arguments) -> bytes:
-    from roamcast.node.host.control_protocol import MAX_PAYLOAD
+    from roamcast.node.host.control.protocol import MAX_PAYLOAD
 
     if args.file is None:
         return os.fsencode(args.message or "")
@@ -163,7 +163,7 @@ def read_events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
     """Yield one event per nonblank line, with the `common` attributes added. Raises UserError with the line number."""
     from roamcast.node.filters import FilterError, check_attributes
     from roamcast.node.filters.nested import flatten
-    from roamcast.node.host.control_protocol import ProtocolError, decode_attributes
+    from roamcast.node.host.control.protocol import ProtocolError, decode_attributes
 
     try:
         for number, line in enumerate(lines, 1):

@@ -133,7 +133,7 @@ def _count_unread(client: Client, filters: list[str], area: Sequence[float] | No
 
 
 def _format_event(event: Received) -> str:
-    from roamcast.node.host.control_protocol import encode_attributes
+    from roamcast.node.host.control.protocol import encode_attributes
 
     payload: str | bytes = event.payload
     with suppress(UnicodeDecodeError):

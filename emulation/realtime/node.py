@@ -31,7 +31,7 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
-from roamcast.node.host.control import ControlServer
+from roamcast.node.host.control.server import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.logs import JournalFile, RecordLog
 from roamcast.node.host.network.routed import RoutedTransport

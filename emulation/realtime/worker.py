@@ -31,7 +31,7 @@ from roamcast.emulation.realtime.node import Node
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
-from roamcast.node.host.control import MAX_CONNECTIONS
+from roamcast.node.host.control.server import MAX_CONNECTIONS
 
 MAX_UNSHARED = 8  # so few nodes cost little, and a process each lets the user trace or profile a single one
 MIN_WORKERS = 2  # so that a worker needs no more open files than the supervisor

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcast.node.host import control_protocol
+from roamcast.node.host.control import protocol
 
 MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 4096, 64 << 20  # buffered while the program waits for a reply
 
@@ -59,13 +59,11 @@ def publication(attributes: Mapping[str, object], payload: bytes, **options: obj
     """Return a publish request, without the options that are None or False. Raises ClientError."""
     for name in (name for name in attributes if not isinstance(name, str)):
         raise ClientError(f"attribute's name: found {name!r}; expected text")
-    request: dict[str, object] = {"do": "publish", "attributes": control_protocol.encode_attributes(attributes)}
-    if len(payload := as_payload(payload)) > control_protocol.MAX_PAYLOAD:
-        raise ClientError(
-            f"payload: found {len(payload)} bytes; expected at most {control_protocol.MAX_PAYLOAD}, so split it"
-        )
+    request: dict[str, object] = {"do": "publish", "attributes": protocol.encode_attributes(attributes)}
+    if len(payload := as_payload(payload)) > protocol.MAX_PAYLOAD:
+        raise ClientError(f"payload: found {len(payload)} bytes; expected at most {protocol.MAX_PAYLOAD}, so split it")
     if payload:
-        request["payload"] = control_protocol.encode_bytes(payload)
+        request["payload"] = protocol.encode_bytes(payload)
     return request | {name: value for name, value in options.items() if value is not None and value is not False}
 
 
@@ -77,15 +75,13 @@ class Request:
         self.restores = restores  # repeats a request of an earlier connection
         self.reply: dict[str, Any] | None = None
         try:
-            self.line = control_protocol.encode(fields)
+            self.line = protocol.encode(fields)
         except (TypeError, ValueError, RecursionError) as error:
             raise ClientError(
                 f"found an attribute of another type ({error}); give JSON values, or bytes at the top level"
             ) from None
-        if len(self.line) > control_protocol.MAX_LINE_BYTES:
-            raise ClientError(
-                f"found a request of {len(self.line)} bytes; expected at most {control_protocol.MAX_LINE_BYTES}"
-            )
+        if len(self.line) > protocol.MAX_LINE_BYTES:
+            raise ClientError(f"found a request of {len(self.line)} bytes; expected at most {protocol.MAX_LINE_BYTES}")
 
 
 class Session:
@@ -189,11 +185,11 @@ class Session:
     def process_line(self) -> bool:
         """Handle the next received line. Return False if none is complete."""
         end = self._incoming.find(b"\n")
-        if end < 0 and len(self._incoming) <= control_protocol.MAX_LINE_BYTES:
+        if end < 0 and len(self._incoming) <= protocol.MAX_LINE_BYTES:
             return False
         try:
-            line = control_protocol.decode(bytes(self._incoming[:end]))
-        except control_protocol.ProtocolError:
+            line = protocol.decode(bytes(self._incoming[:end]))
+        except protocol.ProtocolError:
             self.ended = "found a program that is not a node; give a node's control socket"
             return True
         del self._incoming[: end + 1]
@@ -212,7 +208,7 @@ class Session:
     def _on_greeting(self, line: dict[str, Any]) -> None:
         if line.get("ok") is False:
             self.ended = str(line.get("error", "refused"))
-        elif line.get("roamcast") != control_protocol.PROTOCOL:
+        elif line.get("roamcast") != protocol.PROTOCOL:
             self.ended = "not the control socket of a node of this version; use one version for node and client"
         else:
             self.reconnects += bool(self.greeting)
@@ -240,9 +236,9 @@ class Session:
         if len(self._events) >= MAX_QUEUED_EVENTS or self._event_bytes >= MAX_QUEUED_BYTES:
             self._count_lost(1)
             return
-        attributes, payload = line["attributes"], control_protocol.decode_bytes("payload", line["payload"])
-        with contextlib.suppress(control_protocol.ProtocolError):  # a nested object that only resembles bytes
-            attributes = control_protocol.decode_attributes(attributes)
+        attributes, payload = line["attributes"], protocol.decode_bytes("payload", line["payload"])
+        with contextlib.suppress(protocol.ProtocolError):  # a nested object that only resembles bytes
+            attributes = protocol.decode_attributes(attributes)
         flags: dict[str, Any] = {
             name: line[name] for name in ("recovered", "retain", "clear", "radius") if name in line
         }

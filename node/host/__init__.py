@@ -2,7 +2,7 @@
 
 process          daemon, environment, reactor, timerfd, settings, epoch, checks, gpsd
 network          udp, gateway, routed, interface, send_buffer, rssi, netlink, wifi_setup
-local programs   control, control_connection, control_protocol, status
+control          server, connection, protocol, status
 files            logs, log_compaction, record_kinds, journal, journal_replay, keyfile, roster, files
 """
 

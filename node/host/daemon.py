@@ -16,7 +16,7 @@ from roamcast.node import plugins, wire
 from roamcast.node.broker import Broker
 from roamcast.node.host import keyfile, print_status, reactor, roster
 from roamcast.node.host.contacts import ContactRecorder
-from roamcast.node.host.control import ControlServer
+from roamcast.node.host.control.server import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import default_state, next_epoch, random_epoch
 from roamcast.node.host.files import lock_files

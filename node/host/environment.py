@@ -12,12 +12,12 @@ from typing import Any
 import trio
 
 from roamcast.node.host import print_status
+from roamcast.node.host.control.status import Totals
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.reactor import Callback, CallbackGroup
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.status import Totals
 from roamcast.node.link.endpoint import COUNTER_LIMIT
 from roamcast.node.routing.flooding import TOO_LARGE
 from roamcast.node.types import Epoch

@@ -35,7 +35,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.faults import Injection
 from roamcast.node.filters import Filter
-from roamcast.node.host.control_protocol import encode_attributes, encode_bytes
+from roamcast.node.host.control.protocol import encode_attributes, encode_bytes
 from roamcast.node.host.files import truncate_partial_line
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.local_clients import Deliver

@@ -20,7 +20,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.faults import Injection
 from roamcast.node.filters import FilterError
-from roamcast.node.host.control_protocol import decode_bytes
+from roamcast.node.host.control.protocol import decode_bytes
 from roamcast.node.host.journal import FORMAT, code_digest, key_fingerprint
 from roamcast.node.local_clients import ClientError
 from roamcast.node.location.geometry import Position

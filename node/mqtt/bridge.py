@@ -17,7 +17,8 @@ import trio
 
 from roamcast.node.client.asynchronous import AsyncClient
 from roamcast.node.client.core import ClientError, Received
-from roamcast.node.host import DaemonError, control_protocol
+from roamcast.node.host import DaemonError
+from roamcast.node.host.control import protocol
 from roamcast.node.mqtt.connection import BrokerAddress, Connection, Message, matches
 from roamcast.node.mqtt.retained import RetainedValues
 from roamcast.node.mqtt.topics import TOPIC, filters_for, is_topic
@@ -143,8 +144,8 @@ class Bridge:
             self._enqueue(message, stored=False)
 
     def _enqueue(self, message: Message, stored: bool) -> None:
-        if len(message.payload) > control_protocol.MAX_PAYLOAD:
-            self._warn(f"{message.topic}: dropped a message of more than {control_protocol.MAX_PAYLOAD:,} bytes")
+        if len(message.payload) > protocol.MAX_PAYLOAD:
+            self._warn(f"{message.topic}: dropped a message of more than {protocol.MAX_PAYLOAD:,} bytes")
             return
         if self._queued_bytes < MAX_QUEUED_BYTES:
             with contextlib.suppress(trio.WouldBlock):
@@ -212,4 +213,4 @@ def _payload_of(event: Received) -> bytes:
     others = {name: value for name, value in event.attributes.items() if name != TOPIC}
     if event.payload or ORIGIN in others or not others:
         return event.payload
-    return json.dumps(control_protocol.encode_attributes(others)).encode()
+    return json.dumps(protocol.encode_attributes(others)).encode()

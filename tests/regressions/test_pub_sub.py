@@ -12,7 +12,7 @@ import pytest
 
 from roamcast.node import filters
 from roamcast.node.client import Client
-from roamcast.node.host import control_protocol
+from roamcast.node.host.control import protocol
 from tests.node.host.test_programs import node, nodes, roamcast
 from tests.node.support.field_hosts import PATIENCE, as_root, environment, hosts, joined, three, until
 
@@ -96,7 +96,7 @@ def test_case_18_settle_waits_until_neighbors_have_the_subscription(three):
     with Client(a.socket) as one, Client(b.socket) as two:
         for turn in range(20):
             one.subscribe(f'kind = "{turn}"')
-            assert one.settle(control_protocol.MAX_SETTLE_TIME) is True
+            assert one.settle(protocol.MAX_SETTLE_TIME) is True
             two.publish({"kind": f"{turn}"})  # once, and it comes
             assert one.receive(PATIENCE).attributes == {"kind": f"{turn}"}
         b.process.send_signal(signal.SIGSTOP)

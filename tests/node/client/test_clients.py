@@ -12,7 +12,7 @@ import trio
 
 from roamcast import AsyncClient, Client, ClientError
 from roamcast.node import local_clients
-from roamcast.node.host import control_protocol
+from roamcast.node.host.control import protocol
 from tests.node.filters.test_nested import READING
 from tests.node.host.test_programs import Node
 from tests.support import pages
@@ -40,7 +40,7 @@ def test_both_clients_have_the_same_methods():
 
 
 def test_nested_json_and_the_largest_payload_arrive_unchanged(node):
-    assert len(LARGEST) == control_protocol.MAX_PAYLOAD == local_clients.MAX_PAYLOAD
+    assert len(LARGEST) == protocol.MAX_PAYLOAD == local_clients.MAX_PAYLOAD
     with Client(node.socket) as reader, Client(node.socket) as writer:
         reader.subscribe("gps.lat > 50")
         for _ in range(6):
@@ -155,6 +155,6 @@ def test_documented_programs(node, page, name, options, output):
 def test_the_reference_names_all_requests_and_status_fields(node):
     with Client(node.socket) as client:
         status = client.status()
-    names = [name for request, keys in control_protocol._REQUESTS.items() for name in (request, *keys)]
+    names = [name for request, keys in protocol._REQUESTS.items() for name in (request, *keys)]
     page = pages.read("reference/control-protocol.md")
     assert [name for name in (*names, *status, *status["counters"]) if f"`{name}`" not in page] == []

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from roamcast.node.client.core import ClientError, Session
-from roamcast.node.host.control_protocol import encode
+from roamcast.node.host.control.protocol import encode
 
 GREETING = {"roamcast": 1, "node": 1, "epoch": 1, "client": "a"}
 PUBLISH = {"do": "publish", "attributes": {"a": 1}}

@@ -21,7 +21,7 @@ from pathlib import Path
 import pytest
 
 from roamcast.node.client import Client, ClientError
-from roamcast.node.host import control_protocol
+from roamcast.node.host.control import protocol
 from tests.node.support.field_hosts import (
     PATIENCE,
     QUICK,
@@ -194,7 +194,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
         b'{"do":"publish","attributes":{"a":{"bytes":"!"}}}\n',
         b'{"do":' + b"[" * 100_000 + b"\n",
         b'{"do":"publish","attributes":{"n":NaN}}\n',
-        b"x" * (2 * control_protocol.MAX_LINE_BYTES),
+        b"x" * (2 * protocol.MAX_LINE_BYTES),
     ]:
         with socket.socket(socket.AF_UNIX) as program:
             program.settimeout(PATIENCE)
@@ -207,7 +207,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
                     answer = json.loads(answers.readline())
                     assert answer["ok"] is False and answer["error"]
             except ConnectionError:
-                assert len(rubbish) > control_protocol.MAX_LINE_BYTES  # turned away while it was still talking
+                assert len(rubbish) > protocol.MAX_LINE_BYTES  # turned away while it was still talking
     with Client(a.socket) as one, Client(b.socket) as two:
         two.subscribe('kind = "temp"')
         assert received(one, two, {"kind": "temp"})[1].attributes == {"kind": "temp"}

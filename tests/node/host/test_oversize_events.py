@@ -10,7 +10,7 @@ import trio
 from roamcast.node.client import Client, ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
-from roamcast.node.host.control import ControlServer
+from roamcast.node.host.control.server import ControlServer
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings

@@ -18,7 +18,7 @@ import pytest
 
 from roamcast.node import capacity
 from roamcast.node.client import Client, ClientError
-from roamcast.node.host import control
+from roamcast.node.host.control.server import MAX_CONNECTIONS
 from tests.node.support.field_hosts import PATIENCE, environment, own_port, serves, until
 from tests.support.command import here, start
 
@@ -385,9 +385,9 @@ def test_a_node_that_is_busy_is_waited_for(node, many_files):
 def test_the_connection_limit(node):
     node.start()
     node.ready()
-    idle = [Client(node.socket) for _ in range(control.MAX_CONNECTIONS)]
+    idle = [Client(node.socket) for _ in range(MAX_CONNECTIONS)]
     done = roamcast("pub", "--control", node.socket, "kind=a")
-    assert done.returncode == 2 and f"allows {control.MAX_CONNECTIONS} connections, and all" in done.stderr
+    assert done.returncode == 2 and f"allows {MAX_CONNECTIONS} connections, and all" in done.stderr
     assert done.stderr.count("\n") == 1
     for client in idle:
         client.close()

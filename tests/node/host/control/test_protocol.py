@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node.host import control_protocol
+from roamcast.node.host.control import protocol
 
 
 @pytest.mark.parametrize(
@@ -24,34 +24,32 @@ from roamcast.node.host import control_protocol
     ],
 )
 def test_invalid_requests(request_, expected):
-    with pytest.raises(control_protocol.ProtocolError) as refused:
-        control_protocol.check_request(request_)
+    with pytest.raises(protocol.ProtocolError) as refused:
+        protocol.check_request(request_)
     assert expected in str(refused.value)
 
 
 def test_a_duplicate_key_is_refused():
-    with pytest.raises(control_protocol.ProtocolError, match="'a' appears twice"):
-        control_protocol.decode(b'{"do":"publish","attributes":{"a":1,"a":2}}')
+    with pytest.raises(protocol.ProtocolError, match="'a' appears twice"):
+        protocol.decode(b'{"do":"publish","attributes":{"a":1,"a":2}}')
 
 
 @pytest.mark.parametrize("number", [b"9007199254740993.0", b"1e-400"])
 def test_the_control_socket_rounds_no_number(number):
-    assert control_protocol.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
-    with pytest.raises(control_protocol.ProtocolError, match="more digits"):
-        control_protocol.decode(b'{"a": %s}' % number)
+    assert protocol.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
+    with pytest.raises(protocol.ProtocolError, match="more digits"):
+        protocol.decode(b'{"a": %s}' % number)
 
 
 def test_attributes_cross_the_socket_unchanged():
     attributes = {"text": 'say "it"\n\u2028', "n": -0.5, "i": 2**53, "b": False, "raw": bytes(range(256))}
     attributes |= {"none": None, "list": [], "received": {"bytes": 7}}
-    line = control_protocol.decode(
-        control_protocol.encode({"attributes": control_protocol.encode_attributes(attributes)})
-    )
-    assert control_protocol.decode_attributes(line["attributes"]) == attributes
+    line = protocol.decode(protocol.encode({"attributes": protocol.encode_attributes(attributes)}))
+    assert protocol.decode_attributes(line["attributes"]) == attributes
     for bad in (
         [],
         {"a": {"bytes": "%"}},
         *({"a": {"bytes": text}} for text in ("YR==", "YWJ=", "YQ", "YQ=", "Y Q==", "-_==", "YQ==YQ==")),
     ):
-        with pytest.raises(control_protocol.ProtocolError):
-            control_protocol.decode_attributes(bad)
+        with pytest.raises(protocol.ProtocolError):
+            protocol.decode_attributes(bad)

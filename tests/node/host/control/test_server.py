@@ -14,8 +14,8 @@ import trio.testing
 
 from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
-from roamcast.node.host import control_protocol
-from roamcast.node.host.control import ControlServer
+from roamcast.node.host.control import protocol
+from roamcast.node.host.control.server import ControlServer
 from tests.node.support.field_hosts import (
     environment,
 )
@@ -91,7 +91,7 @@ def test_sub_marks_recovered_events(tmp_path):
 
 
 def publications(count: int) -> bytes:
-    return b"".join(control_protocol.encode({"do": "publish", "attributes": {"number": k}}) for k in range(count))
+    return b"".join(protocol.encode({"do": "publish", "attributes": {"number": k}}) for k in range(count))
 
 
 def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]:
@@ -140,7 +140,7 @@ def test_a_half_closed_connection_gets_its_loss_count(tmp_path):
     async def accounted(control: ControlServer, size: int) -> int:
         with trio.socket.socket(socket.AF_UNIX) as program:
             await program.connect(str(tmp_path / "node.sock"))
-            await program.send(control_protocol.encode({"do": "subscribe", "filter": WANTED}))
+            await program.send(protocol.encode({"do": "subscribe", "filter": WANTED}))
             got = bytearray()
             while got.count(b"\n") < 2:
                 got += await program.recv(65536)
@@ -172,18 +172,16 @@ def test_a_late_reply_is_not_matched_to_the_next_request(tmp_path, receives):
         listener.listen()
         connecting = pool.submit(Client, tmp_path / "node.sock")
         with listener.accept()[0] as node:
-            node.sendall(
-                control_protocol.encode({"roamcast": control_protocol.PROTOCOL, "node": 1, "epoch": 1, "client": "a"})
-            )
+            node.sendall(protocol.encode({"roamcast": protocol.PROTOCOL, "node": 1, "epoch": 1, "client": "a"}))
             with connecting.result() as client:
                 client._timeout = 0.01
                 with pytest.raises(ClientError, match="name: found None; expected text"):  # JSON would say "null"
                     client.publish({None: 1})
                 with pytest.raises(ClientError, match="did not answer"):
                     client.publish({"a": 1})
-                node.sendall(control_protocol.encode({"ok": True, "event": "1.1.1"}))
+                node.sendall(protocol.encode({"ok": True, "event": "1.1.1"}))
                 assert not receives or client.receive(0) is None
-                node.sendall(control_protocol.encode({"ok": False, "error": "too long"}))
+                node.sendall(protocol.encode({"ok": False, "error": "too long"}))
                 client._timeout = 60
                 with pytest.raises(ClientError, match="too long"):
                     client.publish({"a": 2})

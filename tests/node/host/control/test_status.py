@@ -5,7 +5,7 @@ import json
 import pytest
 
 from roamcast.cli.commands.status import format_status
-from roamcast.node.host.status import Totals, node_status
+from roamcast.node.host.control.status import Totals, node_status
 from tests.node.support.roaming_world import APP, World
 
 

@@ -1,6 +1,6 @@
 """The control socket: how programs on this host subscribe and publish through its node.
 
-A Unix stream socket that speaks `control_protocol`. Every connection is one client of the broker.
+A Unix stream socket that speaks `protocol`. Every connection is one client of the broker.
 A program that can open the socket is trusted. A bad request gets an error, and a slow reader loses events instead of
 blocking the node. When a connection ends, its subscriptions end too.
 """
@@ -20,13 +20,13 @@ from typing import Any
 from roamcast.node.broker import Broker
 from roamcast.node.filters import Filter
 from roamcast.node.host import DaemonError
-from roamcast.node.host.control_connection import Connection
-from roamcast.node.host.control_protocol import encode
+from roamcast.node.host.control.connection import Connection
+from roamcast.node.host.control.protocol import encode
+from roamcast.node.host.control.status import Totals, node_status
 from roamcast.node.host.files import file_lock
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.reactor import READ, CallbackGroup
 from roamcast.node.host.record_kinds import CONTROL_CONNECTIONS
-from roamcast.node.host.status import Totals, node_status
 from roamcast.node.local_clients import ClientError
 from roamcast.node.roaming.device import Device
 from roamcast.node.util.ratelimit import RateLimiter

@@ -16,8 +16,8 @@ from roamcast.node.broker import Broker
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.nested import flatten, unflatten
-from roamcast.node.host import control_protocol
-from roamcast.node.host.control_protocol import MAX_LINE_BYTES, PROTOCOL, encode
+from roamcast.node.host.control import protocol
+from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES
@@ -171,7 +171,7 @@ class Connection:
                 self._reply(self._execute(request) | {"filter": str(request["filter"])})
             else:
                 self._reply(self._execute(request))
-        except (control_protocol.ProtocolError, ClientError, FilterError) as error:
+        except (protocol.ProtocolError, ClientError, FilterError) as error:
             self._refuse(_abridged(str(error)))
 
     def _reply(self, fields: dict[str, Any]) -> None:
@@ -202,11 +202,11 @@ class Connection:
         return self._control.status()
 
     def _publish(self, request: dict[str, Any]) -> dict[str, Any]:
-        attributes = flatten(control_protocol.decode_attributes(request["attributes"]))
+        attributes = flatten(protocol.decode_attributes(request["attributes"]))
         payload, options = b"", NO_OPTIONS
         if len(request) > 2:  # more than "do" and "attributes"
             attributes |= destination_attributes(request.get("area"), request.get("radius"))
-            payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
+            payload = protocol.decode_bytes("payload", request.get("payload", ""))
             options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         _refuse_oversized(self._broker, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
@@ -255,8 +255,8 @@ class Connection:
         attributes, location = split_location(event.attributes)
         line: dict[str, object] = {
             "event": id_text(event),
-            "attributes": control_protocol.encode_attributes(unflatten(attributes)),
-            "payload": control_protocol.encode_bytes(event.payload),
+            "attributes": protocol.encode_attributes(unflatten(attributes)),
+            "payload": protocol.encode_bytes(event.payload),
             "hops": event.hop_count,
             "published": event.published,
             "recovered": recovered,
@@ -346,8 +346,8 @@ class Connection:
 
 def _parse_request(raw: bytes) -> dict[str, Any]:
     """Decode a request and parse its filter. Raises ProtocolError and FilterError."""
-    request = control_protocol.decode(raw)
-    control_protocol.check_request(request)
+    request = protocol.decode(raw)
+    protocol.check_request(request)
     return (
         request | {"filter": restrict(parse(request["filter"]), request.get("area"))}
         if "filter" in request
