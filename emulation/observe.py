@@ -8,8 +8,9 @@ from typing import Any
 
 from roamcast.emulation.runner import check
 from roamcast.emulation.scheduler import Clock
+from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 from roamcast.emulation.worlds.sim.involvement import Involvement
-from roamcast.emulation.worlds.sim.world import ScenarioSimulation, manual_gc
+from roamcast.emulation.worlds.sim.world import ScenarioSimulation
 from roamcast.node.broker import Broker
 from roamcast.topologies import Scenario
 

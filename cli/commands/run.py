@@ -252,7 +252,7 @@ def _run_once(args: Arguments) -> int:
     from roamcast.diagnostics import warnings
     from roamcast.emulation import rundir
     from roamcast.emulation.realtime import virtual
-    from roamcast.emulation.worlds.sim.world import manual_gc
+    from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 
     scenario = _load(args, args.seed)
     out = args.out or rundir.default_path(scenario.run.name, scenario.run.seed)

@@ -10,7 +10,7 @@ from roamcast.emulation.reproduction import overlay
 from roamcast.emulation.reproduction.thesis import exchanges, hierarchy, layered, optimizing
 from roamcast.emulation.studies.backends import MEASURE, Backend
 from roamcast.emulation.studies.engine import Params, Result
-from roamcast.emulation.worlds.sim.world import reduced_gc
+from roamcast.emulation.worlds.sim.garbage_collection import reduced_gc
 
 _OVERLAY_PACKAGES = ("node", "emulation/reproduction/overlay")
 _THESIS_PACKAGES = (*_OVERLAY_PACKAGES, "emulation/reproduction/thesis")

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import gc
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from functools import partial
 from typing import Protocol
 
@@ -18,6 +17,7 @@ from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Counts, Driver
 from roamcast.emulation.worlds.base import Notify, Progress, Report, WorldError
+from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from roamcast.node.broker import Broker
@@ -32,7 +32,6 @@ TICK = 1.0  # s between two records of the medium's traffic, and two reports of 
 FLUSH_INTERVAL = 10.0  # s of virtual time after which all records are written out
 GC_INTERVAL = 300.0  # s of virtual time between two garbage collections; only lost links and nodes leave cycles
 GC_MIN_GROWTH = 5_000  # objects since the last collection, below which the next one is skipped
-GC_THRESHOLD = 50_000  # allocations between two collections under `reduced_gc`
 
 
 class Recorders(Protocol):
@@ -215,30 +214,3 @@ WORLD = Sim()
 def _journaled_factory(journals: dict[int, AppendOnlyFile]) -> Callable[..., Broker]:
     """Return a factory of brokers that write their inputs to their host's journal."""
     return lambda host, *rest: JournaledBroker(journals[host], host, *rest)
-
-
-@contextmanager
-def manual_gc() -> Iterator[None]:
-    """Leave garbage collection to a ScenarioSimulation inside the context.
-
-    Python's generations would scan the live nodes again and again, and hardly ever reach the stopped ones. Drop the
-    simulation before leaving the context, so that the next collection frees the nodes in one pass.
-    """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()
-
-
-@contextmanager
-def reduced_gc() -> Iterator[None]:
-    """Run the garbage collector less often inside the context."""
-    before = gc.get_threshold()
-    gc.set_threshold(GC_THRESHOLD, *before[1:])
-    try:
-        yield
-    finally:
-        gc.set_threshold(*before)

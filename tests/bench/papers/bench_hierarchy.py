@@ -16,7 +16,7 @@ from types import FrameType
 
 from roamcast.emulation.reproduction.thesis.hierarchy import Hierarchy, Parameters
 from roamcast.emulation.studies.markov import CompleteTree
-from roamcast.emulation.worlds.sim.world import reduced_gc
+from roamcast.emulation.worlds.sim.garbage_collection import reduced_gc
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
