@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from types import SimpleNamespace
 
 import pytest
@@ -34,3 +35,10 @@ def test_whole_seeds_are_added_within_the_budget_and_never_repeated(tmp_path, mo
     monkeypatch.setattr(command, "time", SimpleNamespace(monotonic=lambda: len(executed)))  # a run takes a second
     seeds = [command.add_seeds(papers.load("location"), Page(seeds=4), tmp_path, budget) for budget in (0, 17, 0, 99)]
     assert seeds == [0, 2, 2, 4] and executed == sorted([1, 2, 3, 4] * 6)
+
+
+def test_a_figure_gets_no_runs_beyond_its_seed_limit(tmp_path, monkeypatch):
+    batches = []
+    monkeypatch.setattr(engine, "run_all", lambda run, runs, save: batches.append(runs))
+    command.add_seeds(papers.load("self-optimizing"), Page(seeds=2, max_seeds={"5.6": 1}), tmp_path, math.inf)
+    assert [any("ttl" in params for params in runs) for runs in batches] == [True, False]

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from roamcast.analysis import AnalysisError
 from roamcast.emulation.reproduction import papers, runner
-from roamcast.emulation.reproduction.evaluation import Evaluation, required_runs
+from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, required_runs
 from roamcast.emulation.studies import store
 from tests.bench import measured
 from tests.bench.papers.pages import PAGES, Page, blocks
@@ -28,7 +28,8 @@ def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float) -> 
     deadline, per_run = time.monotonic() + seconds, 0.0
     with store.locked_folder(out, "evaluation", evaluation.name, "page") as folder:
         for seed in range(1, page.seeds + 1):
-            runs = required_runs(evaluation, evaluation.panels, seed, evaluation.options, first_seed=seed)
+            panels = [panel for panel in evaluation.panels if seed <= page.max_seeds.get(panel.figure, seed)]
+            runs = required_runs(evaluation, panels, seed, evaluation.options, first_seed=seed)
             pending, _, _ = store.missing(folder, runs + page.extra_runs(seed))
             if not pending:
                 continue
@@ -56,11 +57,14 @@ def main() -> None:
     seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes)
     if not seeds:
         sys.exit(f"{out}: no seed is complete; give more --minutes")
-    outcome = runner.reproduce(evaluation, out, seeds=seeds)
-    if outcome.tables.missing:
-        sys.exit("\n".join([f"{len(outcome.tables.missing)} runs failed:", *outcome.tables.missing[:5]]))
-    texts = blocks(evaluation, page, outcome, seeds)
-    print(*texts.values(), *outcome.tables.notes, sep="\n")
+    figures: dict[int, list[Figure]] = {}  # by their number of seeds
+    for figure in evaluation.figures:
+        figures.setdefault(min(seeds, page.max_seeds.get(figure, seeds)), []).append(figure)
+    outcomes = {count: runner.reproduce(evaluation, out, group, count) for count, group in figures.items()}
+    if missing := [run for outcome in outcomes.values() for run in outcome.tables.missing]:
+        sys.exit("\n".join([f"{len(missing)} runs failed:", *missing[:5]]))
+    texts = blocks(evaluation, page, outcomes)
+    print(*texts.values(), *outcomes[max(outcomes)].tables.notes, sep="\n")
     if args.write:
         docs = measured.ROOT / "docs/results"
         for name, text in texts.items():

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.analysis import AnalysisError
-from roamcast.emulation.reproduction.evaluation import Evaluation, Panel
+from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, Panel
 from roamcast.emulation.reproduction.points import Tables, mean
 from roamcast.emulation.reproduction.runner import Outcome
 from roamcast.emulation.reproduction.verdicts import format_point
@@ -24,22 +24,29 @@ class Page(NamedTuple):
     figures: tuple[str, ...] = ()
     tables: dict[str, int] = {}  # with the number of decimals
     seeds: int = 30
+    max_seeds: dict[Figure, int] = {}  # for figures that would take most of the time and decide few claims
     extra_runs: Callable[[int], list[Params]] = lambda seed: []  # that no panel needs
     extra_tables: dict[str, Callable[[Path, int], str]] = {}  # by page; from the results folder and the seed count
 
 
-def blocks(evaluation: Evaluation, page: Page, outcome: Outcome, seeds: int) -> dict[str, str]:
-    """Return the measured blocks by the name of their page."""
+def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> dict[str, str]:
+    """Return the measured blocks by the name of their page. `outcomes` is keyed by the number of seeds."""
     panels = {panel.name: panel for panel in evaluation.panels}
+    seeds = max(outcomes)
+    outcome = outcomes[seeds]
     parts = [_summary(outcome.tables, seeds)]
+    for fewer in sorted(set(outcomes) - {seeds}):
+        figures = " and ".join(str(figure) for figure, limit in page.max_seeds.items() if limit == fewer)
+        parts.append(f"Figures {figures} are counted separately. {_summary(outcomes[fewer].tables, fewer)}")
     for name in dict.fromkeys([*page.tables, *page.figures]):
         if name in page.tables:
             parts.append(_panel_table(panels[name], outcome.tables, page.tables[name]))
         if name in page.figures:
             parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
-    counts = Counter(verdict.verdict for verdict in outcome.verdicts)
+    verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
+    counts = Counter(verdict.verdict for verdict in verdicts)
     parts.append(f"Verdicts: {', '.join(f'{count} {name}' for name, count in counts.most_common())}.\n")
-    parts.append(_table(("source", "claim", "measured", "verdict"), outcome.verdicts))
+    parts.append(_table(("source", "claim", "measured", "verdict"), verdicts))
     by_page = {evaluation.name: parts}
     for name, table in page.extra_tables.items():
         by_page.setdefault(name, []).append(table(outcome.page.parent / "results", seeds))
@@ -175,6 +182,6 @@ PAGES = {
         extra_runs=lambda seed: list(FULL_RATE_RUNS.values()),
         extra_tables={"planned": _full_rate_table},
     ),
-    "self-optimizing": Page(("5.10", "5.13", "5.15"), seeds=50),
+    "self-optimizing": Page(("5.10", "5.13", "5.15"), seeds=50, max_seeds={"5.6": 3, "5.7": 3}),
     "self-stabilizing": Page(("3.2", "3.3")),
 }
