@@ -15,6 +15,8 @@ RADIO_REPORT_INTERVAL = 1.0  # s between the world's records about its radio
 # Retries to a neighbor that has left also make frames wait, so a wait counts only while the channel is this busy.
 MIN_LOAD = 0.7
 MIN_NODE_DELAY = 0.5  # s in a node's send queue
+# A burst can overflow a small queue on an idle channel, so drops count only if other events waited this long.
+MIN_NODE_DELAY_WITH_DROPS = 0.05  # s
 
 
 class Periods:
@@ -40,7 +42,7 @@ class Congestion(NamedTuple):
     """Both are empty for runs of versions without load records, so that their outcomes stay the same."""
 
     radios: Periods  # the transmit queue overflowed, or frames waited for a busy channel
-    nodes: Periods  # events waited long in the node's send queues, or were dropped there
+    nodes: Periods  # events waited long in the node's send queues
 
 
 def find_congestion(records: RecordSummary, traffic_interval: float) -> Congestion:
@@ -51,6 +53,7 @@ def find_congestion(records: RecordSummary, traffic_interval: float) -> Congesti
     if len(load) and len(overflows):
         radios.append(overflows)
     if len(queueing):
-        backlogged = (queueing["max_delay"] >= MIN_NODE_DELAY) | (queueing["dropped"] > 0)
+        delay, dropped = queueing["max_delay"], queueing["dropped"] > 0
+        backlogged = (delay >= MIN_NODE_DELAY) | (dropped & (delay >= MIN_NODE_DELAY_WITH_DROPS))
         nodes.append(queueing[backlogged].rename(columns={"node": "host"}))
     return Congestion(Periods(radios, RADIO_REPORT_INTERVAL), Periods(nodes, traffic_interval))

@@ -21,6 +21,8 @@ CASES = [
     ("congestion late", "", "congestion"),
     ("overflow", "queueing", "congestion"),
     ("overflow", "", "overflow"),
+    ("overflow", "drops", "overflow"),
+    ("overflow", "drops with delay", "congestion"),
     ("in_transit", "afterwards", "congestion"),
     ("in_transit", "", "radio"),
     ("late", "queueing", "congestion"),
@@ -59,6 +61,9 @@ def classify(path, cases) -> list[str]:
             log.add(-1, t + 0.5, "radio_overflow", host=near, frames=3)
         elif evidence == "queueing":
             log.add(near, t + 0.5, "queueing", events=5, mean_delay=1.0, max_delay=2.0, queued=3, dropped=0)
+        elif "drops" in evidence:
+            wait = 0.3 if "delay" in evidence else 0.008
+            log.add(near, t + 0.5, "queueing", events=1, mean_delay=wait, max_delay=wait, queued=0, dropped=46)
     return analyse_run(log.write(path / "run")).tables.read("outcomes").sort_by("published")["reason"].to_pylist()
 
 
