@@ -118,7 +118,7 @@ TESTS = {
         "tests/node/roaming/test_bad_input.py",
     ),
     "wrapper": ("tests/node/stabilizing/test_wrapper.py",),
-    "forwardings": ("tests/node/routing/announcements/test_simple_merging.py",),
+    "forwardings": ("tests/node/routing/announcements/test_simple_merging.py", "tests/node/routing/test_new_links.py"),
     "faults": ("tests/analysis/stabilization/test_probes.py", "tests/system/test_corruption.py"),
     "associativity": ("tests/node/filters/test_zones.py", "tests/node/optimize/test_associativity.py"),
     "turn": ("tests/node/overlay/test_reroot.py",),
@@ -142,6 +142,7 @@ TESTS = {
     ),
     "recovery": (
         *(f"tests/node/recovery/test_{name}.py" for name in ("lost", "digest", "counters", "cache")),
+        "tests/node/test_store.py",
         "tests/node/recovery/test_algorithms.py",
         "tests/node/recovery/test_bad_input.py",
         "tests/node/util/test_containers.py",

@@ -236,6 +236,5 @@ MUTANTS = [
         "return link.other_end(self._local) == self._parent and super().is_needed(link, key)",
         "return super().is_needed(link, key)",
         "filters are announced downwards",
-        "on_needed checks the parent again",
     ),
 ]

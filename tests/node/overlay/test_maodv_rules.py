@@ -181,8 +181,9 @@ def test_a_reply_to_an_earlier_repair_is_late():
     assert core.drops["late"] == 1 and len(core.tree.repair._candidates) == 1
 
 
-def test_in_another_tree_the_shallowest_candidate_wins():
-    _, core, _ = seeking()
+@pytest.mark.parametrize("parent_selection", ["etx", "nearest"])
+def test_in_another_tree_the_shallowest_candidate_wins(parent_selection):
+    _, core, _ = seeking(parent_selection=parent_selection)
     shallow, deep = (Candidate((2, 9), (9, 50), depth, False, 1) for depth in (1, 3))
     assert core.tree.repair._rank(shallow) < core.tree.repair._rank(deep)
 

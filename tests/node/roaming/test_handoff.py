@@ -95,8 +95,9 @@ def test_events_from_a_partitioned_broker_arrive_late():
     assert late == set(map(str, kept))
 
 
-def test_late_events_are_marked_recovered():
-    world = begun(handoff_wait=1.5)
+@pytest.mark.parametrize("options", [{}, {"replay_window": 0}], ids=["backfill", "handoff alone"])
+def test_late_events_are_marked_recovered(options):
+    world = begun(handoff_wait=1.5, **options)
     usual, late = [], []
     device = world.sim.brokers[DEVICE]
     device.attach("program", usual.append, late.append)

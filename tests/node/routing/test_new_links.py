@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
@@ -15,9 +17,9 @@ A, B = parse('kind = "a"'), parse('kind = "b"')
 NEW, RECONFIGURATION, OTHER = LinkId(0, 2, 9), LinkId(0, 3, 4), LinkId(0, 4, 4)
 
 
-def core_of_two():
+def core_of_two(**options):
     """Return one of two linked brokers, with a client, and the link."""
-    world = TreeWorld(2, edges=[(0, 1)], replay_window=60)
+    world = TreeWorld(2, edges=[(0, 1)], replay_window=60, **options)
     core = world.cores[0]
     core.env.time = 100.0
     core.attach("c")
@@ -76,6 +78,18 @@ def test_backfill_does_not_reach_before_the_start():
 def test_a_forwarded_request_keeps_its_start_time():
     core, link = core_of_two()
     core.routing.add_link(NEW)
+    core.routing.handle_sub(link, [A], 500)
+    (sub,) = sent(core, wire.Sub)
+    assert 500 <= sub.since <= 501
+
+
+@pytest.mark.parametrize("forwarding", ["identity", "merging"])
+def test_a_request_is_passed_on_for_a_filter_that_is_already_announced(forwarding):
+    core, link = core_of_two(forwarding=forwarding)
+    core.routing.add_link(NEW)
+    core.env.time += 100.0
+    core.routing.handle_sub(link, [A], None)
+    core.sent.clear()
     core.routing.handle_sub(link, [A], 500)
     (sub,) = sent(core, wire.Sub)
     assert 500 <= sub.since <= 501

@@ -190,6 +190,18 @@ def test_backfill_passes_a_broker_that_has_just_subscribed(forwarding, recent):
     assert world.delivered[due] == 1
 
 
+def test_a_former_parent_loses_its_entries_before_their_leases_end():
+    world = chain(2, hierarchical=True)
+    parent, child = world.cores
+    child.subscribe("a", ONE)
+    world.run(1)
+    assert len(parent.routing.table) == 1
+    child.parent = None
+    child.routing.tree_changed()
+    world.run(SLOW + EPSILON)
+    assert not len(parent.routing.table)
+
+
 def test_messages_of_a_lost_link_are_counted_and_change_nothing():
     world = chain(2)
     core, link = world.cores[0], world.cores[0].neighbors[1]
