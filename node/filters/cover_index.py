@@ -10,6 +10,7 @@ It must miss no cover, even between adjacent doubles: a withdrawn filter has to 
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections.abc import Generator, Hashable, Iterable
 from itertools import count
 from typing import NamedTuple, cast
@@ -19,7 +20,9 @@ from roamcast.node.filters.covering import comparison_cost, dominates, is_degene
 from roamcast.node.filters.language import Filter, type_of
 
 Bounds = tuple[float, float]
-Buckets = dict[Hashable, dict[int, Bounds]]  # by attribute, or by attribute and value: the filters' serial numbers
+Member = tuple[int, float, float]  # a filter's serial number and bounds
+# By attribute, or by attribute and value. Most buckets have one member, so sorted lists take half the memory of dicts.
+Buckets = dict[Hashable, list[Member]]
 UNBOUNDED = -math.inf, math.inf
 
 
@@ -36,9 +39,7 @@ class CoverIndex:
     def __init__(self) -> None:
         self._serials = count()
         self._filters: dict[int, Filter] = {}
-        self._locations: dict[
-            bytes, tuple[int, tuple[Hashable, ...]]
-        ] = {}  # by hash: serial number, and its one choice
+        self._locations: dict[bytes, tuple[int, tuple[Hashable, ...]]] = {}  # by hash: serial number and choice
         self._wide: Buckets = {}  # each filter under one of its choices
         self._narrow: Buckets = {}  # each filter in all of its buckets
         self._unindexed: set[int] = set()
@@ -52,9 +53,9 @@ class CoverIndex:
         if not choice:
             self._unindexed.add(serial)
         for bucket in choice:
-            self._wide.setdefault(bucket, {})[serial] = sketch.buckets[bucket]
+            _append(self._wide, bucket, serial, sketch.buckets[bucket])
         for bucket, bounds in sketch.buckets.items():
-            self._narrow.setdefault(bucket, {})[serial] = bounds
+            _append(self._narrow, bucket, serial, bounds)
 
     def discard(self, f: Filter) -> None:
         if f.hash not in self._locations:
@@ -63,8 +64,9 @@ class CoverIndex:
         self._unindexed.discard(serial)
         for buckets, keys in (self._wide, choice), (self._narrow, _sketch(self._filters.pop(serial)).buckets):
             for bucket in keys:
-                del buckets[bucket][serial]
-                if not buckets[bucket]:
+                members = buckets[bucket]
+                del members[bisect_left(members, (serial,))]
+                if not members:
                     del buckets[bucket]
 
     def dominating(self, f: Filter, first_only: bool = False) -> Generator[int, None, list[Filter]]:
@@ -98,9 +100,9 @@ class CoverIndex:
             return self._result(self._filters, 0)
         found, scanned = set(self._unindexed), 0
         for bucket, (low, high) in sketch.buckets.items():
-            members = self._wide.get(bucket, {})
+            members = self._wide.get(bucket, [])
             scanned += 16 + len(members)
-            found.update([serial for serial, (start, end) in members.items() if start <= low and high <= end])
+            found.update([serial for serial, start, end in members if start <= low and high <= end])
         return self._result(found, scanned)
 
     def narrower(self, f: Filter) -> tuple[list[Filter], int]:
@@ -110,14 +112,22 @@ class CoverIndex:
             return self._result(self._filters, 0)
         found, scanned = set(self._unindexed), 16 * len(sketch.buckets)
         for bucket in _smallest_choice(sketch, self._narrow):
-            members, (low, high) = self._narrow.get(bucket, {}), sketch.buckets[bucket]
+            members, (low, high) = self._narrow.get(bucket, []), sketch.buckets[bucket]
             scanned += len(members)
-            found.update([serial for serial, (start, end) in members.items() if low <= start and end <= high])
+            found.update([serial for serial, start, end in members if low <= start and end <= high])
         return self._result(found, scanned)
 
     def _result(self, serials: Iterable[int], scanned: int) -> tuple[list[Filter], int]:
         found = [self._filters[serial] for serial in sorted(serials)]
         return found, 6 + scanned // 16 + len(found) // 8
+
+
+def _append(buckets: Buckets, bucket: Hashable, serial: int, bounds: Bounds) -> None:
+    member = serial, bounds[0], bounds[1]
+    if bucket in buckets:
+        buckets[bucket].append(member)
+    else:
+        buckets[bucket] = [member]  # appending to an empty list would reserve four slots
 
 
 def _smallest_choice(sketch: _Sketch, buckets: Buckets) -> tuple[Hashable, ...]:
