@@ -38,6 +38,15 @@ NETWORKS = (
         },
     },
     {"mobility": {"area": [500, 300], "speed": [10, 20], "pause": [0, 1]}, "workload": {"kinds": 20}},
+    {  # overloaded
+        "run": {"duration": 12, "warm_up": 5, "deadline": 2, "grace": 1},
+        "mobility": {"area": [300, 250], "speed": [10, 20], "pause": [0, 1]},
+        "radio": {"base_rate": 2e6, "data_rate": 2e6},
+        "workload": {
+            "subscribe": [{"filters": ["v > 1"]}],
+            "publish": [{"every": 1, "burst": 40, "gap": 0, "payload": 900, "event": {"v": 2}}],
+        },
+    },
 )
 LEASES = {"lease": 8.0, "refresh": 2.0, "hop_delay_max": 0.1}
 COLORED = {"tree": "colored", "strategy": "colored", "diameter": 4, **LEASES}
@@ -47,9 +56,16 @@ NEEDS = {  # by choice or key: what goes with it
     "wrapped": LEASES,
     "recovery": {"retransmission": False, "replay_window": 0.0, "cache_bytes": 2000},
 }
-VALUES = {"weak_signal": (-75.0,), "channel_queue": (4096,), "diameter": (1, 3), "hop_delay_min": (0.05,)}
+VALUES = {
+    "weak_signal": (-75.0,),
+    "channel_queue": (4096,),
+    "diameter": (1, 3),
+    "hop_delay_min": (0.05,),
+    "seeds": ("10.0.0.6",),
+}
 RARE = {  # keys that matter only after something that these networks do not bring about
     ("maodv", "leader_losses"): "a leader's beacons stop although no link breaks",
+    ("fixed", "leader_losses"): "a leader's beacons stop although no link breaks",
     ("path", "subscription_timer"): "a path is refused",
     ("associativity", "associativity_drop"): "two links could give way",
 }
@@ -67,12 +83,14 @@ def claims() -> list[tuple[str, str, str]]:
 
 
 def others(name: str, value: object) -> tuple[object, ...]:
+    if name in VALUES:
+        return VALUES[name]
     key = config.builtin_keys()[name]
     if key.choices or key.python is bool:
         return tuple(other for other in key.choices or (False, True) if other != value)
     low, high = key.range
     scaled = (key.python(min(max((value or 1) * factor, low), high)) for factor in (0.7, 2, 0.02, 20))
-    return VALUES.get(name) or tuple(dict.fromkeys(other for other in scaled if other != value))
+    return tuple(dict.fromkeys(other for other in scaled if other != value))
 
 
 @cache
@@ -102,7 +120,7 @@ def test_a_key_that_a_choice_claims_changes_a_run_or_gets_a_warning(by, choice, 
     node = {by: choice} | NEEDS.get(choice, {}) | NEEDS.get(by, {})
     for network in range(len(NETWORKS)):
         usual = outcome(network, tuple(node.items()))
-        for value in others(key, (config.defaults() | node)[key]):
+        for value in others(key, getattr(build(network, node).node, key)):
             if (changed := outcome(network, tuple((node | {key: value}).items()))) is None:
                 continue
             notes = map(str, runner.warnings(build(network, node | {key: value})))
