@@ -262,7 +262,7 @@ class Recovery(Protocol):
         """Return whether the event has arrived over the tree or by gossip."""
 
     def link_subscribed(self, link: LinkId, key: bytes) -> None:
-        """Note a new table entry for a tree link."""
+        """Note a table entry for a tree link that is new, or has just been unblocked."""
 
     def link_unsubscribed(self, pattern: Filter) -> None:
         """Note that a tree link's entry was removed. Other entries for the pattern may remain."""

@@ -323,6 +323,8 @@ class Participant:
             self._commit()
         if self.phase is Phase.COMMITTED and (links.new in self.unlocked or not links.is_new_end):
             self._stop()
+            if links.is_new_end:
+                self._routing.announce_counters(links.new)
             self._report("done")
 
     def _commit(self) -> None:

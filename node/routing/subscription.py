@@ -216,6 +216,12 @@ class SubscriptionForwarding(PropagatingStrategy):
         if (announced := self.links.get(link)) is not None:
             announced.requested_since = dict.fromkeys(announced.with_wildcard(), self._env.now())
 
+    def announce_counters(self, link: LinkId) -> None:
+        """Let pull recovery repeat its numbers on a link that was blocked, so that the peer can detect its losses."""
+        if self._recovery is not None:
+            for key in self.table.filters_of(link):
+                self._recovery.link_subscribed(link, key)
+
     def entries_as_subs(self, link: LinkId) -> list[wire.Message]:
         """Return the SUBs that would give another link the entries of this one."""
         subs = [wire.Sub(batch, None) for batch in batches(self.table.filters_of(link).values())]

@@ -46,6 +46,11 @@ def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, hist
     assert counts["link_lost"] and counts["done"] and counts["event_recovered"]
 
 
+@pytest.mark.parametrize(("recovery", "seed"), [("combined", 444), ("publisher_pull", 533)])
+def test_a_pull_detects_the_loss_of_an_event_that_could_not_cross_the_new_link(recovery, seed):
+    assert sweep([seed], "links", recovery=recovery, gossip_interval=FAST_GOSSIP, replay_window=0)["event_recovered"]
+
+
 @SIZES
 @pytest.mark.parametrize("flush", ["broadcast", "piggyback", "path"])
 @pytest.mark.parametrize(
