@@ -1,4 +1,4 @@
-"""The table "Which to choose over radio" in docs/results/protocols.md: leases, the HELLO digest, or neither.
+"""The table "Healing" in docs/results/protocols.md: leases, the HELLO digest, or neither.
 
 Run by name: python -m tests.bench.protocols.bench_healing [--write] [--seeds N] [--hosts N ...]
 All three get the same movement, workload and corrupted hosts. The density of hosts is that of park-30.
@@ -42,7 +42,10 @@ def scenario(hosts: int, cure: str, seed: int) -> dict:
 
 
 def row(hosts: int, cure: str, seeds: int) -> str:
-    runs = [run_and_analyse({"scenario": scenario(hosts, cure, seed)})["numbers"] for seed in range(1, seeds + 1)]
+    params = {"run_id": "run", "folder": None, "setting": {}}
+    runs = [
+        run_and_analyse(params | {"scenario": scenario(hosts, cure, seed)})["numbers"] for seed in range(1, seeds + 1)
+    ]
     times = [run["heal_tables"] for run in runs if run["heal_tables"] is not None]
     cells = [
         format_estimate(estimate(run["bytes_per_host_second"] for run in runs), "rate"),
