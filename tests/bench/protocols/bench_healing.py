@@ -42,7 +42,7 @@ def scenario(hosts: int, cure: str, seed: int) -> dict:
 
 
 def row(hosts: int, cure: str, seeds: int) -> str:
-    params = {"run_id": "run", "folder": None, "setting": {}}
+    params = {"run_id": "run", "folder": None, "setting": ""}
     runs = [
         run_and_analyse(params | {"scenario": scenario(hosts, cure, seed)})["numbers"] for seed in range(1, seeds + 1)
     ]
