@@ -1,17 +1,13 @@
-"""What a field node takes: memory and processor time with ten neighbors and one event a second.
+"""The processor time and disk use of a real node with ten neighbors and one event a second. Needs root.
 
-Eleven daemons in namespaces behind one bridge, all in range of each other, with records and journal within a disk
-budget, on a disk; all subscribe to the one event that one of them publishes each second. Memory is what is resident;
-processor time is the system's account of each daemon, so that others' load does not count.
+Eleven daemons in namespaces share a bridge, and keep records and a journal. One publishes to all.
 
-A Raspberry Pi 4 is slower by a factor that docs/results/performance.md names; the measure of this machine that it is
-taken from is printed, too: the five-body problem, 5 million steps in this Python, by the processor's time.
-
-Run by name, as root: python -m tests.bench.performance.bench_field [seconds] [nodes]
+Run by name: python -m tests.bench.performance.bench_field [--seconds S] [--write]
 """
 
 from __future__ import annotations
 
+import argparse
 import os
 import statistics
 import subprocess
@@ -21,8 +17,12 @@ import time
 from pathlib import Path
 
 from roamcast.node.client import Client
+from tests.bench import measured
+from tests.bench.measured import ROOT
 
-ROOT = Path(__file__).resolve().parents[3]
+COMMAND = "tests/bench/performance/bench_field.py --write"
+NODES = 11
+PI_SECONDS = 158.3  # of a Raspberry Pi 4 for the five-body problem; docs/results/performance.md has the source
 TICKS = os.sysconf("SC_CLK_TCK")
 STEPS = 100_000  # of 5 million
 
@@ -96,31 +96,31 @@ class Node:
         ip("netns", "delete", self.space)
 
 
-def measure(seconds: float, count: int, folder: Path) -> None:
+def measure(seconds: int, folder: Path) -> str:
     tag = f"bench-{os.getpid()}"
     nodes: list[Node] = []
     ip("netns", "add", f"{tag}-air")
     try:
         ip("-n", f"{tag}-air", "link", "add", "air", "type", "bridge")
         ip("-n", f"{tag}-air", "link", "set", "air", "up")
-        nodes.extend(Node(tag, number, folder) for number in range(count))
+        nodes.extend(Node(tag, number, folder) for number in range(NODES))
         while not all(node.control.exists() for node in nodes):
             time.sleep(0.1)
         clients = [Client(node.control) for node in nodes]
         for client in clients:
             client.subscribe('kind = "temp"')
         time.sleep(20)  # one tree, everything known
-        report(nodes, clients, seconds, folder)
+        return report(nodes, clients, seconds, folder)
     finally:
         for node in nodes:
             node.end()
         ip("netns", "delete", f"{tag}-air")
 
 
-def report(nodes: list[Node], clients: list[Client], seconds: float, folder: Path) -> None:
+def report(nodes: list[Node], clients: list[Client], seconds: int, folder: Path) -> str:
     used, records, journals = [node.processor() for node in nodes], size(folder, "jsonl"), size(folder, "journal")
     began, got = time.monotonic(), 0
-    for k in range(int(seconds)):
+    for k in range(seconds):
         clients[0].publish({"kind": "temp", "value": k, "where": "bench"})
         time.sleep(max(began + k + 1 - time.monotonic(), 0.0))
     took = time.monotonic() - began
@@ -132,15 +132,15 @@ def report(nodes: list[Node], clients: list[Client], seconds: float, folder: Pat
         (size(folder, name) - before) / took / len(nodes)
         for name, before in (("jsonl", records), ("journal", journals))
     ]
-    resident = [node.resident() for node in nodes]
-    print(
-        f"{len(nodes)} nodes, {len(nodes) - 1} neighbors each, {took:.0f} s, one event a second, {got} of "
-        f"{int(seconds) * len(nodes)} deliveries; load by all {os.getloadavg()[0]:.1f}"
-    )
-    print(f"resident: {min(resident):.1f} to {max(resident):.1f} MB")
-    print(f"processor: {statistics.mean(shares):.2f} % of one core a node ({min(shares):.2f} to {max(shares):.2f})")
-    for name, rate in zip(("records", "journal"), written, strict=True):
-        print(f"{name}: {rate:,.0f} B/s a node, {rate * 86400 / 1e6:.0f} MB a day")
+    share, slowdown = statistics.mean(shares), PI_SECONDS / five_bodies()
+    rows = {
+        "CPU, share of one core on this machine": f"{share:.1f} %",
+        f"CPU, estimate for a Raspberry Pi 4 at {slowdown:.1f} times that": f"{share * slowdown:.0f} %",
+    }
+    for name, rate in zip(("records", "journal, if kept"), written, strict=True):
+        rows[name] = f"{rate:,.0f} B/s, {rate * 86400 / 1e6:.0f} MB a day"
+    table = "| | mean per node |\n|---|---|\n" + "".join(f"| {name} | {value} |\n" for name, value in rows.items())
+    return f"{table}\n{got:,} of {seconds * NODES:,} deliveries in {seconds} s.\n"
 
 
 def size(folder: Path, name: str) -> int:
@@ -174,10 +174,15 @@ def five_bodies() -> float:
 
 
 def main() -> None:
-    seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 120.0
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seconds", type=int, default=120)
+    parser.add_argument("--write", action="store_true")
+    args = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        measure(seconds, int(sys.argv[2]) if len(sys.argv) > 2 else 11, Path(folder))
-    print(f"the five-body problem, 5 million steps: {five_bodies():.1f} s")
+        text = f"{measured.stamp()}\n{measure(args.seconds, Path(folder))}"
+    print(text, end="")
+    if args.write:
+        measured.write(ROOT / "docs/results/performance.md", COMMAND, text)
 
 
 if __name__ == "__main__":
