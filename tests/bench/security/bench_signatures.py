@@ -15,13 +15,14 @@ from pathlib import Path
 
 from roamcast.node import wire
 from tests.bench import measured
-from tests.bench.security.bench_key import BYTES, numbers
+from tests.bench.security.bench_key import simulate
 from tests.node.support.radio_world import RadioWorld
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/security/bench_signatures.py --write"
 PAYLOADS, EVENTS = (0, 1000, 32768), 1000
 SEEDS = (1, 2)
+BYTES = "paid_bytes_per_host_second"
 ROWS: dict[str, dict[str, object]] = {
     "park-30, 90 s": {"run.duration": 90},
     "the same with flooding": {"run.duration": 90, "node.tree": "none", "node.strategy": "flood"},
@@ -54,8 +55,9 @@ def event_line(payload: int) -> str:
 
 
 def run_line(name: str) -> str:
+    keyed = ROWS[name] | {"node.secret": "emulated"}
     off, on = (
-        [numbers(ROWS[name] | {"run.seed": seed, "node.secret": "emulated", "node.signatures": on}) for seed in SEEDS]
+        [simulate("park-30", keyed | {"run.seed": seed, "node.signatures": on}) for seed in SEEDS]
         for on in (False, True)
     )
 
