@@ -17,10 +17,10 @@ from pathlib import Path
 
 from roamcast.analysis import AnalysisError
 from roamcast.emulation.reproduction import papers, runner
-from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, required_runs
+from roamcast.emulation.reproduction.evaluation import Evaluation, required_runs
 from roamcast.emulation.studies import store
 from tests.bench import measured
-from tests.bench.papers.pages import PAGES, Page, blocks
+from tests.bench.papers.pages import PAGES, Page, blocks, figures_by_seeds
 
 
 def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float) -> int:
@@ -57,9 +57,7 @@ def main() -> None:
     seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes)
     if not seeds:
         sys.exit(f"{out}: no seed is complete; give more --minutes")
-    figures: dict[int, list[Figure]] = {}  # by their number of seeds
-    for figure in evaluation.figures:
-        figures.setdefault(min(seeds, page.max_seeds.get(figure, seeds)), []).append(figure)
+    figures = figures_by_seeds(evaluation, page, seeds)
     outcomes = {count: runner.reproduce(evaluation, out, group, count) for count, group in figures.items()}
     if missing := [run for outcome in outcomes.values() for run in outcome.tables.missing]:
         sys.exit("\n".join([f"{len(missing)} runs failed:", *missing[:5]]))

@@ -24,9 +24,17 @@ class Page(NamedTuple):
     figures: tuple[str, ...] = ()
     tables: dict[str, int] = {}  # with the number of decimals
     seeds: int = 30
-    max_seeds: dict[Figure, int] = {}  # for figures that would take most of the time and decide few claims
+    max_seeds: dict[Figure, int] = {}  # for figures that would otherwise use up the time
     extra_runs: Callable[[int], list[Params]] = lambda seed: []  # that no panel needs
     extra_tables: dict[str, Callable[[Path, int], str]] = {}  # by page; from the results folder and the seed count
+
+
+def figures_by_seeds(evaluation: Evaluation, page: Page, seeds: int) -> dict[int, list[Figure]]:
+    """Group the figures by their number of seeds, which is at most `seeds`."""
+    groups: dict[int, list[Figure]] = {}
+    for figure in evaluation.figures:
+        groups.setdefault(min(seeds, page.max_seeds.get(figure, seeds)), []).append(figure)
+    return groups
 
 
 def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> dict[str, str]:
@@ -34,16 +42,18 @@ def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> 
     panels = {panel.name: panel for panel in evaluation.panels}
     seeds = max(outcomes)
     outcome = outcomes[seeds]
-    parts = [_summary(outcome.tables, seeds)]
-    for fewer in sorted(set(outcomes) - {seeds}):
-        figures = " and ".join(str(figure) for figure, limit in page.max_seeds.items() if limit == fewer)
-        parts.append(f"Figures {figures} are counted separately. {_summary(outcomes[fewer].tables, fewer)}")
+    parts = []
+    for count, figures in figures_by_seeds(evaluation, page, seeds).items():
+        label = f"Figures {', '.join(map(str, figures))}. " if len(outcomes) > 1 else ""
+        parts.append(label + _summary(outcomes[count].tables, count))
     for name in dict.fromkeys([*page.tables, *page.figures]):
         if name in page.tables:
             parts.append(_panel_table(panels[name], outcome.tables, page.tables[name]))
         if name in page.figures:
             parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
     verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
+    sources = [source for source, _, _ in evaluation.claims]
+    verdicts.sort(key=lambda verdict: sources.index(verdict.figure))
     counts = Counter(verdict.verdict for verdict in verdicts)
     parts.append(f"Verdicts: {', '.join(f'{count} {name}' for name, count in counts.most_common())}.\n")
     parts.append(_table(("source", "claim", "measured", "verdict"), verdicts))
@@ -182,6 +192,11 @@ PAGES = {
         extra_runs=lambda seed: list(FULL_RATE_RUNS.values()),
         extra_tables={"planned": _full_rate_table},
     ),
-    "self-optimizing": Page(("5.10", "5.13", "5.15"), seeds=50, max_seeds={"5.6": 3, "5.7": 3}),
+    "self-optimizing": Page(
+        ("5.10", "5.13", "5.15"),
+        seeds=50,  # figure 5.12 claims maxima over this many runs
+        max_seeds={"5.6": 3, "5.7": 3}
+        | dict.fromkeys(("5.10", "5.11", "5.13", "5.14", "5.15", "5.16", "associativity"), 18),
+    ),
     "self-stabilizing": Page(("3.2", "3.3")),
 }
