@@ -3,7 +3,7 @@
 Run by name: python -m tests.bench.protocols.bench_make_before_break [--write] [--times N] [--keep FOLDER] [ROW ...]
 Random waypoint without pauses at park-30's density and workload, on a log-distance radio that loses half of its frames
 at 150 m. --write puts the table into docs/results/exchange.md; --times multiplies the seeds of every row. Time is
-virtual, so the machine's load changes nothing. All rows take about 20 processor minutes.
+virtual, so the machine's load changes nothing. All rows take about 20 processor minutes if compiled.
 """
 
 from __future__ import annotations
