@@ -23,8 +23,8 @@ def binned(name: str, result: Result) -> Floats:
         return of("messages") + of("control messages")
     if name == "share":  # of what the same events cost on the initial tree
         return 100 * of("total") / of("static forwarding")
-    if name == "overhead":  # of what the tree saves
-        return 100 * of("control") / np.maximum(of("static forwarding") - of("forwarding"), 1)
+    if name == "saving":
+        return of("static forwarding") - of("forwarding")
     if name == "improvement":  # experiment 9 compares with the first bin, in which the heuristic is off
         return 100 - 100 * of("forwarding") / float(of("forwarding")[0])
     if name.endswith(" per event"):
@@ -40,8 +40,12 @@ def window(name: str, first: int, last: int) -> str:
 def _scalar(name: str, result: Result) -> float:
     if name == "degree 1 or 2":
         return 100 * float(np.mean(np.array(result["degrees"]) <= 2))
-    what, first, last = name.split(":")
-    return float(binned(what, result)[int(first) // BIN : int(last) // BIN].mean())
+    quantity, first, last = name.split(":")
+    bins = slice(int(first) // BIN, int(last) // BIN)
+    if quantity == "overhead":  # a ratio of sums, because a single bin may save nothing
+        control, saving = (float(binned(part, result)[bins].sum()) for part in ("control", "saving"))
+        return 100 * control / max(saving, 1)
+    return float(binned(quantity, result)[bins].mean())
 
 
 def _over_time(name: str, result: Result) -> list[tuple[float, float]]:

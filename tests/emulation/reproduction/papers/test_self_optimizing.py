@@ -137,3 +137,13 @@ def test_the_evaluation_resumes(tmp_path):
     rows = list(csv.DictReader((tmp_path / "figure-5.8.csv").read_text().splitlines()))
     assert len(rows) == 5 * 30 and {row["runs"] for row in rows} == {"2"}
     assert {store.read(path)["parameters"][SEED] for path in (tmp_path / "results").iterdir()} == {1, 2}
+
+
+def test_a_bin_without_savings_does_not_inflate_the_overhead():
+    sums = {
+        "static forwarding": [900, 900],
+        "forwarding": [500, 1100],
+        "broadcasts": [4, 4],
+        "reconfigurations": [1, 1],
+    }
+    assert EVALUATION.quantities.scalar("overhead:0:2000", {"sums": sums}) == approx(5)
