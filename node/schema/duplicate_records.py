@@ -12,7 +12,7 @@ from typing import Generic, TypeVar
 # Periodic reports, and records with a number that is used only once.
 UNIQUE_KINDS = frozenset(
     """node_started node_stopped traffic clock machine_clock settings datagram_sent datagram_heard records_limited
-    published publication_dropped event_recovered link_gained link_lost repair_started repair_ended exchange_started
+    published publication_dropped event_recovered link_gained link_lost repair_ended exchange_started
     moved_in let_in moved_out session_opened handoff_waited table_watched host_up radio_traffic
     radio_load radio_overflow""".split()
 )

@@ -7,10 +7,12 @@ from itertools import permutations
 
 import pytest
 
+from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
 from roamcast.cli.main import main
 from roamcast.emulation.field import desk
 from roamcast.emulation.field.clocks.alignment import DATAGRAMS, Clock, Observations
+from roamcast.emulation.field.collect import collect
 from roamcast.node.host import DaemonError, schedule
 from tests.support import walks
 from tests.support.field_logs import node_records, record, with_records, write, written
@@ -70,6 +72,16 @@ def test_collect_reports_the_skew_and_keeps_only_the_scenarios_time(tmp_path, ca
     records = written(out)[0]
     assert records[-1] == record(40, 0, "node_stopped", epoch=100)
     assert next(r["t"] for r in records if r.get("event") == "0.100.30") == pytest.approx(20, abs=0.1)
+
+
+def test_two_merges_before_the_start_are_not_taken_for_a_bad_copy(tmp_path):
+    def log(node):
+        loaded = record(2, node, "schedule_loaded", start=10.0, duration=40.0, scenario_host=node)
+        merges = [record(t, node, "repair_started", rid=None, cause="merge") for t in (3, 4)]  # both move to t = 0
+        return with_records(node_records(node, 1 - node), loaded, *merges)
+
+    result = collect([write(tmp_path / "logs", n0=log(0), n1=log(1))], tmp_path / "desk")
+    assert "duplicate-lines" not in {item.code for item in analyse_run(result.path).diagnostics}
 
 
 def test_drift_counts_although_the_nodes_started_together():
