@@ -158,7 +158,10 @@ def _tables(quantity: str, digits: int, *figures: str) -> dict[str, int]:
 
 
 PAGES = {
-    "dynamic-topology": Page(("12", "14b", "18a", "18c", "19a", "19c", "21a", "25a", "27a")),
+    "dynamic-topology": Page(
+        ("12", "14b", "18a", "18c", "19a", "19c", "21a", "25a", "27a"),
+        max_seeds=dict.fromkeys((12, 18, 26), 5) | dict.fromkeys((21, 22, 23, 24, 25), 12),
+    ),
     "epidemic": Page(
         tuple(f"{figure}-delivery" for figure in ("loss", "interval", "gossip", "patterns", "radio", "once")),
         _tables("delivery", 1, "loss", "interval", "buffer", "gossip", "patterns", "subscribers")
