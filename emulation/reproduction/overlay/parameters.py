@@ -36,7 +36,7 @@ MEMORIES = ("sent", "none")
 ENTRIES = ("taken", "kept")
 NUMBERINGS = ("chance", "root", "leaves")
 FLUSHES = (*config.keys()["flush"].choices, "none")
-RECOVERY = ("recovery", *config.dependent_keys("recovery"))  # keys that a node's configuration has too
+RECOVERY = ("recovery", *config.dependent_keys("recovery"), "cache_bytes", "cache_eviction")  # passed on to the nodes
 
 
 BIN = 0.1  # s, the resolution of time series

@@ -304,6 +304,13 @@ def test_where_nothing_is_lost_pull_is_quiet_and_push_is_not():
         assert sum(counts["messages"] for kind, counts in said[name]["recovery"].items() if kind != "TAGGED_EVENT") < 10
 
 
+@pytest.mark.parametrize("change", [{"cache_bytes": 20_000}, {"cache_eviction": "random"}])
+def test_the_cache_settings_affect_recovery(change):
+    small = LOSSY | {"dispatchers": 10, "recovery": "push", "cache_bytes": 2000}
+    before, after = (overlay.run(Parameters.of(given)) for given in (small, small | change))
+    assert before["recovered"] != after["recovered"]
+
+
 def test_a_recovered_event_is_for_those_who_wanted_it_when_it_was_published():
     parameters = Parameters.of(LOSSY | {"recovery": "push"})
     dispatcher = Run(parameters, write(parameters)).dispatchers[0]
