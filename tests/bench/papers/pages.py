@@ -163,7 +163,7 @@ PAGES = {
         max_seeds=dict.fromkeys((12, 18, 26), 5) | dict.fromkeys((21, 22, 23, 24, 25), 12),
     ),
     "epidemic": Page(
-        tuple(f"{figure}-delivery" for figure in ("loss", "interval", "gossip", "patterns", "radio", "once")),
+        tuple(f"{figure}-delivery" for figure in ("loss", "interval", "buffer", "gossip", "patterns", "once")),
         _tables("delivery", 1, "loss", "interval", "buffer", "gossip", "patterns", "subscribers")
         | _tables("bits", 0, "loss", "interval", "gossip")
         | _tables("delivery", 1, "radio", "once")
