@@ -6,8 +6,10 @@ import errno
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from roamcast.errors import RoamcastError
 
-class AnalysisError(Exception):
+
+class AnalysisError(RoamcastError):
     """A one-line message that says what is wrong, where, and how to fix it."""
 
 

@@ -20,6 +20,7 @@ from roamcast.cli import console, signals
 from roamcast.cli.arguments import Parser, suggest, walk
 from roamcast.cli.console import OutputError, print_error
 from roamcast.cli.errors import FAILED, INTERRUPTED, USAGE_ERROR, UserError
+from roamcast.errors import RoamcastError
 
 DESCRIPTION = "Emulate publish-subscribe on mobile ad hoc networks, from simulation to real radios."
 GROUPS = {  # the sections of the help
@@ -62,7 +63,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         with console.safe_stdout():
             return _dispatch(arguments)
-    except UserError as error:
+    except RoamcastError as error:
         for line in str(error).split("\n"):
             print_error(f"roamcast: {line}")
         return USAGE_ERROR
@@ -76,11 +77,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
             f"roamcast: this command needs the Python package {error.name}, which is not installed here; "
             "run ./roamcast in a checkout, or pip install '.[lab]' there"
         )
-        return USAGE_ERROR
-    except ImportError as error:
-        if type(error).__name__ != "PluginError":  # a plug-in failed to load; importing the class would slow startup
-            raise
-        print_error(f"roamcast: {error}")
         return USAGE_ERROR
     except KeyboardInterrupt:
         signals.acknowledge()

@@ -33,6 +33,7 @@ from roamcast.emulation.records import (
     flush_all,
     is_disk_full,
 )
+from roamcast.errors import RoamcastError
 from roamcast.node import __version__
 from roamcast.util.checksums import fingerprint
 
@@ -46,7 +47,7 @@ PACKAGES = ("numpy", "scipy", "cbor2", "trio", "pydantic")
 RUNNING, COMPLETE, INTERRUPTED, DISK_FULL, FAILED = "running", "complete", "interrupted", "disk_full", "failed"
 
 
-class RunDirError(Exception):
+class RunDirError(RoamcastError):
     """The run directory cannot be created. The message is one line and ends with a hint."""
 
 

@@ -14,6 +14,7 @@ from typing import NamedTuple
 import numpy as np
 import scipy
 
+from roamcast.errors import RoamcastError
 from roamcast.mobility.segments import Segments
 
 CONTACT = np.dtype([("i", np.int32), ("j", np.int32), ("up", np.float64), ("down", np.float64)])
@@ -28,7 +29,7 @@ FEW_HOSTS = 100  # up to here, trying all pairs is faster than importing scipy.s
 MAX_PAIRS = 20_000_000  # near each other at once, to bound memory: 6,000 hosts in one place
 
 
-class TooDense(Exception):
+class TooDense(RoamcastError):
     """Too many hosts are too close together for their contacts to be counted; str() is one sentence."""
 
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
+from roamcast.errors import RoamcastError
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.topologies.schema import aliases
@@ -40,7 +41,7 @@ _TYPE_HINTS = {
 }
 
 
-class ScenarioError(Exception):
+class ScenarioError(RoamcastError):
     """An invalid scenario or study. `problems` has one line per problem, and the message shows the first ones."""
 
     def __init__(self, problems: Iterable[str], more: int = 0) -> None:

@@ -2,8 +2,10 @@
 
 import sys
 
+from roamcast.errors import RoamcastError
 
-class SetupError(Exception):
+
+class SetupError(RoamcastError):
     """A step of the set-up failed. The message gives the reason and a hint, in one sentence."""
 
 

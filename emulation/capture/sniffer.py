@@ -18,6 +18,7 @@ from pathlib import Path
 from roamcast.emulation.capture.pcap import ETHERNET, RADIOTAP, file_header
 from roamcast.emulation.linux import genetlink
 from roamcast.emulation.records import AppendOnlyFile
+from roamcast.errors import RoamcastError
 from roamcast.node.host.network.netlink import attribute
 
 SOL_PACKET, PACKET_RX_RING, PACKET_STATISTICS, PACKET_VERSION, TPACKET_V3 = 263, 5, 6, 10, 2
@@ -37,7 +38,7 @@ _BLOCK_HEAD = struct.Struct("=IIIII")  # tpacket_block_desc: version, private of
 _FRAME_HEAD = struct.Struct("=I16sIH")  # tpacket3_hdr: next offset, pcap record header, status, data offset
 
 
-class SnifferError(Exception):
+class SnifferError(RoamcastError):
     """An interface cannot be captured. The message is one sentence."""
 
 

@@ -28,6 +28,7 @@ from roamcast.emulation.field.history import History
 from roamcast.emulation.field.logs import MAX_NODE_ID, NodeLog, Record
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
+from roamcast.errors import RoamcastError
 from roamcast.mobility.io.trace import MOVEMENTS
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.logs import rotated_files
@@ -42,7 +43,7 @@ from roamcast.util.stages import stage
 _HINT = "give files that roamcast node --records wrote"
 
 
-class CollectError(Exception):
+class CollectError(RoamcastError):
     """The logs cannot be merged. The message is one line and ends with a hint."""
 
 

@@ -20,6 +20,7 @@ from roamcast.emulation.field.logs import Record
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import UnitDisk
 from roamcast.emulation.scheduler import Clock as VirtualClock
+from roamcast.errors import RoamcastError
 from roamcast.node.host.schedule import ContactSchedule
 from roamcast.node.types import NodeId
 from roamcast.topologies import Scenario
@@ -30,7 +31,7 @@ MAX_SKEW = 0.1  # s between any two nodes of a valid run
 SKEW_SAMPLES = 100  # instants at which the nodes are compared, because their clocks drift
 
 
-class DeskError(Exception):
+class DeskError(RoamcastError):
     """Real nodes cannot follow the scenario. The message names the key and ends with a hint."""
 
 

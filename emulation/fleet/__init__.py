@@ -7,6 +7,8 @@ transport       session, ssh
 on the devices  device/
 """
 
+from roamcast.errors import RoamcastError
 
-class FleetError(Exception):
+
+class FleetError(RoamcastError):
     """An operation failed. The message is one line, with the reason and the fix."""

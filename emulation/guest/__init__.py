@@ -12,6 +12,8 @@ session     a command in the guest, attached to the user's terminal
 world, job  a real-time world in the guest: the outer and the inner half
 """
 
+from roamcast.errors import RoamcastError
 
-class GuestError(Exception):
+
+class GuestError(RoamcastError):
     """The guest cannot be built or started, or it died. The message has one line per problem."""

@@ -10,12 +10,13 @@ from pathlib import Path
 
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.ipc import wait_readable
+from roamcast.errors import RoamcastError
 
 EXIT_TIMEOUT = 2.0  # s that a process may take to end
 POLL = 1.0  # s; bounds the delay of a signal that arrives just before a wait
 
 
-class NotLive(Exception):
+class NotLive(RoamcastError):
     """There is no such run, or it is over."""
 
 

@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterable, Iterator, Mapping
 
 from roamcast.emulation.workload import advertisements
+from roamcast.errors import RoamcastError
 from roamcast.node.capacity import CLIENT_ADVERTISEMENTS
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.language import check_attributes
@@ -17,7 +18,7 @@ from roamcast.topologies.schema.distributions import Choice, Distribution, Scala
 from roamcast.topologies.schema.workload import Subscribe, Workload
 
 
-class WorkloadError(Exception):
+class WorkloadError(RoamcastError):
     """A node would refuse filters or events of the workload. The message has one line per problem."""
 
 

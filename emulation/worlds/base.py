@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
 from roamcast.emulation.rundir import RunDirectory
+from roamcast.errors import RoamcastError
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
 
@@ -27,7 +28,7 @@ Report = Callable[[Progress], None]
 Notify = Callable[[str], None]
 
 
-class WorldError(Exception):
+class WorldError(RoamcastError):
     """The world cannot support this run, or failed during it. The message has one line per problem."""
 
 

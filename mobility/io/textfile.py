@@ -18,6 +18,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from roamcast.errors import RoamcastError
 from roamcast.util.atomic_write import TEMP_SUFFIX, check_destination, write_atomic
 
 if TYPE_CHECKING:
@@ -37,7 +38,7 @@ _BLOCK = 1 << 13  # characters that are read at a time
 _ARCHIVES = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
 
 
-class TraceError(Exception):
+class TraceError(RoamcastError):
     """A trace that cannot be read or written: "file:line: what was found; what to do"."""
 
     def __init__(self, path: Path | str, line: int | None, problem: str) -> None:

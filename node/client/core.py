@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from roamcast.errors import RoamcastError
 from roamcast.node.host.control import protocol
 
 MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 4096, 64 << 20  # buffered while the program waits for a reply
@@ -19,7 +20,7 @@ MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 4096, 64 << 20  # buffered while the progr
 log = logging.getLogger("roamcast")
 
 
-class ClientError(Exception):
+class ClientError(RoamcastError):
     """The node is unreachable, has disconnected, or refused a request; the message says which and why."""
 
 

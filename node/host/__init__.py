@@ -13,8 +13,10 @@ import os
 import sys
 from pathlib import Path
 
+from roamcast.errors import RoamcastError
 
-class DaemonError(Exception):
+
+class DaemonError(RoamcastError):
     """The daemon cannot start or continue; the text says why and what to do, in one sentence."""
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from roamcast.errors import RoamcastError
 from roamcast.node import __version__
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signing import from_json
@@ -38,7 +39,7 @@ Warn = Callable[[str], object]
 Record = dict[str, object]
 
 
-class JournalError(Exception):
+class JournalError(RoamcastError):
     """A journal cannot be replayed. The message names the file and line."""
 
 

@@ -16,6 +16,7 @@ import tomllib
 from contextlib import suppress
 from pathlib import Path
 
+from roamcast.errors import RoamcastError
 from roamcast.node.auth.keys import KEY_BYTES, KEY_NUMBERS, Key, Keyring
 from roamcast.node.host.files import atomic_write
 
@@ -24,7 +25,7 @@ _HEAD = "# Group keys of a Roamcast network. Give every node a copy that only it
 _ADVICE = "give a file that `roamcast key new` wrote"
 
 
-class KeyFileError(Exception):
+class KeyFileError(RoamcastError):
     """A key file or roster is unusable. The message names the file and the fix."""
 
 

@@ -14,6 +14,7 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
+from roamcast.errors import RoamcastError
 from roamcast.node import schema
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signing import SigningKeys
@@ -48,7 +49,7 @@ _TYPE_NAMES = {
 }
 
 
-class SettingsError(Exception):
+class SettingsError(RoamcastError):
     """Invalid settings. The message names the file, the key, the value found and the values allowed."""
 
 

@@ -19,6 +19,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
+from roamcast.errors import RoamcastError
+
 PluginKind = tuple[str, str, str]  # entry point group, environment variable, module attribute
 PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_PARTS", "PARTS")
 _loading: set[PluginKind] = set()
@@ -30,7 +32,7 @@ _LIBRARIES = tuple(
 )
 
 
-class PluginError(ImportError):
+class PluginError(RoamcastError, ImportError):
     """A plugin cannot be loaded. The message says how to fix that."""
 
 

@@ -29,6 +29,7 @@ if _build.IN_CHECKOUT and not Path(__file__).with_name("node").is_symlink():
     __path__.insert(0, str(_build.SOURCES))
 _build.activate()
 
+from roamcast.errors import RoamcastError
 from roamcast.node import __version__
 from roamcast.node.client import Client, ClientError, Received
 
@@ -40,6 +41,7 @@ __all__ = [
     "NodeConfig",
     "Received",
     "Results",
+    "RoamcastError",
     "RoamingClient",
     "Scenario",
     "ScenarioError",

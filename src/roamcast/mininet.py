@@ -22,6 +22,7 @@ from types import ModuleType
 from typing import Any
 
 import roamcast
+from roamcast.errors import RoamcastError
 
 __all__ = ["AttachError", "attach"]
 
@@ -29,7 +30,7 @@ _PACKAGE = Path(__file__).resolve().parent
 _REFUSED = 2  # exit code: nothing was started
 
 
-class AttachError(Exception):
+class AttachError(RoamcastError):
     """The run could not start or was cut short; str() gives the reason."""
 
 

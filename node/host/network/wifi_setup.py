@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
+from roamcast.errors import RoamcastError
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
 
 MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # as `iw phy` names them
@@ -17,7 +18,7 @@ TYPES = {"ibss": "ibss", "mesh": "mp"}  # as `iw dev ... set type` names them
 NAME_BYTES = 32  # of an SSID or a mesh id
 
 
-class WirelessError(Exception):
+class WirelessError(RoamcastError):
     """The radio cannot be set up as requested. The message gives the reason and the fix."""
 
 
