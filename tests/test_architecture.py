@@ -17,7 +17,7 @@ from roamcast.node.schema import generate
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
 
 # These may use sockets, threads and the clock.
-NODE_IO = ("node/host/", "node/client/", "node/mqtt/", "node/roaming/client.py")
+NODE_IO = ("node/host/", "node/client/", "node/mqtt/")
 IO_MODULES = {
     "asyncio",
     "multiprocessing",

@@ -1,9 +1,10 @@
-"""Clients of the node on this host, for local programs.
+"""The APIs for programs: clients of the node on this host, and the roaming client.
 
 core           the client's side of the control protocol, without I/O
 transport      its non-blocking socket
 blocking       `Client`, on the standard library alone
 asynchronous   `AsyncClient`, on trio
+roaming        `RoamingClient`, which needs no node on its host and attaches to brokers by radio
 """
 
 from roamcast.node.client.blocking import Client

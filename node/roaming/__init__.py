@@ -4,7 +4,7 @@ Extends JEDI's moveOut and moveIn (cugola-murphy-picco-mobile-environment, secti
 Correctness is definition 5 of jaeger-self-managing-thesis. A *device* is such a host, and a *session* is a broker's
 state for one. A device's *previous brokers* may still buffer events for it; records call them holders.
 
-    device side   device, broker_selection, uplink; client runs a device on a real interface
+    device side   device, broker_selection, uplink; client/roaming.py runs a device on a real interface
     broker side   sessions, session, handoff
     both sides    buffer, keepalive
 """

@@ -57,8 +57,8 @@ if TYPE_CHECKING:
     from roamcast.analysis import AnalysisError, Results, analyse, load
     from roamcast.api import Scenario, record, run, sweep
     from roamcast.node.client.asynchronous import AsyncClient
+    from roamcast.node.client.roaming import RoamingClient
     from roamcast.node.config import NodeConfig
-    from roamcast.node.roaming.client import RoamingClient
     from roamcast.topologies import ScenarioError
 else:
     _MODULES = {
@@ -66,7 +66,7 @@ else:
         **dict.fromkeys(("Scenario", "record", "run", "sweep"), "api"),
         "AsyncClient": "node.client.asynchronous",
         "NodeConfig": "node.config",
-        "RoamingClient": "node.roaming.client",
+        "RoamingClient": "node.client.roaming",
         "ScenarioError": "topologies",
     }
 

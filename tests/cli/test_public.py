@@ -11,7 +11,7 @@ from tests.support.command import ENVIRONMENT
 
 def test_the_public_names_are_those_of_the_node(tmp_path):
     from roamcast.node import __version__, client, config
-    from roamcast.node.roaming.client import RoamingClient
+    from roamcast.node.client.roaming import RoamingClient
 
     assert (roamcast.Client, roamcast.ClientError, roamcast.Received) == (
         client.Client,

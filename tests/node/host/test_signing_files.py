@@ -18,9 +18,9 @@ from roamcast.emulation.capture.dissect import Roamcast
 from roamcast.node import wire
 from roamcast.node.auth import signing
 from roamcast.node.client import Client, ClientError
+from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import keyfile, roster
-from roamcast.node.roaming.client import RoamingClient
 from roamcast.node.types import Peer
 from tests.node.support import field_hosts
 from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
@@ -131,7 +131,7 @@ def test_without_the_library_signatures_are_refused_in_a_sentence(tmp_path, monk
 @pytest.mark.extended
 def test_a_node_without_signatures_does_not_import_the_library():
     program = (
-        "import sys, roamcast.node.host.daemon, roamcast.node.roaming.client; "
+        "import sys, roamcast.node.host.daemon, roamcast.node.client.roaming; "
         "from tests.node.support.radio_world import RadioWorld; "
         "RadioWorld(1).run(1); sys.exit('cryptography' in sys.modules)"
     )

@@ -12,12 +12,12 @@ from roamcast.emulation.devices import node_factory
 from roamcast.node import capacity, wire
 from roamcast.node.broker import Broker
 from roamcast.node.client import ClientError as ProgramError
+from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.host.journal import JournaledBroker, open_journal
 from roamcast.node.host.journal_replay import replay
 from roamcast.node.local_clients import ClientError
-from roamcast.node.roaming.client import RoamingClient
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.resync import MAX_DIGESTS

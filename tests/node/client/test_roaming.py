@@ -17,11 +17,11 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.node import wire
 from roamcast.node.client import ClientError
+from roamcast.node.client.roaming import RoamingClient, _load_identity
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
 from roamcast.node.host.files import file_lock
 from roamcast.node.host.network.udp import SAMPLE
-from roamcast.node.roaming.client import RoamingClient, _load_identity
 from tests.node.support.field_hosts import as_root
 from tests.support.namespace import elsewhere
 
