@@ -223,14 +223,14 @@ def test_subcommands_import_libraries_lazily():
             continue
         for item in parsed(path).body:
             for line, name in imports(item) if isinstance(item, ast.Import | ast.ImportFrom) else ():
-                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli", "compiled"}:
+                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli", "compiled", "errors"}:
                     wrong.append(f"{relative(path)}:{line} imports {name} at its top")
     assert not wrong
 
 
 def test_the_set_up_needs_only_the_standard_library():
     used = {name.partition(".")[0] for path in modules("cli/bootstrap") for _, name in imports(parsed(path))}
-    assert used - sys.stdlib_module_names == {"cli"}
+    assert used - sys.stdlib_module_names == {"cli", "errors"}
 
 
 def test_generated_files_are_current():
