@@ -15,9 +15,9 @@ from roamcast.cli.console import escape, raw, safe_stdout
 from roamcast.diagnostics import Diagnostic
 from roamcast.node import wire
 from roamcast.node.types import Peer
-from tests.emulation.capture.test_dissect import frame
 from tests.node.support.field_hosts import PATIENCE, own_port, serves, until
 from tests.support.command import ROOT, here, roamcast, start
+from tests.support.frames import frame
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 # an escape code, C1, directions, no width, line ends, tags

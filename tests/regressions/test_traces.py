@@ -17,6 +17,7 @@ from tests.support.traces import (
     PLACED,
     read,
     refusal,
+    write_walk,
     x_at,
 )
 
@@ -127,23 +128,6 @@ def test_case_12_a_lookalike_is_refused_with_the_format_that_reads_it(tmp_path, 
 def test_case_13_an_unsupported_format_is_named_with_a_way_to_convert_it(tmp_path, text, name, hint):
     message = refusal(tmp_path, text)
     assert name in message and hint in message and "format =" not in message
-
-
-def write_walk(folder: Path) -> Path:
-    """Write a scenario of two phones 20 m apart. One starts late, repeats a fix, has a gap, and is 47 m higher."""
-    (folder / "walk").mkdir()
-    phones = {"ann": (11, 60, range(0, 301, 5)), "ben": (11.00027, 107, [5, *range(5, 100, 5), *range(180, 301, 5)])}
-    for name, (longitude, height, times) in phones.items():
-        points = "".join(
-            f'<trkpt lat="{48 + t * 12e-6:.6f}" lon="{longitude}"><ele>{height}</ele>'
-            f"<time>2026-05-02T09:{t // 60:02}:{t % 60:02}Z</time></trkpt>\n"
-            for t in times
-        )
-        (folder / "walk" / f"{name}.gpx").write_text(f"<gpx><trk><trkseg>{points}</trkseg></trk></gpx>")
-    (folder / "walk.toml").write_text(
-        'run.duration = 290\nmobility.trace = "walk"\nradio.range = 50\nworkload.kinds = 2\n'
-    )
-    return folder / "walk.toml"
 
 
 def test_round2_case_03_a_walk_with_two_phones_delivers_everything(tmp_path):

@@ -126,3 +126,34 @@ def family(pid: int) -> dict[int, str]:
             if os.readlink(entry / "ns/pid") == space:
                 found[int(entry.name)] = os.readlink(entry / "ns/net")
     return found
+
+
+SHORT = CHAIN.replace("duration = 5", "duration = 3").replace("deadline = 2", "deadline = 1")
+
+
+def run_command(
+    tmp_path: Path, text: str = SHORT, before: tuple[str, ...] = (), out: Path | None = None, **options
+) -> subprocess.CompletedProcess:
+    """`roamcast run` of a scenario into `out`, tmp_path/run unless given, by the program `before` it."""
+    scenario = runs.scenario_file(tmp_path, text)
+    return subprocess.run(
+        [
+            *before,
+            sys.executable,
+            "-P",
+            "-m",
+            "roamcast.cli",
+            "run",
+            scenario,
+            "--no-analysis",
+            "--allow-commands",
+            "--out",
+            out or tmp_path / "run",
+        ],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT,
+        check=False,
+        **options,
+    )

@@ -77,3 +77,7 @@ def inner_pid(pid: int) -> int:
 def interfaces() -> list[tuple[int, str]]:
     """Of this machine, without the wires that test_port.py makes in the suite's other processes."""
     return [(index, name) for index, name in socket.if_nameindex() if not name.startswith("rc-")]
+
+
+def times(path: Path, host: int, *kinds: str) -> list[float]:
+    return [row["t"] for row in of_kind(path, *kinds) if row.get("host", row["node"]) == host]

@@ -92,3 +92,20 @@ def waypoints(*rows: tuple[float, ...], presence=None) -> Trajectory:
 def sentence(body: str) -> str:
     """Return an NMEA sentence with its checksum."""
     return f"${body}*{reduce(xor, body.encode()):02X}\r\n"
+
+
+def write_walk(folder: Path) -> Path:
+    """Write a scenario of two phones 20 m apart. One starts late, repeats a fix, has a gap, and is 47 m higher."""
+    (folder / "walk").mkdir()
+    phones = {"ann": (11, 60, range(0, 301, 5)), "ben": (11.00027, 107, [5, *range(5, 100, 5), *range(180, 301, 5)])}
+    for name, (longitude, height, times) in phones.items():
+        points = "".join(
+            f'<trkpt lat="{48 + t * 12e-6:.6f}" lon="{longitude}"><ele>{height}</ele>'
+            f"<time>2026-05-02T09:{t // 60:02}:{t % 60:02}Z</time></trkpt>\n"
+            for t in times
+        )
+        (folder / "walk" / f"{name}.gpx").write_text(f"<gpx><trk><trkseg>{points}</trkseg></trk></gpx>")
+    (folder / "walk.toml").write_text(
+        'run.duration = 290\nmobility.trace = "walk"\nradio.range = 50\nworkload.kinds = 2\n'
+    )
+    return folder / "walk.toml"

@@ -17,8 +17,7 @@ from roamcast.analysis.report import html
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends
 from roamcast.mobility import Trajectory
-from tests.emulation.worlds.netns import test_world
-from tests.support import runs
+from tests.support import netns, runs
 
 RUN = {"duration": 30, "deadline": 2, "capture": False}
 
@@ -88,10 +87,10 @@ def test_notes_are_about_contacts_and_not_about_movement(tmp_path):
 
 @pytest.mark.extended
 class TestInNamespaces:
-    pytestmark = test_world.pytestmark
+    pytestmark = netns.NETNS_MARKS
 
     def test_frames_pass_only_during_contacts(self, tmp_path):
-        tables = tomllib.loads(test_world.CHAIN)
+        tables = tomllib.loads(netns.CHAIN)
         scenario = over_text(tmp_path, "0 1 0 1.5\n1 2 2 5\n", run=tables["run"] | {"duration": 4}, node=tables["node"])
         path = runner.run(scenario, tmp_path / "run")
         assert [row["t"] for row in runs.of_kind(path, "radio_up", "radio_down")] == [0, 0, 1.5, 1.5, 2, 2]

@@ -20,7 +20,7 @@ from roamcast.node.host import journal_replay
 from roamcast.node.host.record_kinds import is_host_record
 from roamcast.node.schema import config
 from roamcast.topologies.validation.stabilization import corruptible_state
-from tests.analysis.delivery.test_injected_losses import LIMITS
+from tests.analysis.support.injected_runs import LIMITS
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS
 

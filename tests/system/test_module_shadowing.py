@@ -11,50 +11,9 @@ import pytest
 
 from tests.analysis.support.rundirs import network
 from tests.support.command import ENVIRONMENT
+from tests.support.module_shadowing import as_installed, poisoned
 
 ROOT = Path(__file__).resolve().parents[2]
-
-
-OTHERS = (
-    "numpy",
-    "pandas",
-    "pyspark",
-    "pyarrow",
-    "scipy",
-    "scapy",
-    "cloudpickle",
-    "py4j",
-    "cbor2",
-    "trio",
-    "pydantic",
-    "tomli_w",
-    "jinja2",
-    "matplotlib",
-    "sitecustomize",
-    "usercustomize",
-    "analysis",
-    "cli",
-    "node",
-    "mobility",
-    "emulation",
-    "topologies",
-)
-
-
-def poisoned(folder: Path, marker: Path) -> Path:
-    """`folder` with a file by the name of every module that may be asked for; each says in `marker` that it ran."""
-    for name in sorted({*sys.stdlib_module_names, *OTHERS} - {"builtins", "sys"}):
-        (folder / f"{name}.py").write_text(f"open({str(marker)!r}, 'a').write({name!r} + ' ')\n")
-    return folder
-
-
-def as_installed(folder: Path) -> list[str]:
-    """The command as `pip install` makes it, a script that Python starts without -P."""
-    script = folder / "roamcast"
-    script.write_text(
-        "import sys\nfrom roamcast.cli.main import main\nif __name__ == '__main__':\n    sys.exit(main())\n"
-    )
-    return [sys.executable, str(script)]
 
 
 @pytest.mark.extended

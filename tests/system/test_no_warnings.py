@@ -7,8 +7,8 @@ import pytest
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io.run import read
 from roamcast.diagnostics import warnings
-from tests.regressions.test_traces import write_walk
 from tests.support.command import ROOT, here
+from tests.support.traces import write_walk
 
 SHIPPED = [
     pytest.param(path, marks=[pytest.mark.slow] if path.stem == "rwp50-ped" else [])  # several minutes

@@ -19,8 +19,7 @@ from roamcast.emulation.studies.backends import measure_scenario
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
-from tests.emulation.worlds.netns import test_system_limits, test_world
-from tests.support import runs
+from tests.support import netns, runs
 from tests.support.air import Air, standing
 
 HOUSE = """\
@@ -169,7 +168,7 @@ def test_a_contact_trace_is_refused(example):
 
 @pytest.mark.extended
 class TestInNamespaces:
-    pytestmark = test_world.pytestmark
+    pytestmark = netns.NETNS_MARKS
 
     def test_a_stronger_sender_is_heard_one_way(self, example, tmp_path):
         values = {"run": {"duration": 3, "deadline": 1, "world": "netns"}, "hosts.0.tx_power": 45}
@@ -178,7 +177,7 @@ class TestInNamespaces:
 
     def test_real_frames_go_around_the_house(self, example, tmp_path):
         text = SCENARIO.replace("duration = 30", 'duration = 4\ndeadline = 1\nworld = "netns"')
-        done = test_system_limits.run(tmp_path, text)
+        done = netns.run_command(tmp_path, text)
         assert runs.manifest(tmp_path / "run")["outcome"] == "complete", done.stderr
         heard = {(record["node"], record["neighbor"]) for record in runs.of_kind(tmp_path / "run", "neighbor_up")}
         assert heard == links(tmp_path / "run") == AROUND

@@ -16,8 +16,8 @@ from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.run_details import headline
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
-from tests.emulation.worlds.netns import test_world
-from tests.support import runs
+from tests.support import netns, runs
+from tests.support.runs import times
 
 LIVES = [None, [10, 30, 40, math.inf], [0, 25], [70, 80]]  # s: always, twice, leaves early, after the run
 
@@ -28,10 +28,6 @@ def together(folder: Path, presence: list, **tables) -> topologies.Scenario:
     mobility.write(mobility.Movement(list(map(str, range(len(ways)))), ways, 100), folder / "t.movements")
     run = {"duration": 60, "grace": 5, "deadline": 2, "capture": False}
     return topologies.build({"run": run, "mobility": {"trace": "t.movements"}} | tables, folder / "s.toml")
-
-
-def times(path: Path, host: int, *kinds: str) -> list[float]:
-    return [row["t"] for row in runs.of_kind(path, *kinds) if row.get("host", row["node"]) == host]
 
 
 @pytest.mark.parametrize("roam", [[], [1, 3]], ids=["brokers", "devices"])
@@ -88,10 +84,10 @@ def test_gps_tracks_with_elevations_come_and_go_in_the_run_its_repetition_and_it
 
 @pytest.mark.extended
 class TestInNamespaces:
-    pytestmark = test_world.pytestmark
+    pytestmark = netns.NETNS_MARKS
 
     def test_processes_run_only_while_their_host_is_present(self, tmp_path):
-        run = tomllib.loads(test_world.CHAIN)["run"] | {"duration": 4}
+        run = tomllib.loads(netns.CHAIN)["run"] | {"duration": 4}
         hosts = {"command": ["sh", "-c", "echo $$; exec sleep 60"], "node": True}
         presence = [None, [1, 2, 3, math.inf], [0, 2, 2.0001, 2.0002], [70, 80]]  # 2 is back before its node has ended
         path = runner.run(together(tmp_path, presence, run=run, hosts=hosts), tmp_path / "run")

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.analysis.delivery.test_injected_losses import TIMES, is_identified, run_injection
+from tests.analysis.support.injected_runs import TIMES, is_identified, run_injection
 from tests.analysis.support.injections import INJECTIONS
 from tests.bench import measured
 

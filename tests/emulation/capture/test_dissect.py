@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from scapy.all import ARP, IP, UDP, Ether, Raw, rdpcap, wrpcap, wrpcapng
+from scapy.all import ARP, IP, UDP, Ether, rdpcap, wrpcap, wrpcapng
 
 from roamcast.cli.commands.dissect import lines as dissect_lines
 from roamcast.emulation.capture import dissect
@@ -19,6 +19,7 @@ from roamcast.node import filters, schema, wire
 from roamcast.node.types import Peer
 from tests.analysis.support import captures
 from tests.node.support.mac import MAC_CONTEXT
+from tests.support.frames import frame
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/captures.md"
 VERSION = schema.header().version
@@ -39,15 +40,6 @@ HELLO = wire.Hello(
 SUB = wire.Sub((filters.parse('kind = "temp" and x in [1, true, 0x00] and z exists'), filters.parse("*")), None)
 ACK = wire.Ack(18, 99, 5, 2**64 - 1, 0)
 MESSAGES = [HELLO, wire.Data(((18, 99, 1),), EVENT), ACK, wire.Data((), SUB)]
-
-
-def frame(payload: bytes, port: int = wire.PORT):
-    return (
-        Ether(src="02:00:00:00:00:01", dst="ff:ff:ff:ff:ff:ff")
-        / IP(src="10.0.0.1", dst="10.255.255.255")
-        / UDP(sport=port, dport=port)
-        / Raw(payload)
-    )
 
 
 def sample(kind: schema.Type) -> object:

@@ -6,9 +6,10 @@ import subprocess
 
 import pytest
 
+from tests.support.checkout import ROOT
 from tests.support.command import ENVIRONMENT, here
+from tests.support.module_shadowing import as_installed, poisoned
 from tests.support.study import STUDY, write_study
-from tests.system.test_module_shadowing import ROOT, as_installed, poisoned
 
 SWEEP = "sweep", "mine.toml"
 

@@ -21,7 +21,7 @@ from roamcast.emulation.radio.medium import propagation_of
 from tests.analysis.support.captures import decode_file
 from tests.support import runs
 from tests.support.guest import environment, require_mininet
-from tests.system.test_presence import times
+from tests.support.runs import times
 
 pytestmark = pytest.mark.wifi
 DURATION = 20  # s

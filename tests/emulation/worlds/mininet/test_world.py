@@ -19,8 +19,8 @@ from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import network
 from roamcast.node import wire
 from roamcast.topologies import load
-from tests.emulation.worlds.netns.test_real_devices import device, node, publish
 from tests.support import runs
+from tests.support.external_device import device, node, publish
 
 TIMEOUT = 300.0  # s: a station takes seconds to make on a slow machine
 RANGE = 150.0

@@ -6,7 +6,6 @@ import os
 import re
 import resource
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,11 +14,10 @@ import pytest
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import processes
 from tests.support import runs
-from tests.support.netns import CHAIN, NETNS_MARKS, TIMEOUT, environment
+from tests.support.netns import NETNS_MARKS, SHORT, run_command
 
 pytestmark = NETNS_MARKS
 
-SHORT = CHAIN.replace("duration = 5", "duration = 3").replace("deadline = 2", "deadline = 1")
 ROOT_OF_OWN = ["unshare", "--user", "--map-root-user", "--mount"]  # may mount and limit what is its own
 
 user_namespaces = pytest.mark.skipif(  # in a chroot, say, root has none either
@@ -43,34 +41,6 @@ def ordinary(limits: dict[str, int]) -> Callable[[], None]:
     return become
 
 
-def run(
-    tmp_path: Path, text: str = SHORT, before: tuple[str, ...] = (), out: Path | None = None, **options
-) -> subprocess.CompletedProcess:
-    """`roamcast run` of a scenario into `out`, tmp_path/run unless given, by the program `before` it."""
-    scenario = runs.scenario_file(tmp_path, text)
-    return subprocess.run(
-        [
-            *before,
-            sys.executable,
-            "-P",
-            "-m",
-            "roamcast.cli",
-            "run",
-            scenario,
-            "--no-analysis",
-            "--allow-commands",
-            "--out",
-            out or tmp_path / "run",
-        ],
-        env=environment(),
-        capture_output=True,
-        text=True,
-        timeout=TIMEOUT,
-        check=False,
-        **options,
-    )
-
-
 def covered(path: str) -> tuple[str, ...]:
     """A program that runs another where an empty folder covers this one."""
     return (*ROOT_OF_OWN, "sh", "-c", f'mount -t tmpfs none {path} && exec "$@"', "sh")
@@ -86,7 +56,7 @@ def refused(done: subprocess.CompletedProcess, tmp_path: Path) -> str:
 @pytest.mark.extended
 @user_namespaces
 def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
-    done = run(tmp_path, preexec_fn=ordinary({}))
+    done = run_command(tmp_path, preexec_fn=ordinary({}))
     assert done.returncode == 0, done
     assert runs.manifest(tmp_path / "run")["outcome"] == "complete"
     assert {record["node"] for record in runs.of_kind(tmp_path / "run", "neighbor_up")} == {0, 1, 2}
@@ -95,7 +65,7 @@ def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
 @pytest.mark.extended
 @user_namespaces
 def test_no_user_namespaces(tmp_path):
-    sentence = refused(run(tmp_path, preexec_fn=ordinary({"max_user_namespaces": 0})), tmp_path)
+    sentence = refused(run_command(tmp_path, preexec_fn=ordinary({"max_user_namespaces": 0})), tmp_path)
     assert sentence == (
         "an ordinary user needs user namespaces for this world, and this system refuses them (none are "
         "left or allowed); run as root, or use --world sim"
@@ -112,7 +82,7 @@ def test_root_without_its_rights(tmp_path):
         'echo 0 > /proc/sys/user/max_user_namespaces; exec setpriv --inh-caps=-all --bounding-set=-all "$@"',
         "sh",
     )
-    sentence = refused(run(tmp_path, before=(*ROOT_OF_OWN, *bare)), tmp_path)
+    sentence = refused(run_command(tmp_path, before=(*ROOT_OF_OWN, *bare)), tmp_path)
     assert sentence == (
         "root lacks full privileges here, as in a container, and cannot create user namespaces either "
         "(none are left or allowed); grant the capability SYS_ADMIN, or use --world sim"
@@ -122,14 +92,14 @@ def test_root_without_its_rights(tmp_path):
 @pytest.mark.extended
 @user_namespaces
 def test_no_tun_device(tmp_path):
-    sentence = refused(run(tmp_path, before=covered("/dev/net")), tmp_path)
+    sentence = refused(run_command(tmp_path, before=covered("/dev/net")), tmp_path)
     assert sentence == "/dev/net/tun does not exist; load it as root (modprobe tun), or use --world sim"
 
 
 @pytest.mark.extended
 @user_namespaces
 def test_proc_is_not_mounted(tmp_path):
-    sentence = refused(run(tmp_path, before=covered("/proc")), tmp_path)
+    sentence = refused(run_command(tmp_path, before=covered("/proc")), tmp_path)
     assert sentence == "/proc is not mounted; mount it (mount -t proc proc /proc), or use --world sim"
 
 
@@ -140,7 +110,7 @@ def test_more_hosts_than_open_files(tmp_path):
         ordinary({})()
         resource.setrlimit(resource.RLIMIT_NOFILE, (70, 70))
 
-    sentence = refused(run(tmp_path, preexec_fn=few), tmp_path)
+    sentence = refused(run_command(tmp_path, preexec_fn=few), tmp_path)
     assert sentence == (
         "3 hosts need 76 open files and this session may have 70, enough for 1 hosts; raise "
         "the limit as root (ulimit -Hn 76), or use --world sim"
@@ -150,9 +120,9 @@ def test_more_hosts_than_open_files(tmp_path):
 @pytest.mark.extended
 @user_namespaces
 def test_more_hosts_than_network_namespaces(tmp_path):
-    sentence = refused(run(tmp_path, preexec_fn=ordinary({"max_net_namespaces": 0})), tmp_path)
+    sentence = refused(run_command(tmp_path, preexec_fn=ordinary({"max_net_namespaces": 0})), tmp_path)
     assert sentence.startswith("no more network namespaces are allowed; raise the limit as root (sysctl user.max_net")
-    done = run(tmp_path, preexec_fn=ordinary({"max_net_namespaces": 2}))  # enough for the first two
+    done = run_command(tmp_path, preexec_fn=ordinary({"max_net_namespaces": 2}))  # enough for the first two
     # host 2, or an earlier one where other tests have namespaces of this user just then
     assert done.returncode == 2 and re.search(
         r"host [012] cannot be created: no more network namespaces are allowed", done.stderr
@@ -187,7 +157,7 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
     broken = tmp_path / "broken"
     broken.write_text("neither a program nor a script\n")
     broken.chmod(0o755)
-    done = run(
+    done = run_command(
         tmp_path,
         SHORT
         + f"""
@@ -232,7 +202,7 @@ def test_a_disk_that_fills(tmp_path):
         f'mount -t tmpfs -o size=128k none {small} && "$@"; code=$?; cp -r {small}/run {kept}; exit $code',
         "sh",
     )
-    done = run(
+    done = run_command(
         tmp_path, SHORT.replace("duration = 3", "duration = 120"), before=(*ROOT_OF_OWN, *on_it), out=small / "run"
     )
     assert done.returncode == 1 and "Traceback" not in done.stderr, done
