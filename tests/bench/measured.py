@@ -1,7 +1,7 @@
-"""Where a measured number comes from: the line that stands above it in a page, and how it gets into the page.
+"""Writing measurements into the documentation, with their provenance.
 
-A page has its measured parts between `<!-- measured: COMMAND -->` and `<!-- end -->`. The command named there
-writes the part again; its first line says when, at which commit and on which machine that was.
+A measured block lies between `<!-- measured: COMMAND -->` and `<!-- end -->`, and that command regenerates it. Its
+first line gives the date, the commit and the machine.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ END = "<!-- end -->\n"
 
 
 def stamp(load: bool = True) -> str:
-    """One line: date, commit, Python and machine; with `load` also how busy the machine is now."""
+    """Return a line with date, commit, Python version and machine, and optionally the current load."""
     busy = f", load {os.getloadavg()[0]:.1f} when it began" if load else ""
     return (
         f"Measured {date.today().isoformat()} at commit {commit()}: Python {platform.python_version()}, "
@@ -30,7 +30,7 @@ def begin(command: str) -> str:
 
 
 def write(page: Path, command: str, text: str) -> None:
-    """Put `text` where the page has what `command` measured. ValueError where it has no such part, or two."""
+    """Replace the page's block for `command` with `text`. Raises ValueError unless there is exactly one."""
     old = page.read_text(encoding="utf-8")
     if old.count(begin(command)) != 1:
         raise ValueError(f"{page.name} has not one part that begins with {begin(command).strip()}")
@@ -39,7 +39,7 @@ def write(page: Path, command: str, text: str) -> None:
 
 
 def commit() -> str:
-    """The checkout's commit; it says so where the code is not what was committed, which no page may have."""
+    """Return the checkout's commit, with a mark if there are uncommitted changes. No page may carry that mark."""
     head = _git("rev-parse", "--short", "HEAD") or "unknown"
     changed = _git("status", "--porcelain", "--untracked-files=no", "--", ".", ":!docs", ":!*.md")
     return f"{head} and changes" if changed else head

@@ -1,4 +1,4 @@
-"""Contacts: against BonnMotion's, against The ONE's, and against every pair's closest approach."""
+"""Contacts, checked against BonnMotion, The ONE, and the closest approach of every pair."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_agree_with_bonnmotion_statistics(name):
     for column, radius in enumerate(rows["tx range"]):
         contacts = movement.contacts(radius)
         lasts = contacts.down - contacts.up
-        broken = (contacts.up > 0) & (contacts.down < movement.duration)  # seen from begin to end
+        broken = (contacts.up > 0) & (contacts.down < movement.duration)  # observed in full
         degree = 2 * lasts.sum() / (len(movement) * movement.duration)
         assert degree == pytest.approx(rows["avg. degree"][column], rel=1e-6)
         assert len(contacts) == rows["total links"][column]
@@ -80,8 +80,8 @@ def test_agree_with_bonnmotion_statistics(name):
             assert lasts[broken].mean() == pytest.approx(rows["avg. time to link break"][column], rel=1e-6)
 
 
-def test_agree_with_the_one():
-    """The ONE sees changes on whole seconds only: each of its instants is the next second after ours."""
+def test_contacts_agree_with_the_one_simulator():
+    """The ONE detects changes only at whole seconds, so its times are ours rounded up."""
     contacts = mobility.read(TRACES / "bonnmotion/rwp50_ped.movements.gz").contacts(100.0)
     reported: dict[tuple[int, int], list[tuple[float, bool]]] = {}
     for line in filter(None, read_lines(TRACES / "reference/rwp50_ped.one_contacts_100m.txt")):
@@ -106,7 +106,7 @@ def test_a_radius_of_exactly_the_distance_counts():
 
 
 def test_exact_instants_of_a_simple_pass():
-    """One stands, one passes at 3 m with 2 m/s; within 5 m from 4 m before to 4 m after."""
+    """A host passes a stationary one at 3 m and 2 m/s. It is within 5 m for 4 m on either side."""
     found = _movement([(0, 0, 0)], [(0, -20, 3), (20, 20, 3)]).contacts(5.0)
     assert found.tolist() == [(0, 1, 8.0, 12.0)]
 
@@ -121,8 +121,8 @@ def test_turning_within_range_is_one_contact():
     assert _movement([(0, 0, 0)], track, duration=60.0).contacts(5.0).tolist() == [(0, 1, 0.0, 60.0)]
 
 
-def test_turning_back_on_the_border_is_two_contacts_or_a_touch():
-    """Comes to exactly the radius and turns back: inside before, touching, inside after: one contact."""
+def test_turning_back_exactly_at_the_radius_does_not_split_the_contact():
+    """The host is in range before and after it touches the boundary."""
     assert _movement([(0, 0, 0)], [(0, 0, 0), (5, 5, 0), (10, 0, 0)], duration=10.0).contacts(5.0).tolist() == [
         (0, 1, 0.0, 10.0)
     ]
@@ -130,7 +130,7 @@ def test_turning_back_on_the_border_is_two_contacts_or_a_touch():
     assert outside.tolist() == [(0, 1, 5.0, 5.0)]
 
 
-def test_clipped_to_the_span_asked_for():
+def test_contacts_are_clipped_to_the_requested_interval():
     movement = _movement([(0, 0, 0)], [(0, -20, 3), (20, 20, 3)])
     assert movement.contacts(5.0, 9.0, 11.0).tolist() == [(0, 1, 9.0, 11.0)]
     assert movement.contacts(5.0, 10.0).tolist() == [(0, 1, 10.0, 12.0)]
@@ -174,9 +174,11 @@ def movements(draw):
 
 @settings(max_examples=examples(120), deadline=None)
 @given(movements(), st.sampled_from([1.0, 3.0, 5.0, 7.5]))
-def test_against_every_closest_approach(movement, radius):
-    """Within every span in which nobody turns, at its ends, at the closest approach and in between, two
-    hosts are within the radius exactly when a contact says so; so none is missed and none is made up."""
+def test_contacts_agree_with_the_distance_at_every_closest_approach(movement, radius):
+    """Two hosts are within the radius if and only if they are in contact.
+
+    Each interval without a turn is checked at its ends, at the closest approach and in between.
+    """
     found = _by_pair(movement.contacts(radius))
     for i, j in combinations(range(len(movement)), 2):
         spans = found.get((i, j), [])
@@ -204,8 +206,7 @@ def test_against_every_closest_approach(movement, radius):
 
 
 def test_the_spatial_index_misses_no_contact():
-    """At 300 instants the hosts in contact are those within the radius, pair by pair; and 60 pairs worked
-    out on their own, where there is nothing to search, have the same contacts."""
+    """Compare with pairwise distances at 300 instants, and with the contacts of 60 pairs computed in isolation."""
     count, side = 120, (120 * 12_000.0) ** 0.5
     movement = mobility.random_waypoint(count, (side, side), (0.5, 20.0), (0.0, 30.0), 200.0, seed=3)
     contacts = movement.contacts(150.0)
@@ -250,7 +251,7 @@ def _sparse_movement(seed: int) -> Movement:
         *((radius, seed) for radius in (40.0, 400.0) for seed in range(6)),
     ],
 )
-def test_met_agrees_with_the_contacts(seed, radius):
+def test_the_met_method_agrees_with_the_contacts(seed, radius):
     movement = _sparse_movement(seed)
     contacts = movement.contacts(radius)
     assert set(np.flatnonzero(movement.met(radius, 10**9)).tolist()) == {*contacts.i.tolist(), *contacts.j.tolist()}
@@ -268,7 +269,7 @@ def test_contacts_do_not_depend_on_how_often_their_parts_are_joined(monkeypatch)
 
 
 @pytest.mark.parametrize(("first", "apart"), [(10.1, 100.0), (0.0, 123.4), (-0.7, 0.1), (5_000.3, 33.3)])
-def test_standing_hosts_that_are_written_one_range_apart_are_in_contact(first, apart):
+def test_stationary_hosts_exactly_one_range_apart_are_in_contact(first, apart):
     chain = _movement(*([(0, round(first + k * apart, 6), 0)] for k in range(20)))
     assert len(chain.contacts(apart)) == 19 and len(chain.contacts(apart * (1 - 1e-7))) == 0
 

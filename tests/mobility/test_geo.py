@@ -1,4 +1,4 @@
-"""The local plane keeps distances as well as its docstring says, anywhere on Earth."""
+"""The local projection preserves distances to the documented accuracy, anywhere on Earth."""
 
 import numpy as np
 import pytest
@@ -9,7 +9,7 @@ from roamcast.mobility.geo import Origin, crs_problem, origin_of
 
 @pytest.mark.parametrize("origin", [Origin(50.7, 7.1), Origin(0.0, 0.0), Origin(-17.0, 179.99), Origin(89.9, -40.0)])
 @pytest.mark.parametrize("away", [1e4, 1e5])
-def test_a_kilometer_is_a_kilometer(origin, away):
+def test_the_projection_preserves_distances(origin, away):
     points = np.array([[away, -500.0], [away, 500.0]])
     latitude, longitude = origin.to_degrees(points).T
     on_earth = Geod(ellps="WGS84").line_length(longitude, latitude)

@@ -82,7 +82,7 @@ MODELS = {"straight": straight}
     ("parameters", "expected"),
     [({}, []), ({"apart": 1000.0}, ["isolated-hosts"]), ({"warn": True}, ["mobility-model"])],
 )
-def test_a_models_movement_is_linted(parts, monkeypatch, parameters, expected):
+def test_the_movement_of_a_plugin_model_is_linted(parts, monkeypatch, parameters, expected):
     (parts / "straight.py").write_text(STRAIGHT)
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(parts / "straight.py"))
     model = {"model": "plugin", "name": "straight", "parameters": parameters}
@@ -258,7 +258,7 @@ def test_runs_with_different_plugin_code_are_not_pooled(site):
     assert [key for key in first if first[key] != second[key]] == ["sha256.circle"]
 
 
-def playing(folder: Path, monkeypatch, trace: Path, tail: str = "") -> topologies.Scenario:
+def trace_model_scenario(folder: Path, monkeypatch, trace: Path, tail: str = "") -> topologies.Scenario:
     """A scenario of three hosts whose model reads this trace."""
     (folder / "play.py").write_text(
         "from roamcast import mobility\nMODELS = {'play': lambda hosts, duration, seed, trace: mobility.read(trace)}\n"
@@ -278,11 +278,11 @@ def test_the_cache_key_covers_an_input_folder(tmp_path, monkeypatch):
         for host in range(3):
             (walks / f"{host}.csv").write_text(f"time,x,y\n0,{host * apart},5\n100,{host * apart},90\n")
         study._digest.cache_clear()
-        keys.append(study._key(study._tables(playing(tmp_path, monkeypatch, walks))))
+        keys.append(study._key(study._tables(trace_model_scenario(tmp_path, monkeypatch, walks))))
     assert keys[0] != keys[1] == keys[2]
 
 
-def test_names_in_another_order_than_the_models_are_refused(parts, monkeypatch):
+def test_host_names_ordered_differently_from_the_model_are_refused(parts, monkeypatch):
     (parts / "straight.py").write_text(STRAIGHT)
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(parts / "straight.py"))
     model = '[mobility]\nmodel = "plugin"\nname = "straight"\nparameters = {names = "ab"}\n'

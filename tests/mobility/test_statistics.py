@@ -51,7 +51,7 @@ def bonnmotions_partitions(movement: Movement, found: statistics.Network) -> flo
 @pytest.mark.extended_after(4)
 @pytest.mark.parametrize("radius", RANGES)
 @pytest.mark.parametrize("name", [*MOVING, "static20"])
-def test_means_and_counts_equal_bonnmotions(name, radius):
+def test_means_and_counts_match_bonnmotion(name, radius):
     rows = re.findall(r'"(.+)" +(\S+) +(\S+)', (REFERENCE / f"{name}.stats").read_text())
     theirs = {key: float(values[RANGES.index(radius)]) for key, *values in rows}
     found = network(name, radius)
@@ -69,7 +69,7 @@ def test_means_and_counts_equal_bonnmotions(name, radius):
 
 
 @pytest.mark.parametrize("name", MOVING)
-def test_the_mean_speed_equals_bonnmotions(name):
+def test_the_mean_speed_matches_bonnmotion(name):
     theirs = re.search(r"average node speed = (\S+)", (REFERENCE / f"{name}.stats").read_text())[1]
     alone = [Movement("a", [one], one.times[-1]) for one in trace(name).trajectories]  # it ignores a final pause
     ours = np.mean([statistics.legs(one, 0.0, one.duration).speeds().mean for one in alone])
@@ -77,7 +77,7 @@ def test_the_mean_speed_equals_bonnmotions(name):
 
 
 @pytest.mark.parametrize("name", DETAILED)
-def test_every_link_duration_and_inter_contact_time_equals_bonnmotions(name):
+def test_link_durations_and_inter_contact_times_match_bonnmotion(name):
     found = network(name, 100)
     durations, gaps = (np.loadtxt(REFERENCE / f"{name}.{kind}_100.txt.gz") for kind in ("ld", "ict"))
     assert np.sort(found.durations()) == pytest.approx(np.sort(durations), abs=1e-8)
@@ -85,7 +85,7 @@ def test_every_link_duration_and_inter_contact_time_equals_bonnmotions(name):
 
 
 @pytest.mark.parametrize("name", DETAILED)
-def test_degree_and_partitions_over_time_equal_bonnmotions(name):
+def test_degree_and_partitions_over_time_match_bonnmotion(name):
     found = network(name, 100)
     for kind, ours in (("nodedeg", found.degree()), ("part", found.partitions)):
         times, theirs = np.loadtxt(REFERENCE / f"{name}.stats_100.{kind}.gz").T

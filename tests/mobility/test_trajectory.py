@@ -1,4 +1,4 @@
-"""Trajectories and movements: exact at any time, cut to windows, checked when made."""
+"""Trajectories and movements: interpolation, time windows and validation."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def _track(*rows, presence=None) -> Trajectory:
     return Trajectory(table[:, 0], table[:, 1:], presence)
 
 
-def test_linear_between_and_held_outside():
+def test_positions_are_interpolated_between_waypoints_and_constant_outside():
     track = _track((2, 0, 0), (4, 10, 0), (4, 10, 0), (8, 10, 8))
     assert [track.position(t).tolist() for t in (-5, 2, 3, 4, 6, 8, 99)] == [
         [0, 0],
@@ -32,7 +32,7 @@ def test_linear_between_and_held_outside():
     assert [track.velocity(t).tolist() for t in (1, 2, 3.9, 4, 8)] == [[0, 0], [5, 0], [5, 0], [0, 2], [0, 0]]
 
 
-def test_absent_outside_of_its_presence():
+def test_a_host_is_absent_outside_its_presence_intervals():
     track = _track((0, 0, 0), (10, 10, 0), presence=[(2.0, 4.0), (6.0, np.inf)])
     assert [track.present(t) for t in (1.9, 2, 3.9, 4, 6, 1e9)] == [False, True, True, False, True, True]
     assert np.isnan(track.position(5.0)).all() and np.isnan(track.velocity(5.0)).all()
@@ -109,12 +109,12 @@ def test_first_takes_hosts_in_order_and_renames_them():
         ([0], [[0, 0]], [(5, 3)], "presence must be sorted"),
     ],
 )
-def test_arrays_must_fit(times, points, presence, words):
+def test_inconsistent_arrays_are_refused(times, points, presence, words):
     with pytest.raises(ValueError, match=words):
         Trajectory(np.array(times, dtype=float), np.array(points, dtype=float), presence)
 
 
-def test_names_must_fit():
+def test_invalid_names_are_refused():
     track = _track((0, 0, 0))
     with pytest.raises(ValueError, match="1 names for 2"):
         Movement(["a"], [track, track], 1.0)

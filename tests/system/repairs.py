@@ -1,7 +1,7 @@
-"""How long a tree needs from the moment when the radio of one of its links is gone, out of a run's records.
+"""Tree repair times, computed from a run's records.
 
-The clock starts with the world's own `radio_down`, not when a node notices, and stops when both ends of the
-link are in one tree again: joined by links that both of their ends hold open and whose radio is there.
+A repair starts at the world's `radio_down`, not when a node notices. It ends when both ends of the link are connected
+again by tree links that are open at both ends and have a working radio link.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ KINDS = ("radio_up", "radio_down", "link_gained", "link_lost")
 
 
 class Repairs(NamedTuple):
-    """What became of the tree links whose radio vanished."""
+    """The outcomes of tree links that lost their radio link."""
 
-    seconds: list[float]  # from the loss to one tree again, where it came to that
-    cut_off: int  # the radio left no way between the ends for a while: nothing can be repaired then
+    seconds: list[float]  # durations of the completed repairs
+    cut_off: int  # the ends were partitioned for a while, so no repair was possible
     returned: int  # the radio came back before the tree had given the link up
-    unfinished: int  # when the run ended
+    unfinished: int  # still under repair when the run ended
 
 
 class _World:
     """The radio and the tree links at one moment."""
 
     def __init__(self) -> None:
-        self.radio: dict[int, set[int]] = defaultdict(set)  # from -> who hears it
+        self.radio: dict[int, set[int]] = defaultdict(set)  # sender -> receivers
         self.open: dict[str, set[int]] = defaultdict(set)  # link -> ends that hold it open
 
     def take(self, record: dict) -> None:
@@ -62,7 +62,7 @@ class _World:
 
 
 def ends(link: str) -> tuple[int, int]:
-    """Of "low-high.nonce"."""
+    """Return the two nodes of a link id, which has the form "low-high.nonce"."""
     low, high = link.split(".")[0].split("-")
     return int(low), int(high)
 
@@ -81,14 +81,14 @@ def joined(graph: dict[int, set[int]], a: int, b: int) -> bool:
 
 
 def read(directory: Path, *kinds: str) -> list[dict]:
-    """The records of these kinds of a run, in order of time."""
+    """Return a run's records of KINDS, sorted by time."""
     files = sorted((directory / "nodes").iterdir(), key=lambda file: int(file.stem))
     streams = ((r for r in records.read(file) if r["kind"] in kinds) for file in [directory / "world.jsonl", *files])
     return list(heapq.merge(*streams, key=lambda record: record["t"]))
 
 
 def measure(directory: Path, since: float = 0.0) -> Repairs:
-    """Every tree link, held open by both ends, whose radio vanished after `since`."""
+    """Measure the repair of every fully open tree link that lost its radio link after `since`."""
     return from_records(read(directory, *KINDS), since)
 
 
@@ -133,9 +133,9 @@ def from_records(changes: list[dict], since: float) -> Repairs:
 
 
 def delivered(directory: Path, since: float, until: float, deadline: float, grace: float) -> tuple[int, int]:
-    """(had in time, should have had) of the events published in this time, over their subscribers.
+    """Return the (timely, expected) deliveries of the events published in this interval.
 
-    As the analysis counts, for a workload in which nobody unsubscribes.
+    This matches the analysis as long as nobody unsubscribes.
     """
     wanted: dict[str, list[tuple[int, float]]] = defaultdict(list)
     published: list[dict] = []

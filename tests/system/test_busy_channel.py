@@ -74,7 +74,7 @@ def test_a_slow_radio_gets_advice():
 
 
 @pytest.mark.wifi  # the QEMU guest cannot keep up with this load
-def test_a_burst_on_the_kernels_802_11(tmp_path):
+def test_a_burst_on_the_kernel_wifi_stack(tmp_path):
     path, out = SCENARIOS / "burst.toml", tmp_path / "run"
     done = roamcast(tmp_path, "run", path, "--world", "hwsim", "--virtual-time", "--no-analysis", "--out", out)
     assert done.returncode == 0, done.stderr

@@ -1,4 +1,4 @@
-"""Runs over contact traces: the links of the movement that they came from, and no made-up positions."""
+"""Runs over contact traces have the same links as the original movement, and no invented positions."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.support import netns, runs
 RUN = {"duration": 30, "deadline": 2, "capture": False}
 
 
-def over_text(folder: Path, text: str, **tables) -> topologies.Scenario:
+def contact_scenario(folder: Path, text: str, **tables) -> topologies.Scenario:
     (folder / "t.contacts").write_text(text)
     return topologies.build({"run": dict(RUN), "mobility": {"trace": "t.contacts"}} | tables, folder / "s.toml")
 
@@ -32,7 +32,7 @@ def records(path: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.extended
-def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_path):
+def test_a_run_over_contacts_equals_the_run_over_their_movement(tmp_path):
     walk = mobility.random_waypoint(7, (350, 350), (10, 20), (0, 1), 30, 1)
     first, *others = walk.trajectories
     walk = walk.replace(trajectories=[Trajectory(first.times, first.points, [4, 15, 20, 99]), *others])
@@ -61,10 +61,12 @@ def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_
     assert not found.tables.read("outcomes")["speed"].drop_null()
 
 
-def test_any_part_of_a_trace_can_be_run_again_and_is_distinguished_from_other_parts(tmp_path):
+def test_each_window_of_a_trace_is_repeatable_and_has_its_own_hash(tmp_path):
     text, paths = "a b 0 100\na b 125 200\nb c 0 200\na c 0 900\n", []
     for start, changes in ((101, [24, 24]), (190, [0, 0, 10, 10]), (300, [])):
-        scenario = over_text(tmp_path, text, hosts={"count": 2}, mobility={"trace": "t.contacts", "start": start})
+        scenario = contact_scenario(
+            tmp_path, text, hosts={"count": 2}, mobility={"trace": "t.contacts", "start": start}
+        )
         paths.append(path := runner.run(scenario, tmp_path / str(start)))
         assert [row["t"] for row in runs.of_kind(path, "radio_up", "radio_down")] == changes
         assert runs.contents(runs.run(path / "scenario.toml", tmp_path / f"again-{start}")) == runs.contents(path)
@@ -76,12 +78,12 @@ def test_any_part_of_a_trace_can_be_run_again_and_is_distinguished_from_other_pa
 )
 def test_settings_that_need_positions_are_refused(tmp_path, tables):
     with pytest.raises(topologies.ScenarioError, match="with a contact trace, which has no positions"):
-        over_text(tmp_path, "0 1 0 30\n", **tables)
+        contact_scenario(tmp_path, "0 1 0 30\n", **tables)
 
 
 def test_notes_are_about_contacts_and_not_about_movement(tmp_path):
     faults = [{"at": 1, "link": [0, other], "action": "cut"} for other in (1, 2)]
-    [warning] = runner.warnings(over_text(tmp_path, "0 1 20 30\n1 2 50 60\n", faults=faults))
+    [warning] = runner.warnings(contact_scenario(tmp_path, "0 1 20 30\n1 2 50 60\n", faults=faults))
     assert (warning.code, warning.key) == ("ineffective-fault", "faults[1]")
 
 
@@ -91,7 +93,9 @@ class TestInNamespaces:
 
     def test_frames_pass_only_during_contacts(self, tmp_path):
         tables = tomllib.loads(netns.CHAIN)
-        scenario = over_text(tmp_path, "0 1 0 1.5\n1 2 2 5\n", run=tables["run"] | {"duration": 4}, node=tables["node"])
+        scenario = contact_scenario(
+            tmp_path, "0 1 0 1.5\n1 2 2 5\n", run=tables["run"] | {"duration": 4}, node=tables["node"]
+        )
         path = runner.run(scenario, tmp_path / "run")
         assert [row["t"] for row in runs.of_kind(path, "radio_up", "radio_down")] == [0, 0, 1.5, 1.5, 2, 2]
         met = {(row["node"], row["neighbor"], row["t"] > 1.99) for row in runs.of_kind(path, "neighbor_up")}
@@ -101,5 +105,5 @@ class TestInNamespaces:
     def test_hosts_start_after_a_library_has_registered_a_fork_handler(self, tmp_path):
         csv.read_csv(io.BytesIO(b"a\n1\n"))  # as the ns-2 reader does; Arrow then renews a pipe at every fork
         short = {"duration": 1, "deadline": 0.1, "world": "netns"}
-        path = runner.run(over_text(tmp_path, "0 1 0 5\n", run=short), tmp_path / "run")
+        path = runner.run(contact_scenario(tmp_path, "0 1 0 5\n", run=short), tmp_path / "run")
         assert len(runs.of_kind(path, "node_started")) == 2

@@ -54,7 +54,7 @@ def chain(node: dict, faults: list[dict], *subscribe: dict, publish=(), roam=(),
     )
 
 
-def studied(scenario: topologies.Scenario, folder):
+def run_and_analyse(scenario: topologies.Scenario, folder):
     return analyse_run(run.read(runner.run(scenario, folder / "run")))
 
 
@@ -81,7 +81,7 @@ def slow(*values):
     ],
 )
 def test_self_stabilizing_routing_heals_within_its_bound(tmp_path, node):
-    found = studied(chain(node, [corrupt(what=EVERYTHING)]), tmp_path)
+    found = run_and_analyse(chain(node, [corrupt(what=EVERYTHING)]), tmp_path)
     numbers = found.numbers
     assert verdicts(found) == [HEALED], found.notes
     assert 0 <= numbers["heal_deliveries"] < numbers["heal_tables"] <= numbers["heal_bound"]
@@ -89,11 +89,13 @@ def test_self_stabilizing_routing_heals_within_its_bound(tmp_path, node):
 
 
 @pytest.mark.extended
-def test_the_wrapper_with_advertisements_is_held_to_equation_3_11(tmp_path):
-    """An advertisement comes and goes after the tables have healed, which is not the fault's doing."""
+def test_the_wrapper_with_advertisements_meets_the_bound_of_equation_3_11(tmp_path):
+    """An advertisement that comes and goes after the tables have healed must not be blamed on the fault."""
     publish = [{"hosts": [1], "at": 14, "event": {"x": 9, "z": 1}}]
     unserved = {"hosts": [0], "filter": "x = 0", "at": 10}  # rightly stays where it is
-    found = studied(chain(WRAPPED | ADVERTISED, [corrupt(at=9)], unserved, publish=publish, duration=22), tmp_path)
+    found = run_and_analyse(
+        chain(WRAPPED | ADVERTISED, [corrupt(at=9)], unserved, publish=publish, duration=22), tmp_path
+    )
     assert verdicts(found) == [HEALED] and "the bound is 8.4 s (equation 3.11)" in found.episodes[0].explanation
     assert 0 < found.numbers["heal_tables"] <= 4.3
     assert found.numbers["lost_corrupted"] == found.numbers["expected"] - found.numbers["delivered"] > 0
@@ -101,19 +103,19 @@ def test_the_wrapper_with_advertisements_is_held_to_equation_3_11(tmp_path):
 
 @pytest.mark.extended
 def test_damage_to_the_advertisement_table_alone_is_seen(tmp_path):
-    found = studied(chain(ADVERTISED, [corrupt(what=["clients"], hosts=[0])]), tmp_path)
+    found = run_and_analyse(chain(ADVERTISED, [corrupt(what=["clients"], hosts=[0])]), tmp_path)
     assert {one["advertised"] for one in runs.of_kind(found.run.path, "table_changed") if one["injected"]} == {True}
     assert verdicts(found) == [NEVER]
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("node, verdict", [(WRAPPED, HEALED), ({}, NEVER), slow(LEASED, HEALED)])
-def test_the_entries_of_a_roaming_device_are_judged(tmp_path, node, verdict):
+def test_the_entries_of_a_roaming_device_are_checked(tmp_path, node, verdict):
     """The device changes a subscription twice while attached, and once more where its broker cannot hear it."""
     faults = [corrupt(what=["clients"]), {"at": 15, "link": [1, 2], "action": "cut"}]
     changing = [{"hosts": [2], "filter": f"z = {end}", "at": 13, "until": end} for end in (14, 16)]
     near = [{"hosts": [1], "at": 8.001, "event": {"x": 5}}]
-    found = studied(chain(node, faults, *changing, publish=near, roam=[2], duration=24), tmp_path)
+    found = run_and_analyse(chain(node, faults, *changing, publish=near, roam=[2], duration=24), tmp_path)
     assert verdicts(found) == [verdict], found.notes
     lost = found.tables.read("outcomes").to_pandas().query("~in_time and published < 13")
     assert set(lost["reason"]) == {"corrupted"}
@@ -130,7 +132,7 @@ def test_the_entries_of_a_roaming_device_are_judged(tmp_path, node, verdict):
 @pytest.mark.slow
 def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
     limits = {"fidelity": LIMITS} if world == "netns" else {}
-    found = studied(chain(node, [corrupt()], roam=roam, world=world, **limits), tmp_path)
+    found = run_and_analyse(chain(node, [corrupt()], roam=roam, world=world, **limits), tmp_path)
     assert verdicts(found) == [HEALED], found.notes
     outcomes = found.tables.read("outcomes").to_pandas()
     after = outcomes[outcomes["published"] > found.episodes[0].last + found.episodes[0].tables]
@@ -139,8 +141,8 @@ def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("node", [{}, {"strategy": "hierarchical"}])
-def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_path, node):
-    found = studied(chain(node, [corrupt()]), tmp_path)
+def test_healing_times_agree_with_digest_repairs_and_the_last_loss(tmp_path, node):
+    found = run_and_analyse(chain(node, [corrupt()]), tmp_path)
     repaired = runs.of_kind(found.run.path, "table_healed")[-1]["t"] - 8
     assert repaired <= found.numbers["heal_tables"] <= repaired + 0.1
     lost = found.tables.read("outcomes").to_pandas().query("~in_time")
@@ -149,8 +151,8 @@ def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_pat
 
 
 @pytest.mark.extended
-def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
-    found = studied(chain({"digest": False}, [corrupt()]), tmp_path)
+def test_without_a_repair_mechanism_summary_and_report_say_never_healed(tmp_path):
+    found = run_and_analyse(chain({"digest": False}, [corrupt()]), tmp_path)
     summary = Summary.of_run(found)
     assert summary["heal_never"] == 1 and math.isnan(summary["heal_tables"]) and math.isnan(summary["heal_deliveries"])
     assert "faults[0] at 8.0 s: never healed" in summary.table()
@@ -158,7 +160,7 @@ def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
 
 
 @pytest.mark.extended
-def test_a_broken_promise_and_missing_records_are_reported(tmp_path):
+def test_an_exceeded_bound_and_missing_records_are_reported(tmp_path):
     path = runner.run(chain(LEASED, [corrupt()]), tmp_path / "run")
     claimed = path / "scenario.toml"
     claimed.write_text(claimed.read_text().replace("lease = 2.0", "lease = 0.5"))
@@ -170,27 +172,27 @@ def test_a_broken_promise_and_missing_records_are_reported(tmp_path):
 
 @pytest.mark.extended
 def test_healing_that_is_cut_short_cannot_be_judged(tmp_path):
-    found = studied(chain(LEASED, [corrupt(), corrupt(at=9.5)], duration=11), tmp_path)
+    found = run_and_analyse(chain(LEASED, [corrupt(), corrupt(at=9.5)], duration=11), tmp_path)
     assert verdicts(found) == [INCONCLUSIVE, INCONCLUSIVE]
     assert "the next fault struck" in found.episodes[0].explanation and "the run ended" in found.episodes[1].explanation
 
 
 @pytest.mark.extended
 def test_a_fault_just_before_the_end_is_not_called_never_healed(tmp_path):
-    assert verdicts(studied(chain({}, [corrupt()], duration=8.01), tmp_path)) == [INCONCLUSIVE]
+    assert verdicts(run_and_analyse(chain({}, [corrupt()], duration=8.01), tmp_path)) == [INCONCLUSIVE]
 
 
 @pytest.mark.extended
-def test_damage_that_ends_with_its_host_is_not_credited_to_the_strategy_in_silence(tmp_path):
+def test_the_explanation_says_when_a_crash_removed_the_corruption(tmp_path):
     faults = [corrupt(hosts=[0]), {"at": 10, "host": 0, "action": "crash"}]
-    assert "went down" in studied(chain({"digest": False}, faults), tmp_path).episodes[0].explanation
+    assert "went down" in run_and_analyse(chain({"digest": False}, faults), tmp_path).episodes[0].explanation
 
 
 @pytest.mark.extended
 def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
     late = [{"hosts": [2], "filter": f"z = {n}", "at": 11.1 + n / 5} for n in range(10)]
     faults = [corrupt(what=["messages"]), corrupt(what=["messages"], at=11, hosts=[1]), corrupt(chance=1e-9)]
-    found = studied(chain({"digest": False}, faults, *late), tmp_path)
+    found = run_and_analyse(chain({"digest": False}, faults, *late), tmp_path)
     assert [(one.verdict, one.changes, one.hosts) for one in found.episodes] == [(HARMLESS, 0, 3), (NEVER, 5, 1)]
     assert any(note.startswith("faults[2] corrupted no host") for note in found.notes)
 
@@ -198,7 +200,9 @@ def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
 @pytest.mark.extended
 @pytest.mark.parametrize("node, host", [({}, 2), ({"strategy": "hierarchical"}, 0), (ADVERTISED, 0)])
 def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
-    found = studied(chain(node, [corrupt(), {"at": 11, "host": host, "action": "crash"}], duration=24), tmp_path)
+    found = run_and_analyse(
+        chain(node, [corrupt(), {"at": 11, "host": host, "action": "crash"}], duration=24), tmp_path
+    )
     assert verdicts(found) == [HEALED] and found.numbers["heal_tables"] < 3
     assert "went down" not in found.episodes[0].explanation
 
@@ -208,7 +212,7 @@ def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
 def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path, world):
     faults = [*RESTART, corrupt(at=20, what=EVERYTHING)]
     limits = {"fidelity": LIMITS} if world == "netns" else {}
-    found = studied(chain(LEASED, faults, GONE, duration=27, world=world, journal=True, **limits), tmp_path)
+    found = run_and_analyse(chain(LEASED, faults, GONE, duration=27, world=world, journal=True, **limits), tmp_path)
     path = found.run.path
     restored = [one for one in runs.of_kind(path, "table_changed") if one["injected"] and one["t"] < 19]
     assert [(one["node"], one["link"][:3]) for one in restored if "gone" in str(one["added"])] == [(1, "1-2")]
@@ -283,7 +287,7 @@ def test_no_corruption_crashes_a_node_while_everything_changes(tmp_path, node):
 @pytest.mark.extended
 def test_a_restart_without_effect_says_why(tmp_path):
     alone = [{"at": 9.2, "link": [1, other], "action": "cut"} for other in (0, 2)]
-    [one] = studied(chain(LEASED, [*RESTART, *alone], GONE), tmp_path).episodes
+    [one] = run_and_analyse(chain(LEASED, [*RESTART, *alone], GONE), tmp_path).episodes
     assert one.verdict == HARMLESS and "did not rejoin" in one.explanation
 
 
@@ -312,7 +316,7 @@ def test_a_note_says_that_damage_to_the_colored_tree_itself_is_not_seen(tree, wh
 
 
 @pytest.mark.parametrize("last, when", [(25.02, "at 25.0 s"), (26.0, "from 25.0 to 26.0 s")])
-def test_a_note_names_the_injection_that_its_times_count_from(last, when):
+def test_a_note_says_from_which_injection_its_times_are_measured(last, when):
     episode = recovery_time.Episode(
         "faults[0]", ["tables"], 1, 1, 25.0, last, recovery_time.HEALED, "right after 9.8 s"
     )

@@ -84,7 +84,7 @@ def test_no_output_replaces_a_file_of_a_run_or_study(run, cli, out):
 
 
 @pytest.mark.extended
-def test_a_run_under_two_names_is_one_to_keep(run, cli):
+def test_a_run_given_by_two_paths_counts_once_for_keep(run, cli):
     cli(0, f"runs remove run {run} --keep 1 --yes")
     assert run.exists()
 
@@ -96,20 +96,20 @@ def test_a_run_inside_another_is_not_removed_with_it(analysed, run, cli):
 
 
 @pytest.mark.parametrize("name", ["runs.csv", "study"])
-def test_a_sweep_replaces_no_file_of_somebody_else(cli, name):
+def test_a_sweep_overwrites_no_unrelated_file(cli, name):
     write_study("node.hello_interval")
     Path(name).write_bytes(b"\xff")
     assert "another --out" in cli(2, "sweep s.toml --out .") and Path(name).read_bytes() == b"\xff"
 
 
-def test_a_sweep_removes_only_its_own_scratch(tmp_path):
+def test_a_sweep_removes_only_its_own_temporary_files(tmp_path):
     for name in ("trial.1", "film.part", ".0123.part"):
         (tmp_path / name).touch()
     store.remove_temporary_files(tmp_path)
     assert {path.name for path in tmp_path.iterdir()} == {"trial.1", "film.part"}
 
 
-def test_a_key_inside_a_value_names_the_study(cli):
+def test_the_error_for_a_key_below_a_scalar_names_the_study_file(cli):
     write_study("run.duration.x")
     assert "s.toml: run.duration.x" in cli(2, "sweep s.toml")
 
@@ -123,5 +123,5 @@ def test_a_figure_is_written_in_all_formats_or_none(cli):
 
 
 @pytest.mark.parametrize("command", ["frames", "plot", "serve", "runs show"])
-def test_a_name_that_is_too_long_is_one_sentence(cli, command):
+def test_an_overlong_name_gives_a_one_line_error(cli, command):
     assert cli(2, f"{command} {'x' * 300}").count("\n") == 1

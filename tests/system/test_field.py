@@ -1,7 +1,7 @@
-"""A walk of two devices, from their daemons to the report: the power is cut, the cards are read, the clocks aligned.
+"""A field run of two devices from end to end: power cut, log collection, clock alignment and report.
 
-A power cut is made by hand: every fsync of the daemons is recorded (the real one is called, too), the daemons are
-killed, and each file is cut back to what its last fsync had put on the disk.
+To simulate the power cut, every fsync is recorded, the daemons are killed, and each file is truncated to its size at
+the last fsync.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ os.fsync = fsync
 
 
 class Device(Host):
-    """A host whose fsyncs are recorded, and whose card is what they have put there."""
+    """A host whose fsyncs are recorded. Its SD card holds only the synced data."""
 
     def __init__(self, namespace: str, node: int, folder: Path) -> None:
         folder.mkdir()
@@ -62,8 +62,7 @@ class Device(Host):
         return any(f'"{segment.name}"' in self.fsyncs.read_text() for segment in rotated_files(self.records)[-1:])
 
     def power_cut(self, card: Path) -> tuple[float, float]:
-        """Leave on `card` what was synced. Returns when the power went (unix time), and how long a sync took at
-        most."""
+        """Leave only synced data on `card`. Return the Unix time of the power cut, and the longest sync time."""
         self.process.kill()
         gone = time.time()
         self.process.communicate()
@@ -81,8 +80,8 @@ class Device(Host):
         return gone, slowest
 
 
-def talk(a: Device, b: Device, least: float, most: float = 120.0) -> None:
-    """Both publish what the other has subscribed to, for so many seconds and until the records of both were rotated."""
+def exchange_events(a: Device, b: Device, least: float, most: float = 120.0) -> None:
+    """Publish in both directions for at least `least` seconds, and until both nodes have rotated their records."""
     with Client(a.socket) as one, Client(b.socket) as two:
         for client in (one, two):
             client.subscribe('kind = "walk"')
@@ -109,7 +108,7 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
             device.start()
         for device in devices:
             device.ready()
-        talk(*devices, least=5)
+        exchange_events(*devices, least=5)
         cuts = [device.power_cut(tmp_path / f"card-{device.node}") for device in devices]
     finally:
         for device in devices:
@@ -139,7 +138,7 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
 
 
 def lose_the_last_seconds(records: Path, seconds: float) -> None:
-    """As a slower card would have: the other node has deliveries of events whose publication is then on no record."""
+    """Simulate a slower SD card, so that the other node has deliveries whose publication was not recorded."""
     recorded = records.read_bytes().splitlines(keepends=True)
     end = json.loads(recorded[-1])["t"] - seconds
     kept = [line for line in recorded if json.loads(line)["t"] <= end]

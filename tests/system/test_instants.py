@@ -30,7 +30,7 @@ def scenario(folder, faults, more=""):
     return runs.scenario_file(folder, TEXT.format(more=more) + "".join(rows))
 
 
-def test_in_the_simulator(tmp_path):
+def test_coinciding_actions_in_the_simulator(tmp_path):
     loaded, records = topologies.load(scenario(tmp_path, RESTART)), []
     observe(loaded, lambda t, node, kind, fields: records.append((kind, node, t)), None)
     assert sorted((node, t) for kind, node, t in records if kind == "published") == [(0, 0), (1, 2), (2, 1)]
@@ -39,7 +39,7 @@ def test_in_the_simulator(tmp_path):
 @pytest.mark.extended
 @pytest.mark.real_time
 @needs_netns
-def test_in_real_time(tmp_path):
+def test_coinciding_actions_in_real_time(tmp_path):
     path = scenario(tmp_path, (*RESTART, (2, 0.5, "freeze"), (2, 1.5, "thaw")), f'world = "netns"\n{LIMITS}')
     published = {record["node"]: record["t"] for record in runs.of_kind(runs.run(path, tmp_path / "run"), "published")}
     assert published.keys() == {0, 1, 2} and published[1] >= 2 and published[2] >= 1.5
@@ -48,7 +48,7 @@ def test_in_real_time(tmp_path):
 @pytest.mark.extended
 @pytest.mark.real_time
 @needs_netns
-def test_a_restart_in_an_instant_repeats_no_event_and_loses_no_freeze(tmp_path):
+def test_an_instant_restart_repeats_no_event_and_loses_no_freeze(tmp_path):
     faults = ((2, 0.5, "stop"), (2, 0.5, "start"), (2, 0.5, "freeze"), (2, 2, "thaw"), (1, 1, "stop"), (1, 1, "start"))
     run = runs.run(scenario(tmp_path, faults, f'world = "netns"\n{LIMITS}'), tmp_path / "run")
     kinds = [record["kind"] for record in runs.of_kind(run, "host_frozen", "host_thawed")]
@@ -59,7 +59,7 @@ def test_a_restart_in_an_instant_repeats_no_event_and_loses_no_freeze(tmp_path):
 @pytest.mark.extended
 @pytest.mark.real_time
 @needs_netns
-def test_faults_reach_what_a_command_has_started(tmp_path):
+def test_faults_also_affect_the_child_processes_of_a_command(tmp_path):
     hosts = '[hosts]\ncount = 4\ncommand = ["sh", "-c", "(sleep 1.5 && echo ran) &"]'
     faults = ((0, 0.3, "crash"), (1, 0.3, "stop"), (2, 0.3, "freeze"))
     path = scenario(tmp_path, faults, f'world = "netns"\n{LIMITS}\n{hosts}')
@@ -69,7 +69,7 @@ def test_faults_reach_what_a_command_has_started(tmp_path):
 
 @pytest.mark.parametrize("spans", [("until = 1", "at = 1"), ("at = 1", "until = 1")])
 @pytest.mark.parametrize("texts", [("due = 2", "due = 2"), ("due = 2", "due=2.0")])
-def test_a_subscription_that_begins_as_another_ends_stays_in_any_order(tmp_path, spans, texts):
+def test_a_subscription_that_begins_as_another_ends_survives_in_either_order(tmp_path, spans, texts):
     rows = "".join(
         f'[[workload.subscribe]]\nhosts = [1]\nfilter = "{text}"\n{span}\n' for text, span in zip(texts, spans)
     )

@@ -1,4 +1,4 @@
-"""The main job as a newcomer does it: one command, from a scenario to a report."""
+"""A newcomer's first task: one command, from a scenario to a report."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def test_a_run_ends_with_its_table_and_its_report(tmp_path):
 
 
 @pytest.mark.extended
-def test_after_ctrl_c_what_was_recorded_is_analysed(tmp_path):
+def test_a_run_interrupted_by_ctrl_c_is_analysed(tmp_path):
     (tmp_path / "long.toml").write_text(
         (LIBRARY / "chain-5.toml").read_text().replace("duration = 60", "duration = 36000")
     )

@@ -18,8 +18,8 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @pytest.mark.extended
 @pytest.mark.parametrize("way", ["launcher", "pip"])
-def test_no_file_of_a_run_directory_runs(tmp_path, way):
-    """`analyse` and `compare`, whose Spark starts further Pythons, in the run directory itself."""
+def test_files_in_a_run_directory_are_not_imported(tmp_path, way):
+    """Run `analyse` and `compare`, which start Spark's Python workers, inside the run directory."""
     marker, elsewhere = tmp_path / "ran", tmp_path / "bin"
     elsewhere.mkdir()
     run = poisoned(network(3, 15.0, 4, deadline=5.0).write(tmp_path / "run"), marker)
@@ -41,7 +41,7 @@ def test_no_file_of_a_run_directory_runs(tmp_path, way):
 
 
 @pytest.mark.extended
-def test_no_file_of_the_folder_of_a_sweep_runs(tmp_path):
+def test_files_in_a_sweep_folder_are_not_imported(tmp_path):
     """A sweep that is started in the folder of its results."""
     folder = tmp_path / "results"
     folder.mkdir()

@@ -89,7 +89,7 @@ def test_frames_do_not_collide_through_a_building_that_blocks_them(example, wall
     assert len(found.run(2).got) == received
 
 
-def test_the_bound_follows_the_walls(example):
+def test_the_physical_bound_accounts_for_walls(example):
     def bound(height):
         values = {"mobility.positions": [[0, height], [70, height]], "workload.kinds": 2}
         return measure_scenario(topologies.load(example, values))["numbers"]["bound"]
@@ -126,7 +126,7 @@ def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(exam
     assert background(analysis_run.read(plain), [0, 0, 700, 400])[0]["origin"] == "0.00000° N, 0.00060° E"
 
 
-def test_a_sweep_knows_a_map_by_its_content(example, tmp_path):
+def test_a_sweep_identifies_a_map_by_its_content(example, tmp_path):
     shutil.copy(tmp_path / "house.geojson", tmp_path / "same")
     (tmp_path / "other").write_text(HOUSE.replace("0.0004", "0.0005"))
     first, same, other = (
@@ -155,7 +155,7 @@ def test_the_map_of_a_base_is_relative_to_the_base(example, tmp_path):
         ("house.geojson", "mouse.geojson", "no such file"),
     ],
 )
-def test_what_cannot_work_is_refused(example, old, new, message):
+def test_invalid_obstacle_settings_are_refused(example, old, new, message):
     example.write_text(SCENARIO.replace(old, new))
     with pytest.raises(topologies.ScenarioError, match=message):
         topologies.load(example)

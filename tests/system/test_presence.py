@@ -22,7 +22,7 @@ from tests.support.runs import times
 LIVES = [None, [10, 30, 40, math.inf], [0, 25], [70, 80]]  # s: always, twice, leaves early, after the run
 
 
-def together(folder: Path, presence: list, **tables) -> topologies.Scenario:
+def clique_scenario(folder: Path, presence: list, **tables) -> topologies.Scenario:
     """A scenario whose hosts are all in range while they are present."""
     ways = [mobility.Trajectory([0], [[20 * host, 5]], own) for host, own in enumerate(presence)]
     mobility.write(mobility.Movement(list(map(str, range(len(ways)))), ways, 100), folder / "t.movements")
@@ -33,7 +33,7 @@ def together(folder: Path, presence: list, **tables) -> topologies.Scenario:
 @pytest.mark.parametrize("roam", [[], [1, 3]], ids=["brokers", "devices"])
 def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     publish = [{"hosts": [0], "at": 0.9, "every": 1, "event": {"a": 1}}]  # by 25.9, devices have left host 2
-    scenario = together(
+    scenario = clique_scenario(
         tmp_path, LIVES, workload={"roam": roam, "subscribe": [{"filter": "a = 1"}], "publish": publish}
     )
     path = runner.run(scenario, tmp_path / "run")
@@ -53,20 +53,20 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
 
 def test_a_host_publishes_as_it_arrives_but_not_as_it_leaves(tmp_path):
     publish = [{"hosts": [1], "at": at, "event": {"a": 1}} for at in (5, 10, 30, 40)]
-    scenario = together(tmp_path, LIVES, workload={"publish": publish})
+    scenario = clique_scenario(tmp_path, LIVES, workload={"publish": publish})
     assert times(runner.run(scenario, tmp_path / "run"), 1, "published") == [10, 40]
 
 
 def test_faults_combine_with_absence_and_the_run_can_be_repeated(tmp_path):
     faults = [{"at": 20, "host": 1, "action": "crash"}, {"at": 35, "host": 1, "action": "start"}]
-    path = runner.run(together(tmp_path, LIVES, faults=faults), tmp_path / "run")
+    path = runner.run(clique_scenario(tmp_path, LIVES, faults=faults), tmp_path / "run")
     assert times(path, 1, "host_up", "host_down") == [10, 20, 40]
     assert min(t for t in times(path, 0, "neighbor_down") if t >= 25) > 25.1  # host 2 left without a goodbye
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
 
 
 @pytest.mark.parametrize(("dimensions", "meet"), [(3, False), (2, True)])
-def test_gps_tracks_with_elevations_come_and_go_in_the_run_its_repetition_and_its_map(tmp_path, dimensions, meet):
+def test_presence_from_3d_gps_tracks_applies_to_the_run_its_rerun_and_its_map(tmp_path, dimensions, meet):
     point = '<trkpt lat="50.000{0:02}" lon="7"><ele>{1}</ele><time>2024-01-01T00:00:{0:02}Z</time></trkpt>'
     tracks = "".join(
         f"<trk><trkseg>{point.format(begin, height)}{point.format(end, height + 1)}</trkseg></trk>"
@@ -90,7 +90,7 @@ class TestInNamespaces:
         run = tomllib.loads(netns.CHAIN)["run"] | {"duration": 4}
         hosts = {"command": ["sh", "-c", "echo $$; exec sleep 60"], "node": True}
         presence = [None, [1, 2, 3, math.inf], [0, 2, 2.0001, 2.0002], [70, 80]]  # 2 is back before its node has ended
-        path = runner.run(together(tmp_path, presence, run=run, hosts=hosts), tmp_path / "run")
+        path = runner.run(clique_scenario(tmp_path, presence, run=run, hosts=hosts), tmp_path / "run")
         assert [len(times(path, host, "node_started", "node_stopped")) for host in range(4)] == [1, 3, 2, 0]
         assert all(t >= due - 0.01 for t, due in zip(times(path, 1, "node_started", "node_stopped"), (1, 2, 3)))
         assert len(set((path / "programs" / "1.log").read_text().split())) == 2

@@ -43,14 +43,14 @@ def park(tmp_path):
     return tmp_path / "park.toml"
 
 
-def under(table, values):
+def prefixed(table, values):
     return {f"{table}.{key}": value for key, value in values.items()}
 
 
-def test_a_flood_does_not_use_the_keys_of_unicasts(park):
+def test_unicast_settings_do_not_affect_flooding(park):
     def seen(values):
         found = []
-        scenario = topologies.load(park, under("node", FLOOD) | {"run.duration": 12, "radio.loss": 0.3} | values)
+        scenario = topologies.load(park, prefixed("node", FLOOD) | {"run.duration": 12, "radio.loss": 0.3} | values)
         observe(scenario, lambda *record: found.append(record))
         return found
 

@@ -1,4 +1,4 @@
-"""Recovery across a partition, in whole runs of `sim`: what the other half missed comes from caches."""
+"""Recovery across a partition in `sim`: missed events are fetched from caches."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ import pytest
 
 from tests.support.runs import LIBRARY, of_kind, run
 
-APART = (115.0, 165.0)  # s; the radio parts the two groups from 110 to 170 s
+APART = (115.0, 165.0)  # s; the two groups are partitioned from 110 to 170 s
 DURATION = 230.0
 
 
-def across(directory) -> tuple[int, int, list[dict]]:
-    """Pairs of an event published while apart and a subscriber of the other group; how many came; the deliveries."""
+def cross_partition_deliveries(directory) -> tuple[int, int, list[dict]]:
+    """Return the expected (event, subscriber) pairs across the partition, how many arrived, and the deliveries."""
     wanted, due, made = {}, set(), []
     for record in of_kind(directory, "subscribed", "published", "delivered"):
         if record["kind"] == "subscribed":
@@ -25,7 +25,7 @@ def across(directory) -> tuple[int, int, list[dict]]:
 
 
 @pytest.mark.extended
-def test_two_halves_that_were_apart_for_a_minute_exchange_what_the_other_missed(tmp_path):
+def test_events_missed_during_a_one_minute_partition_are_recovered(tmp_path):
     found = {}
     for recovery in ("none", "combined"):
         directory = run(
@@ -37,7 +37,7 @@ def test_two_halves_that_were_apart_for_a_minute_exchange_what_the_other_missed(
             node__replay_window=0,
             run__window=[30.0, 130.0],
         )
-        found[recovery] = across(directory)
+        found[recovery] = cross_partition_deliveries(directory)
         if recovery == "combined":
             everything = [(r["event"], r["node"]) for r in of_kind(directory, "delivered")]
             assert len(everything) == len(set(everything)), "nothing twice"

@@ -1,5 +1,4 @@
-"""The tree's repair in a whole run, from the world's own word that a radio link is gone. Virtual time: the
-same on every machine."""
+"""Tree repair time, measured from the world's `radio_down` record. Virtual time makes it machine-independent."""
 
 from __future__ import annotations
 
@@ -12,8 +11,8 @@ from tests.system import repairs
 
 
 @pytest.mark.extended
-def test_at_walking_speed_the_tree_is_whole_again_within_two_seconds_of_the_radio_loss(tmp_path):
-    """Of two runs: in one of some 60 repairs three make the difference between 95 and 90 of 100."""
+def test_at_walking_speed_the_tree_is_repaired_within_two_seconds(tmp_path):
+    """Pool two runs: one has only about 60 repairs, of which three make the difference between 95 % and 90 %."""
     seconds = []
     for seed in (1, 2):
         directory = runs.run(

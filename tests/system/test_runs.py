@@ -1,4 +1,4 @@
-"""Whole runs in `sim` with the real node: what is delivered, what is recorded, what repeats."""
+"""Complete runs of the real node in `sim`: delivery, records and repeatability."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def park(tmp_path_factory):
     return run(LIBRARY / "park-12.toml", tmp_path_factory.mktemp("park") / "run", run__duration=60.0, run__journal=True)
 
 
-def test_in_a_standing_chain_every_event_arrives_once_over_four_hops(chain):
+def test_in_a_static_chain_every_event_arrives_once_over_four_hops(chain):
     published = [
         record
         for record in of_kind(chain, "published")
@@ -44,7 +44,7 @@ def test_in_a_standing_chain_every_event_arrives_once_over_four_hops(chain):
     assert all(record["t"] - record["published"] < 0.5 for record in delivered if record["event"] in expected)
 
 
-def test_what_nobody_wants_is_not_sent(chain):
+def test_events_without_subscribers_are_not_sent(chain):
     unwanted = {
         record["event"]
         for record in of_kind(chain, "published")
@@ -54,7 +54,7 @@ def test_what_nobody_wants_is_not_sent(chain):
     assert not [record for record in of_kind(chain, "forwarded") if record["event"] in unwanted]
 
 
-def test_every_record_is_as_the_schema_says(chain, park):
+def test_every_record_matches_the_schema(chain, park):
     for directory in (chain, park):
         seen = set()
         for file in [*(directory / "nodes").iterdir(), directory / "world.jsonl"]:
@@ -77,8 +77,8 @@ def test_the_run_directory_is_complete(park):
         assert len(list(pcap.read(park / "captures" / f"{host}.pcap"))) > 100
 
 
-def test_traffic_records_reach_to_the_end_and_add_up_to_the_captures(chain, park):
-    """To the byte: what each node sent and heard in the whole run, its last second included."""
+def test_traffic_records_cover_the_whole_run_and_match_the_captures(chain, park):
+    """The bytes that each node sent and received must match exactly, including the last second."""
     for directory in (chain, park):
         reported, datagrams = {}, 0
         for record in of_kind(directory, "traffic"):
@@ -96,7 +96,7 @@ def test_traffic_records_reach_to_the_end_and_add_up_to_the_captures(chain, park
         assert on_the_air[-1]["t"] == manifest(directory)["ended"]
 
 
-def test_a_park_delivers_most_of_what_is_published(park):
+def test_the_park_scenario_delivers_most_events(park):
     published = {
         record["event"]: record["attributes"][0]["value"]["s"]
         for record in of_kind(park, "published")
@@ -109,7 +109,7 @@ def test_a_park_delivers_most_of_what_is_published(park):
 
 
 def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
-    """With the radio model that takes most chances."""
+    """Use the radio model that draws the most random numbers."""
     path = scenario_file(
         tmp_path, (LIBRARY / "park-12.toml").read_text().replace("range = 150", 'model = "log_distance"\nloss = 0.05')
     )
@@ -148,8 +148,8 @@ def test_a_node_replays_from_its_journal(park):
 
 
 @pytest.mark.extended
-def test_two_protocols_meet_the_same_channel_and_the_same_workload(tmp_path):
-    """With shadowing, which is chance of its own: links come and go at the same instants, whatever is sent."""
+def test_different_protocols_get_the_same_channel_and_workload(tmp_path):
+    """Shadowing has its own random stream, so links change at the same times regardless of the traffic."""
     path = scenario_file(
         tmp_path, (LIBRARY / "park-12.toml").read_text().replace("range = 150", 'model = "log_distance"\nloss = 0.05')
     )
@@ -225,7 +225,7 @@ def test_a_host_whose_first_fault_is_start_joins_late(tmp_path):
     assert min(r["t"] for r in of_kind(found, "radio_up") if 2 in (r["from"], r["to"])) == 12.0
 
 
-def test_a_cut_link_parts_and_returns(tmp_path):
+def test_a_link_can_be_cut_and_restored(tmp_path):
     path = scenario_file(
         tmp_path,
         CHAIN

@@ -1,5 +1,4 @@
-"""A program on a device: subscribes, publishes, and writes down what comes until it is ended
-(test_roaming_netns.py)."""
+"""A roaming client for netns/test_roaming.py: subscribes, publishes, and logs its deliveries until terminated."""
 
 from __future__ import annotations
 

@@ -20,14 +20,14 @@ NEXT = {
 
 
 def state_at(time: float, state: str, changes: list[HostFault]) -> str:
-    """Raises KeyError for a change that makes no sense in the state that it meets."""
+    """Raises KeyError for a transition that is invalid in the current state."""
     for change in changes:
         if change.at <= time:
             state = NEXT[state][change.action]
     return state
 
 
-def test_any_faults_combine_with_any_stays():
+def test_any_faults_combine_with_any_presence_intervals():
     draw = random.Random(1)
     for _ in range(500):
         way = Trajectory([0], [[0, 0]], sorted(draw.choices(range(-1, 12), k=2 * draw.randrange(4))))
@@ -44,7 +44,7 @@ def test_any_faults_combine_with_any_stays():
         assert found.never_up() == ([] if "up" in states else [0])
 
 
-def test_a_stay_too_short_for_the_records_starts_nothing():
+def test_a_stay_below_the_time_resolution_does_not_start_the_host():
     assert churn([], Movement(["a"], [Trajectory([0], [[0, 0]], [3, 3 + 1e-9])], 10)).never_up() == [0]
 
 
@@ -54,7 +54,7 @@ def test_a_stay_too_short_for_the_records_starts_nothing():
         (0, 20, [(0, "crash")]),
         (0, 20, [(2, "start"), (2, "stop")]),
         (0, 2, [(2, "start")]),  # at the host's last record
-        (1.9999999, 20, [(2, "crash")]),  # on arrival, but for the rounding of a Unix time
+        (1.9999999, 20, [(2, "crash")]),  # on arrival, apart from the rounding of a Unix time
     ],
 )
 def test_nothing_is_expected_at_a_host_that_goes_down_as_it_starts(tmp_path, first, last, faults):

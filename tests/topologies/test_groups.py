@@ -72,7 +72,7 @@ def test_groups_have_their_own_models_and_random_streams(load):
     assert mixed[2:4] == plain[2:] and len({tuple(point) for point in mixed[:2] + plain[:2]}) == 4
 
 
-def test_overrides_reach_groups_and_a_host_beats_its_group(load):
+def test_overrides_apply_to_groups_and_host_settings_take_precedence(load):
     scenario = load(MODEL + CARS, {"groups.cars.count": 3, "groups.cars.mobility.speed": 5, "hosts.5.range": 20})
     assert scenario.radio_overrides == {4: 300, 5: 20, 6: 300}
     assert scenario.movement().trajectories[6].speed(10) == 5

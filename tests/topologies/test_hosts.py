@@ -13,11 +13,11 @@ from roamcast.topologies import ScenarioError
 from roamcast.topologies.hosts import HostError, Naming
 from tests.support.host_references import PLACES, scenario
 
-NUMBERS = {"ids": 1, "names": 0}  # what 1 is
+NUMBERS = {"ids": 1, "names": 0}  # the host that 1 refers to
 
 
-def meant(found: topologies.Scenario, place: str) -> int:
-    """The host that stands at a place of the schema."""
+def host_at_key(found: topologies.Scenario, place: str) -> int:
+    """Return the host that a scenario key refers to."""
     workload = found.workload
     return {
         "workload.publish[0].hosts[0]": lambda: workload.publish[0].hosts[0],
@@ -33,28 +33,28 @@ def meant(found: topologies.Scenario, place: str) -> int:
 
 
 @pytest.mark.parametrize(("place", "numbers"), list(itertools.product(PLACES, NUMBERS)))
-def test_hosts_numbers_resolves_the_ambiguity(tmp_path, place, numbers):
+def test_the_hosts_numbers_key_resolves_the_ambiguity(tmp_path, place, numbers):
     found = scenario(tmp_path, PLACES[place].format(1), f'numbers = "{numbers}"')
-    assert meant(found, place) == NUMBERS[numbers]
+    assert host_at_key(found, place) == NUMBERS[numbers]
     (tmp_path / "again.toml").write_text(found.to_toml())
     assert topologies.load(tmp_path / "again.toml") == found
 
 
 @pytest.mark.parametrize("place", [place for place in PLACES if place != "hosts.1"])
 def test_a_number_in_quotes_is_a_name(tmp_path, place):
-    assert meant(scenario(tmp_path, PLACES[place].format('"1"')), place) == 0
+    assert host_at_key(scenario(tmp_path, PLACES[place].format('"1"')), place) == 0
     with pytest.raises(topologies.ScenarioError, match=r'found "0", which is not a host; known: 1, 2, 5'):
         scenario(tmp_path, PLACES[place].format('"0"'))
 
 
-def test_numbers_that_are_their_hosts_ids_are_accepted(tmp_path):
+def test_numeric_names_equal_to_the_host_ids_are_accepted(tmp_path):
     found = scenario(tmp_path, PLACES["faults[0].host"].format(1), nodes=(0, 1, 2))
     assert found.faults[0].host == 1 and found.hosts.numbers is None
     for text in ("1", "'1'"):
         assert scenario(tmp_path, PLACES["faults[0].host"].format(text), nodes=(0, 1, 2)).faults[0].host == 1
 
 
-def test_beyond_the_last_host_a_number_is_out_of_range(tmp_path):
+def test_an_id_beyond_the_last_host_is_out_of_range(tmp_path):
     with pytest.raises(topologies.ScenarioError, match=r"faults\[0\].host: found host 7; expected an id from 0 to 2"):
         scenario(tmp_path, PLACES["faults[0].host"].format(7))
 
@@ -69,7 +69,7 @@ def test_two_tables_for_one_host_and_a_host_twice_in_a_list_are_refused(tmp_path
             scenario(tmp_path, f'[[workload.{table}\nhosts = [0, "a"]\n', 'names = ["a", "b", "c"]', nodes=(0, 1, 2))
 
 
-def test_names_that_go_against_the_traces_own_are_refused(tmp_path):
+def test_names_that_conflict_with_those_in_the_trace_are_refused(tmp_path):
     with pytest.raises(
         topologies.ScenarioError,
         match='hosts.names: found "2" for the trace\'s host "1", but the trace has another host',
@@ -101,7 +101,7 @@ PIS = 'names = ["pi1", "pi2", "pi5"]'
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_a_number_at_the_end_of_another_hosts_name_is_refused_wherever_it_stands(tmp_path, place):
+def test_an_id_that_ends_the_name_of_another_host_is_refused_at_every_key(tmp_path, place):
     tail = PLACES[place].replace('"5"', '"pi5"')
     with pytest.raises(topologies.ScenarioError) as caught:
         scenario(tmp_path, tail.format(1), PIS, nodes=(0, 1, 2))
@@ -113,21 +113,21 @@ def test_a_number_at_the_end_of_another_hosts_name_is_refused_wherever_it_stands
     assert '"pi1" or "pi2", whichever is meant' in problem
     for name, host in (("pi1", 0), ("pi2", 1)):
         assert (
-            meant(
+            host_at_key(
                 scenario(tmp_path, tail.format(name if place == "hosts.1" else f'"{name}"'), PIS, nodes=(0, 1, 2)),
                 place,
             )
             == host
         )
     found = scenario(tmp_path, tail.format(1), PIS + '\nnumbers = "ids"', nodes=(0, 1, 2))
-    assert meant(found, place) == 1
+    assert host_at_key(found, place) == 1
     (tmp_path / "again.toml").write_text(found.to_toml())
     assert topologies.load(tmp_path / "again.toml") == found
 
 
 @pytest.mark.parametrize("numbers", ["", '\nnumbers = "names"', '\nnumbers = "ids"'])
 @pytest.mark.parametrize("names", [PIS, 'names = ["a", "b", "c"]', "count = 3"])
-def test_a_scenario_as_written_out_means_the_same_hosts(tmp_path, names, numbers):
+def test_a_saved_scenario_refers_to_the_same_hosts(tmp_path, names, numbers):
     name = '"pi5"' if "pi5" in names else '"c"' if "names = " in names else "2"
     found = scenario(tmp_path, PLACES["faults[0].host"].format(name), names + numbers, nodes=(0, 1, 2))
     (tmp_path / "again.toml").write_text(found.to_toml())
@@ -148,7 +148,7 @@ def test_a_scenario_as_written_out_means_the_same_hosts(tmp_path, names, numbers
     (["24_pi1_1003", "24_pi2_1004"], 1, '"24_pi1_1003" or "24_pi2_1004"'),
     (["10.0.0.1", "10.0.0.2"], 1, '"10.0.0.1" or "10.0.0.2"'),
 ])  # fmt: skip
-def test_an_id_that_is_the_number_of_another_host(names, value, ways):
+def test_an_id_that_matches_the_number_in_another_name_is_ambiguous(names, value, ways):
     assert Naming(names).is_ambiguous
     with pytest.raises(HostError, match=f"{ways}, whichever is meant"):
         Naming(names).host(value)
@@ -168,12 +168,12 @@ def test_an_id_that_is_the_number_of_another_host(names, value, ways):
         ["pi0.lan1", "pi1.lan1"],
     ],
 )
-def test_ids_that_nobody_takes_for_another_host_are_accepted(names):
+def test_unambiguous_ids_are_accepted(names):
     naming = Naming(names)
     assert not naming.is_ambiguous and [naming.host(host) for host in range(len(names))] == list(range(len(names)))
 
 
-def test_the_command_line_refuses_the_number_of_another_host_too(tmp_path, capsys):
+def test_the_command_line_also_refuses_an_ambiguous_number(tmp_path, capsys):
     (tmp_path / "scenario.toml").write_text(scenario(tmp_path, "", PIS, nodes=(0, 1, 2)).to_toml())
     with pytest.raises(
         UserError,
@@ -184,7 +184,7 @@ def test_the_command_line_refuses_the_number_of_another_host_too(tmp_path, capsy
     assert 'this one belongs to host 1 ("pi2")' in hosts.describe_owner(tmp_path / "captures" / "1.pcap")
 
 
-def test_the_command_line_goes_by_the_same_rules_and_says_whom_a_number_means(tmp_path, capsys):
+def test_the_command_line_resolves_hosts_alike_and_reports_the_match(tmp_path, capsys):
     (tmp_path / "scenario.toml").write_text(scenario(tmp_path, "").to_toml())
     assert hosts.host_of(tmp_path, "1") == 0
     assert capsys.readouterr().err == 'roamcast: 1 is host 0 ("1"): names take precedence over ids\n'

@@ -55,7 +55,7 @@ def test_a_scenario_merges_its_base_with_its_own_values(folder):
     assert topologies.load(folder / "again.toml") == found, "what it extends is written out"
 
 
-def test_bases_may_have_bases_in_other_folders_and_paths_are_those_of_the_file_that_names_them(folder):
+def test_bases_nest_and_paths_are_relative_to_the_file_that_contains_them(folder):
     deep = folder / "deep" / "traces"
     deep.mkdir(parents=True)
     (deep / "two.movements.gz").write_bytes(gzip.compress(b"0 0 0 60 9 9\n0 5 5 60 1 1\n"))
@@ -118,7 +118,7 @@ def test_a_table_of_another_kind_drops_the_keys_of_the_old_kind(folder, text, ke
         ('"torn.toml"', "torn.toml: not TOML: "),
     ],
 )
-def test_an_invalid_base_is_one_sentence(folder, base, wording):
+def test_an_invalid_base_gives_a_one_line_error(folder, base, wording):
     for name, text in (
         ("one", 'base = "two.toml"'),
         ("two", 'base = "one.toml"'),
@@ -160,7 +160,7 @@ def extend(tmp_path, base, text):
     return topologies.load(tmp_path / "top.toml")
 
 
-def test_another_model_keeps_the_half_of_a_pair_and_the_time_that_is_discarded(tmp_path):
+def test_changing_the_model_inherits_minspeed_and_ignore(tmp_path):
     base = DOTTED + 'mobility.model = "rpgm"\nmobility.ignore = 70\n'
     text = 'mobility = { model = "gauss_markov", maxspeed = 20 }'
     motion = extend(tmp_path, base + "mobility.minspeed = 5\nmobility.maxspeed = 10", text).mobility
@@ -211,6 +211,6 @@ def test_another_model_keeps_the_speeds_of_the_base(tmp_path, model):
     assert (motion.area, motion.speed, getattr(motion, "pause", (1, 2))) == ((900, 900), (10, 20), (1, 2))
 
 
-def test_only_the_table_hosts_loses_its_count_to_names():
+def test_names_replace_count_only_in_the_top_level_hosts_table():
     found = merge({"own": {"hosts": {"count": 1}}}, {"own": {"hosts": {"names": 2}}})
     assert found == {"own": {"hosts": {"count": 1, "names": 2}}}

@@ -1,4 +1,4 @@
-"""Warnings about scenarios: their causes, silencing, and their way into the manifest and the analysis."""
+"""Warnings about scenarios: their causes, how to silence them, and their appearance in manifest and analysis."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ WARNINGS = [
 
 
 @pytest.mark.parametrize(("code", "key", "overrides", "fix"), WARNINGS)
-def test_a_warning_appears_alone_and_ends_with_its_cause(code, key, overrides, fix):
+def test_a_warning_appears_alone_and_disappears_when_its_cause_is_fixed(code, key, overrides, fix):
     assert [(warning.code, warning.key) for warning in runner.warnings(chain(overrides))] == [(code, key)]
     assert codes(chain(overrides | fix)) == []
 
@@ -124,7 +124,7 @@ RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
 
 
-def test_a_corruption_gets_a_warning_exactly_if_chance_spares_every_running_broker(tmp_path):
+def test_a_corruption_gets_a_warning_if_and_only_if_it_hits_no_running_broker(tmp_path):
     faults = 'faults = [{ at = 0.5, action = "corrupt", chance = 0.3 }, { at = 0.2, action = "crash", host = 0 }]\n'
     outcomes = set()
     for seed in range(8):

@@ -53,7 +53,7 @@ def scenario(heading: str, body: str, key: str, value: str) -> str:
 
 
 def outcome(path) -> list[str]:
-    """The problems of a scenario, none if it is in order; anything but lines is a failure."""
+    """Return the error lines of a scenario, or none if it is valid. Any other outcome fails the test."""
     try:
         topologies.load(path)
     except topologies.ScenarioError as error:
@@ -103,7 +103,7 @@ def test_byte_order_marks_and_line_ends_of_other_systems_are_read(tmp_path, data
     b"", b"\0" * 99, random.Random(5).randbytes(999), GOOD.encode("utf-16"), b"x = " + b"[" * 50_000,
     b"[run]\nduration = " + b"9" * 9_000,
     GOOD.encode() + b"#" * (1 << 24), GOOD.encode() + b"".join(b"k%d = 1\n" % k for k in range(999))])  # fmt: skip
-def test_files_that_are_no_scenarios(tmp_path, data):
+def test_files_that_are_not_scenarios_are_refused(tmp_path, data):
     (tmp_path / "x.toml").write_bytes(data)
     assert outcome(tmp_path / "x.toml")
 
@@ -111,7 +111,7 @@ def test_files_that_are_no_scenarios(tmp_path, data):
 @pytest.mark.parametrize("key", ["a" + ".a" * 50_000, '"a b"' + ' . "\\" = ."' * 9_000, "x." * 8 + "y"])
 @pytest.mark.parametrize("line", ["{} = 1", "[{}]", "[[{}]]", "x = {{ {} = 1 }}", 'y = "=" # "\nx = [{{{} = 1}}]'])
 def test_a_key_of_too_many_parts_is_refused_before_it_is_read(tmp_path, key, line):
-    """tomllib takes memory with the square of the parts: 50,000 of them ten gigabytes."""
+    """The memory use of tomllib is quadratic in the number of parts: 10 GB for 50,000."""
     (tmp_path / "x.toml").write_text(GOOD + "\n" + line.format(key))
     [problem] = outcome(tmp_path / "x.toml")
     number = GOOD.count("\n") + 2 + line.count("\n")
@@ -127,8 +127,8 @@ def test_text_that_looks_like_a_long_key_is_read(tmp_path):
     assert outcome(tmp_path / "x.toml") == []
 
 
-def strange_files(folder, ending):
-    """Names under which no file can be read."""
+def special_files(folder, ending):
+    """Return paths that cannot be read as regular files."""
     (folder / f"loop{ending}").symlink_to(f"loop{ending}")
     (folder / f"gone{ending}").symlink_to("nowhere")
     (folder / f"folder{ending}").mkdir()
@@ -138,14 +138,14 @@ def strange_files(folder, ending):
 
 
 def test_a_special_file_is_refused_at_once(tmp_path):
-    for name in strange_files(tmp_path, ".toml"):
+    for name in special_files(tmp_path, ".toml"):
         with pytest.raises(topologies.ScenarioError) as caught:
             topologies.load(tmp_path / name)
         assert len(caught.value.problems) == 1 and "\n" not in str(caught.value)
 
 
 def test_a_trace_that_is_a_special_file_is_refused_at_once(tmp_path):
-    for name in strange_files(tmp_path, ".movements"):
+    for name in special_files(tmp_path, ".movements"):
         text = name.replace("\0", "\\u0000")
         (tmp_path / "x.toml").write_text(f'[run]\nduration = 60\n[mobility]\ntrace = "{text}"\nformat = "bonnmotion"\n')
         [problem] = outcome(tmp_path / "x.toml")
@@ -225,19 +225,19 @@ ENTRIES = ", ".join(f'"n{k}"' for k in range(MANY))
     f"{GOOD}[[workload.publish]]\nevent = {{ {ENTRIES.replace(',', ' = [],')} = [] }}\n",
 ])  # fmt: skip
 def test_the_number_of_described_problems_is_limited(tmp_path, text):
-    """Each takes a search among all known words: 400,000 unknown keys took minutes."""
+    """Each description searches all known words, so 400,000 unknown keys took minutes."""
     (tmp_path / "x.toml").write_text(text)
     assert len(outcome(tmp_path / "x.toml")) <= 2 * errors.MAX_REPORTED + MAX_FINDINGS
 
 
-def test_is_study_reads_the_file_once(monkeypatch):
+def test_detecting_a_study_reads_the_file_once(monkeypatch):
     read = []
     monkeypatch.setattr(study.loader, "read", lambda path: read.append(path) or {})
     assert not study.is_study("x.toml") and len(read) == 1
 
 
 @pytest.mark.extended
-def test_a_duplicate_is_found_without_a_search_for_each(tmp_path):
+def test_a_duplicate_among_many_names_is_found_without_a_quadratic_search(tmp_path):
     names = ", ".join(f'"n{k}"' for k in range(90_000))
     (tmp_path / "x.toml").write_text(GOOD.replace("count = 3", f'names = [{names}, "n89999"]'))
     assert outcome(tmp_path / "x.toml") == [
@@ -246,6 +246,6 @@ def test_a_duplicate_is_found_without_a_search_for_each(tmp_path):
 
 
 @pytest.mark.extended
-def test_a_key_of_megabytes_is_not_repeated(tmp_path):
+def test_a_huge_key_is_not_echoed_in_the_error(tmp_path):
     (tmp_path / "x.toml").write_text(f'{GOOD}"{"a" * 5_000_000}" = 1\n')
     assert outcome(tmp_path / "x.toml")

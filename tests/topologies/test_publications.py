@@ -75,7 +75,7 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
         ("time,host,a\n1,0,9007199254740993.5\n", "more digits than a number can hold"),
     ],
 )
-def test_a_log_that_cannot_be_replayed_is_refused_in_a_sentence(tmp_path, text, message):
+def test_a_log_that_cannot_be_replayed_gives_a_one_line_error(tmp_path, text, message):
     with pytest.raises(ScenarioError) as error:
         logged(tmp_path, text)
     problem = str(error.value)
@@ -86,7 +86,7 @@ def test_a_log_that_cannot_be_replayed_is_refused_in_a_sentence(tmp_path, text, 
     )
 
 
-def test_a_log_that_no_node_would_take_is_refused(tmp_path):
+def test_a_log_with_events_that_nodes_would_reject_is_refused(tmp_path):
     with pytest.raises(WorkloadError, match=r"workload\.log: .*\(at 1 s\)"):
         logged(tmp_path, f"time,host,{'a' * 300}\n1,0,1\n")
     with pytest.raises(ScenarioError, match=r'workload.log: found "none.csv", which cannot be read'):

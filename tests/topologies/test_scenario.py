@@ -1,4 +1,4 @@
-"""A scenario is read, completed, written and read again; its movement is that of model or trace."""
+"""Loading scenarios: defaults, overrides, round trips, and movement from a model or a trace."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_defaults(tmp_path):
     assert scenario.faults == ()
 
 
-def test_a_mobility_without_model_is_a_random_waypoint_and_with_positions_static(tmp_path):
+def test_the_default_model_is_random_waypoint_or_static_if_positions_are_given(tmp_path):
     given = load(tmp_path, BASE)
     left_out = load(tmp_path, BASE.replace('model = "random_waypoint"\n', ""))
     assert left_out == given and left_out.mobility.model == "random_waypoint"
@@ -54,7 +54,7 @@ def test_a_mobility_without_model_is_a_random_waypoint_and_with_positions_static
     assert (standing.mobility.model, standing.names) == ("static", ["0", "1"])
 
 
-def test_the_radio_tells_the_node_its_rates(tmp_path):
+def test_the_node_inherits_the_rates_of_the_radio(tmp_path):
     scenario = load(tmp_path, BASE + "[radio]\nbase_rate = 1e6\n")
     assert (scenario.node.base_rate, scenario.node.data_rate) == (1e6, 24e6)
 
@@ -120,7 +120,7 @@ event = { a = 1 }
     assert scenario.movement().names == scenario.names
 
 
-def test_static_places(tmp_path):
+def test_static_positions(tmp_path):
     scenario = load(tmp_path, '[run]\nduration = 20\n[mobility]\nmodel = "static"\npositions = [[0, 0], [5.5, 1]]\n')
     movement = scenario.movement()
     assert (len(movement), movement.duration) == (2, 20.0)
@@ -146,7 +146,7 @@ def test_a_trace_is_cut_to_the_run(tmp_path):
         assert movement.positions(t) == pytest.approx(whole.positions(30 + t)[:4], abs=1e-9)
 
 
-def test_all_hosts_of_a_trace_by_default_with_its_names(tmp_path):
+def test_all_hosts_and_names_of_a_trace_are_used_by_default(tmp_path):
     (tmp_path / "x.scen").write_text('$node_(6) set X_ 1\n$node_(9) set X_ 7\n$ns_ at 0 "$node_(9) setdest 99 0 1"\n')
     scenario = load(
         tmp_path,
@@ -181,7 +181,7 @@ def test_a_run_repeats_from_its_own_directory(tmp_path, start):
 
 
 def test_the_model_stays_in_the_written_scenario(tmp_path):
-    """So that other seeds can be run from it."""
+    """This lets users rerun the saved scenario with other seeds."""
     assert 'model = "random_waypoint"' in load(tmp_path, BASE).to_toml("trace.movements.gz")
 
 
@@ -241,7 +241,7 @@ def workloads(host):
 
 @st.composite
 def tables(draw):
-    """Scenarios over all sections: what the schema takes must survive writing and reading."""
+    """Generate valid scenarios that cover all sections."""
     count = draw(st.integers(1, 6))
     host = st.integers(0, count - 1)
     radio = draw(radios())
@@ -295,13 +295,13 @@ def test_both_rates_reach_equally_far_by_default(tmp_path):
     assert sensitivities("sensitivity = -95\ndata_sensitivity = -80") == (-95.0, -80.0)
 
 
-def test_nothing_changes_a_scenario(tmp_path):
+def test_a_scenario_is_immutable(tmp_path):
     scenario = load(tmp_path, BASE)
     with pytest.raises(ValueError, match="frozen"):
         scenario.run.seed = 3
 
 
-def test_programs_of_single_hosts_are_written_as_they_were_read(tmp_path):
+def test_per_host_commands_survive_a_round_trip(tmp_path):
     text = BASE.replace("duration = 60", 'duration = 60\nworld = "netns"', 1)
     text = text.replace("[hosts]\ncount = 3", '[hosts]\nnames = ["a", "b", "c"]\ncommand = ["true"]', 1)
     text += '\n[hosts.b]\ncommand = ["babeld", "wlan0"]\nnode = false\n[hosts.2]\nnode = true\n'

@@ -1,4 +1,4 @@
-"""The named scenarios load, are listed in the README beside them, and are what they say they are."""
+"""The shipped scenarios load, are listed in their README, and match their descriptions."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ def _load(name: str, overrides=None) -> topologies.Scenario:
     return topologies.load(FOLDER / f"{name}.toml", overrides or {})
 
 
-def _parts(scenario: topologies.Scenario, t: float) -> np.ndarray:
-    """The part of the network that each host is in at `t`, as numbers."""
+def _partitions(scenario: topologies.Scenario, t: float) -> np.ndarray:
+    """Return the partition number of each host at time `t`."""
     places = scenario.movement().positions(t)
     near = np.linalg.norm(places[:, None] - places[None], axis=2) <= scenario.radio.range
     return connected_components(near, directed=False)[1]
@@ -61,13 +61,13 @@ def test_park_30_has_the_documented_settings():
 
 
 @pytest.mark.extended
-def test_rwp50_ped_is_bonnmotions_trace():
+def test_rwp50_ped_replays_the_bonnmotion_trace():
     for ending in (".movements.gz", ".params"):
         copy = (FOLDER / f"traces/rwp50_ped{ending}").read_bytes()
         assert copy == (TRACES / f"bonnmotion/rwp50_ped{ending}").read_bytes()
     scenario = _load("rwp50-ped")
     assert (len(scenario.names), scenario.run.duration) == (50, 900.0)
-    parts = [_parts(scenario, t) for t in np.arange(0.0, 900.0, 10.0)]
+    parts = [_partitions(scenario, t) for t in np.arange(0.0, 900.0, 10.0)]
     assert 0.55 < np.mean([part.max() == 0 for part in parts]) < 0.65  # as its comment says
     assert 0.975 < np.mean([np.bincount(part).max() / 50 for part in parts]) < 0.985
 
@@ -80,12 +80,12 @@ def test_the_churn_study_runs_its_grid_for_each_protocol():
     assert path.all_faults() == flooding.all_faults()
 
 
-def test_chain_5_hears_the_next_one_only():
+def test_in_chain_5_only_adjacent_hosts_are_in_range():
     contacts = _load("chain-5").movement().contacts(150.0)
     assert list(zip(contacts.i.tolist(), contacts.j.tolist())) == [(0, 1), (1, 2), (2, 3), (3, 4)]
 
 
-def test_one_way_links_lie_within_range_and_leave_a_whole_network():
+def test_one_way_links_are_within_range_and_leave_the_network_connected():
     scenario = _load("one-way-links")
     contacts = scenario.movement().contacts(scenario.radio.range)
     both = {(i, j) for i, j in zip(contacts.i.tolist(), contacts.j.tolist())}
@@ -100,17 +100,25 @@ def test_one_way_links_lie_within_range_and_leave_a_whole_network():
     assert connected_components(near, directed=False)[0] == 1
 
 
-def test_a_minute_apart_is_a_minute_apart():
+def test_a_minute_apart_is_partitioned_for_one_minute():
     scenario = _load("minute-apart")
-    assert [_parts(scenario, t).max() for t in (0.0, 109.0, 111.0, 140.0, 169.0, 171.0, 299.0)] == [0, 0, 1, 1, 1, 0, 0]
+    assert [_partitions(scenario, t).max() for t in (0.0, 109.0, 111.0, 140.0, 169.0, 171.0, 299.0)] == [
+        0,
+        0,
+        1,
+        1,
+        1,
+        0,
+        0,
+    ]
 
 
 def test_split_and_merge_splits_and_merges():
     scenario = _load("split-and-merge")
-    assert _parts(scenario, 100.0).max() == 0
+    assert _partitions(scenario, 100.0).max() == 0
     for t in (111.0, 170.0, 229.0):
-        assert _parts(scenario, t).tolist() == [0] * 5 + [1] * 5
-    assert _parts(scenario, 231.0).max() == 0
+        assert _partitions(scenario, t).tolist() == [0] * 5 + [1] * 5
+    assert _partitions(scenario, 231.0).max() == 0
 
 
 @pytest.mark.parametrize("path", sorted(FOLDER.rglob("*.toml")), ids=lambda path: path.stem)

@@ -1,4 +1,4 @@
-"""Choosing a strategy is enough: its overlay follows."""
+"""The choice of a strategy sets the default overlay."""
 
 import pytest
 
@@ -11,7 +11,7 @@ TREES = {"flood": "none", "structureless": "none", "semi_probabilistic": "none",
 
 
 @pytest.mark.parametrize(("strategy", "tree"), TREES.items())
-def test_the_tree_follows_even_from_the_scenario_of_another_run(tmp_path, strategy, tree):
+def test_the_tree_default_follows_the_strategy_even_in_a_saved_scenario(tmp_path, strategy, tree):
     assert NodeConfig(strategy=strategy).tree == tree
     for earlier in ("subscription", "flood"):
         (tmp_path / "run.toml").write_text(topologies.load(CHAIN, {"node.strategy": earlier}).to_toml())

@@ -1,4 +1,4 @@
-"""Study files: what is a setting, and what is refused before any work starts."""
+"""Study files: their settings, and the errors that are reported before any run starts."""
 
 from __future__ import annotations
 
@@ -145,7 +145,7 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
         ("", "mine.toml: found no seeds, no grid and no settings; give a study"),
     ],
 )
-def test_a_bad_study_is_one_sentence(tmp_path, text, wording):
+def test_a_bad_study_gives_a_one_line_error(tmp_path, text, wording):
     with pytest.raises(ScenarioError) as caught:
         load(tmp_path, text)
     assert len(caught.value.problems) == 1
@@ -160,7 +160,7 @@ def test_a_bad_study_is_one_sentence(tmp_path, text, wording):
         ('base = "mine.toml"\n', "base: found a cycle"),
     ],
 )
-def test_a_bad_base_is_one_sentence(tmp_path, base, wording):
+def test_a_bad_base_gives_a_one_line_error(tmp_path, base, wording):
     with pytest.raises(ScenarioError) as caught:
         load(tmp_path, 'seeds = "1"\n[grid]\nradio.loss = [0]', base)
     [problem] = caught.value.problems
@@ -179,7 +179,7 @@ def test_shipped_studies_load_and_are_listed(name):
     assert f"`studies/{name}`" in (FOLDER / "README.md").read_text()
 
 
-def test_seeds_as_people_write_them():
+def test_common_notations_for_seeds_are_parsed():
     assert study.parse_seeds("1-3, 9,5") == (1, 2, 3, 9, 5) and study.parse_seeds("0") == (0,)
     for text in ("1-", "-1", "a", "1..3", "1 2", "٣", "1,,2"):
         with pytest.raises(ValueError, match="give numbers and ranges"):
@@ -197,18 +197,18 @@ def park(tmp_path):
     return tmp_path / "park.toml"
 
 
-def of_study(park, text):
+def load_study(park, text):
     park.with_name("study.toml").write_text(f'base = "park.toml"\n{text}')
     return study.load(park.with_name("study.toml"))
 
 
 def test_a_study_is_checked_with_a_seed_that_it_runs(park):
-    assert of_study(park, 'seeds = "7-9"\n[grid]\nradio.loss = [0]').settings[0].scenario.run.seed == 7
+    assert load_study(park, 'seeds = "7-9"\n[grid]\nradio.loss = [0]').settings[0].scenario.run.seed == 7
 
 
-def test_a_study_names_its_file_for_such_a_key(park):
+def test_a_malformed_key_error_names_the_study_file(park):
     with pytest.raises(topologies.ScenarioError, match='study.toml: found the key "a b"'):
-        of_study(park, 'seeds = "1-2"\n[grid]\n"a b" = [1]')
+        load_study(park, 'seeds = "1-2"\n[grid]\n"a b" = [1]')
 
 
 def test_a_thousands_separator_is_not_a_list_of_seeds():

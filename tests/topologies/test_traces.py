@@ -81,7 +81,7 @@ def test_heights_and_absences_are_accepted_together(tmp_path):
         assert len(_scenario(tmp_path, "x.tcl", text, rest).names) == 1
 
 
-def test_a_runs_own_scenario_gives_the_same_bytes_whatever_the_order_of_attributes(tmp_path):
+def test_a_saved_scenario_gives_the_same_bytes_for_any_attribute_order(tmp_path):
     event = "event = {b = {uniform = [0, 1]}, a = 1}"
     workload = f"[workload]\nkinds = 2\n{event}\n[[workload.publish]]\nat = 12\n{event}"
     first = runner.run(_scenario(tmp_path, "x.movements", "0 1 1 60 9 9\n0 2 2 60 8 8\n", workload), tmp_path / "a")

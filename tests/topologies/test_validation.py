@@ -41,7 +41,7 @@ def _faults(*faults: tuple[float, str, str]) -> str:
 HUGE = "9" * 400  # beyond any float
 
 ONE_PROBLEM = [
-    # names of ours that no page has
+    # internal, undocumented names
     (
         {"tail": "[[radio.links]]\nfrom_ = 0\nto = 1\nloss = 1\nfrom = 0\n"},
         'radio.links[0].from_: found an unknown key; did you mean "from"?',
@@ -81,7 +81,7 @@ ONE_PROBLEM = [
     ({"mobility": 'model = "random_waypoint"\narea = 300'}, "mobility.area: found 300; expected a list, [..]"),
     ({"radio": "links = 3"}, "radio.links: found 3; expected a list, [..]"),
     ({"workload": "publish_interval = 'often'"}, 'workload.publish_interval: found "often"; expected a number'),
-    # hosts that are named in another shape than the key's: told as they stand in the file, and once
+    # host references of the wrong type are reported once, as written in the file
     ({"workload": "roam = 'a'"}, 'workload.roam: found "a"; expected a list, [..]'),
     ({"workload": "roam = 1"}, "workload.roam: found 1; expected a list, [..]"),
     ({"workload": "roam = [['a'], 1]"}, 'workload.roam[0]: found ["a"]; expected a host, by id or name'),
@@ -384,7 +384,7 @@ ONE_PROBLEM = [
 
 
 @pytest.mark.parametrize(("changes", "message"), ONE_PROBLEM)
-def test_one_line(tmp_path, changes, message):
+def test_each_mistake_gives_one_error(tmp_path, changes, message):
     problems = _problems(tmp_path, _text(changes))
     assert len(problems) == 1
     assert message in problems[0]
@@ -397,18 +397,18 @@ def test_one_line(tmp_path, changes, message):
         ("[run]\nduration = 60\nduration = 60\n", "not TOML: "),
     ],
 )
-def test_not_toml_names_the_line(tmp_path, text, message):
+def test_a_toml_syntax_error_names_the_line(tmp_path, text, message):
     (problem,) = _problems(tmp_path, text)
     assert message in problem and "line 3" in problem
 
 
-def test_only_the_documented_key_is_taken(tmp_path):
+def test_an_internal_field_name_is_not_accepted_as_a_key(tmp_path):
     found = _problems(tmp_path, _text({"tail": "[[radio.links]]\nfrom_ = 0\nto = 1\nloss = 1\n"}))
     assert [problem.split(": found ")[0] for problem in found] == ["radio.links[0].from_"]
     assert found[0].endswith('did you mean "from"?')
 
 
-def test_sections_that_are_no_tables(tmp_path):
+def test_sections_that_are_not_tables_are_refused(tmp_path):
     problems = _problems(
         tmp_path, "run = 1\nhosts = 'x'\nmobility = []\nradio = 0\nnode = 0\nworkload = 0\nfaults = 1\n"
     )
@@ -423,7 +423,7 @@ def test_sections_that_are_no_tables(tmp_path):
     }
 
 
-def test_all_problems_at_once(tmp_path):
+def test_all_problems_are_reported_at_once(tmp_path):
     problems = _problems(
         tmp_path, _text({"run": "duration = -1\nsede = 1", "radio": "loss = 2", "hosts": "count = 'x'"})
     )
@@ -487,7 +487,7 @@ def test_fewer_hosts_in_the_trace_than_asked(tmp_path):
     ]
 
 
-def test_a_trace_where_nothing_moves_lasts_for_ever(tmp_path):
+def test_a_static_trace_has_unlimited_duration(tmp_path):
     (tmp_path / "s.movements").write_text("0 1 1\n0 3 3\n")
     path = tmp_path / "x.toml"
     path.write_text('[run]\nduration = 600\n[mobility]\ntrace = "s.movements"\n')
@@ -518,8 +518,8 @@ def test_a_trace_and_a_model_exclude_each_other(tmp_path):
     assert problem == ("mobility.model: found an unknown key; give either a trace or a model, not both")
 
 
-def test_tables_in_order_are_checked_beside_broken_ones(tmp_path):
-    """Nothing that could be told at once waits until something else is cured."""
+def test_well_formed_tables_are_validated_despite_errors_in_other_tables(tmp_path):
+    """One error must not hide another."""
     text = _text({"run": "duration = 60\nwarm_up = 60", "radio": "range = '5'", "workload": "start = 60"})
     problems = _problems(tmp_path, text + "[[faults]]\nat = 1\nhost = 'eve'\naction = 'stop'\n")
     assert [problem.split(":")[0] for problem in problems] == [
@@ -531,7 +531,7 @@ def test_tables_in_order_are_checked_beside_broken_ones(tmp_path):
 
 
 @pytest.mark.parametrize("table", ["publish]]\nevery = 1\nevent = { a = 1 }", 'subscribe]]\nfilter = "a = 1"'])
-def test_a_cycle_of_no_length_is_refused(tmp_path, table):
+def test_a_cycle_of_zero_length_is_refused(tmp_path, table):
     (tmp_path / "x.toml").write_text(
         "[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\npositions = [[0, 0], [9, 0]]\n"
         f"[[workload.{table}\non = 0\noff = 0\n"
@@ -578,7 +578,7 @@ def test_hosts_roam_by_id_and_by_name(tmp_path):
         ("[node]\nroam_margin = 1.5\n", "node.roam_margin: found 1.5"),
     ],
 )
-def test_mistakes_are_named(tmp_path, text, finding):
+def test_mistakes_are_described_in_the_error(tmp_path, text, finding):
     with pytest.raises(topologies.ScenarioError) as error:
         loaded(tmp_path, text)
     assert finding in str(error.value)

@@ -39,7 +39,7 @@ def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float) -> 
             failed = runner.execute(evaluation, pending, folder)
             elapsed = time.monotonic() - start
             print(f"seed {seed}: {len(pending)} runs in {elapsed:.0f} s, {failed} failed", file=sys.stderr, flush=True)
-            if len(pending) >= len(runs):  # the remainder of an interrupted seed is no sample
+            if len(pending) >= len(runs):  # a partly finished seed would distort the estimate
                 per_run = elapsed / len(pending)
     return page.seeds
 

@@ -25,7 +25,7 @@ class Page(NamedTuple):
     tables: dict[str, int] = {}  # with the number of decimals
     seeds: int = 30
     max_seeds: dict[Figure, int] = {}  # for figures that would otherwise use up the time
-    extra_runs: Callable[[int], list[Params]] = lambda seed: []  # that no panel needs
+    extra_runs: Callable[[int], list[Params]] = lambda seed: []  # runs that no panel needs
     extra_tables: dict[str, Callable[[Path, int], str]] = {}  # by page; from the results folder and the seed count
 
 

@@ -1,4 +1,4 @@
-"""What the planned exchange adds to a node's work while no exchange is under way; the target is under 2 %.
+"""The overhead of the planned link exchange while it is idle. The target is under 2 %.
 
 Run by name: python -m tests.bench.performance.bench_exchange_idle [--write]. Needs valgrind, and takes about a minute.
 
@@ -35,7 +35,7 @@ def work(world: RadioWorld, seconds: int, rate: int) -> None:
 
 
 def counted() -> None:
-    """Under valgrind. Each fork starts with its parent's count, so one that does nothing gives the zero."""
+    """Run under valgrind. Each fork inherits its parent's count, so an idle fork gives the baseline."""
     for on in (False, True):
         with mock.patch("roamcast.node.broker.enabled_features", return_value={"tables", *["exchanges"] * on}):
             world = RadioWorld(NODES)

@@ -81,12 +81,12 @@ class Node:
         )
 
     def processor(self) -> float:
-        """s that it has used: `ip netns exec` became the daemon."""
+        """Return the daemon's CPU time in s. `ip netns exec` execs the daemon, so the pid is the same."""
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / TICKS
 
     def resident(self, field: str = "VmRSS") -> float:
-        """MB."""
+        """Return the resident memory in MB."""
         lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
         return next(int(line.split()[1]) for line in lines if line.startswith(f"{field}:")) * 1024 / 1e6
 
@@ -109,7 +109,7 @@ def measure(seconds: int, folder: Path) -> str:
         clients = [Client(node.control) for node in nodes]
         for client in clients:
             client.subscribe('kind = "temp"')
-        time.sleep(20)  # one tree, everything known
+        time.sleep(20)  # until the tree and the routes have converged
         return report(nodes, clients, seconds, folder)
     finally:
         for node in nodes:
@@ -144,12 +144,12 @@ def report(nodes: list[Node], clients: list[Client], seconds: int, folder: Path)
 
 
 def size(folder: Path, name: str) -> int:
-    """Bytes of all files that end so, and of their pieces."""
+    """Return the total bytes of the files with this suffix, including rotated segments."""
     return sum(path.stat().st_size for path in folder.glob(f"*.{name}*"))
 
 
 def five_bodies() -> float:
-    """s of the processor for 5 million steps of the sun and four planets in pure Python."""
+    """Return the CPU seconds for 5 million steps of the five-body benchmark in pure Python."""
     bodies = [
         ([float(k), 0.1 * k, 0.01 * k], [0.01 * k, 1.0 / (k + 1), 0.0], 39.5 if k == 0 else 0.01 / k) for k in range(5)
     ]

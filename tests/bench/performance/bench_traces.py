@@ -49,7 +49,7 @@ CROWDS = (  # hosts, side of the square in m, speeds, duration in s
 
 
 def million(hosts: int) -> mobility.Movement:
-    """Random waypoints with all their digits, and no pauses, which ns-2 would not need a line for."""
+    """Return random waypoints at full precision. There are no pauses, because ns-2 needs no line for them."""
     draw, each = np.random.default_rng(1), WAYPOINTS // hosts
     times = np.cumsum(draw.uniform(50, 100, (hosts, each)), axis=1)
     parts = [mobility.Trajectory(row - row[0], draw.random((each, 2)) * 1000) for row in times]

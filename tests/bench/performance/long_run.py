@@ -37,7 +37,7 @@ _BEFORE_EPOCH = takewhile(lambda field: field[0] != "epoch", schema.header().fie
 EPOCH_AT = PACKET_HEAD + UP_TO_UDP + struct.calcsize("!" + "".join(form for _, form, _ in _BEFORE_EPOCH))
 TIME = re.compile(r'(?:(?<="t":)|(?<="published":))([-+.\de]+)')
 EPOCH = re.compile(r'("epoch":|(?<!"version":)"\d+\.)1(?=[,}]|\.\d+")')  # as a field, and in the name of an event
-NONCE = re.compile(r'("\d+-\d+\.)[0-9a-f]{4}')  # its first half, in the name of a link
+NONCE = re.compile(r'("\d+-\d+\.)[0-9a-f]{4}')  # the first half of the nonce in a link id
 
 
 def measure(hours: int) -> list[float]:

@@ -1,4 +1,4 @@
-"""Each cause of loss injected alone, and the share that the analysis names rightly; in `sim`, or another world.
+"""Inject each loss cause in isolation, and measure the share of losses that the analysis classifies correctly.
 
 Run by name: python -m tests.bench.protocols.bench_causes [--write] [--world netns] [--seeds N] [INJECTION ...]
 The default is all injections in sim; tests/analysis/delivery/test_injected_losses.py defines the right answers.

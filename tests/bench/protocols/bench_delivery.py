@@ -1,4 +1,4 @@
-"""What the tree delivers in `sim`, next to flooding: the share of the physical bound, the cost and the latency.
+"""The tree compared with flooding in `sim`: delivery relative to the physical bound, cost and latency.
 
 Run by name: python -m tests.bench.protocols.bench_delivery [--write | --seeds N] [--keep FOLDER] [ROW ...]
 By default, all rows are measured.
@@ -79,7 +79,7 @@ ROWS = {
 
 
 def measure(rows: list[Row], seeds: range, folder: Path) -> str:
-    """The lines of the table. Does the runs whose results are not in the folder yet."""
+    """Return the table's rows, after executing the runs that are missing from the folder."""
 
     def file(given: dict[str, object]) -> Path:
         return folder / f"{store.key(given)}.json"

@@ -79,7 +79,7 @@ def scenario(row: str, optimize: str, seed: int) -> topologies.Scenario:
 
 
 def measure(given: topologies.Scenario) -> Numbers:
-    """The columns of one run, and its `breaches`: deliveries that were double, unpublished or unsubscribed."""
+    """Return the columns of one run, and `breaches`: duplicate, unpublished or unsubscribed deliveries."""
     collector, counts = MetricsCollector(given), Counter[str]()
 
     def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:

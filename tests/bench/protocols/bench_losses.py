@@ -42,7 +42,7 @@ ROWS: dict[str, tuple[str, dict[str, object]]] = {
 
 
 def outcomes(name: str, keys: dict[str, object], out: Path) -> pd.DataFrame:
-    """The pairs of a run that count; of the run that is there, or of a new one."""
+    """Return the counted outcomes of a run. An existing run is reused."""
     sets = [word for key, value in keys.items() for word in ("--set", f"{key}={value}")]
     if not out.exists():
         subprocess.run(
@@ -78,7 +78,7 @@ def measure(names: Iterable[str], folder: Path) -> str:
 
 
 def cell(counts: pd.Series, cause: str) -> str:
-    """The cause's share of the losses; nothing for none of them."""
+    """Format the cause's share of the losses. The cell is empty if there are none."""
     return f"{100 * counts[cause] / counts.sum():.1f} %" if cause in counts else ""
 
 

@@ -39,7 +39,7 @@ HEAD = (
 
 class Row(NamedTuple):
     hosts: int
-    speed: int  # m/s, the middle of a range from half of it to one and a half
+    speed: int  # mean in m/s; speeds range from 0.5 to 1.5 times this
     seeds: int
     seconds: int
     variant: str = ""
@@ -74,7 +74,7 @@ BY_NAME = [Row(300, 20, 1, 30)]  # not in the page: it takes too long
 
 
 def numbers(given: dict[str, object], folder: Path) -> dict[str, Any]:
-    """Of one run, which is done unless the folder has its result."""
+    """Return the metrics of one run. A result in the folder is reused."""
     file = folder / f"{store.key(given)}.json"
     if not file.exists():
         store.write(file, simulators.execute(given))

@@ -1,4 +1,4 @@
-"""From the loss of the radio to one tree again, in whole runs of `sim`, for several beacon intervals.
+"""Tree repair time after the loss of a radio link, in `sim`, for several beacon intervals.
 
 Run by name: python -m tests.bench.protocols.bench_radio_repair [--seeds N] [--scenario FILE] [--write] [INTERVAL ...]
 Target: repaired within 2 s of the loss at walking speed. With --write the table takes its place in
@@ -38,7 +38,7 @@ def _sent(directory: Path) -> dict[str, int]:
 
 
 def _flaps(directory: Path) -> int:
-    """Tree links given up for silence although their radio was there."""
+    """Count the tree links that timed out although their radio link was up."""
     radio: set[tuple[int, int]] = set()
     flaps = 0
     for record in repairs.read(directory, "radio_up", "radio_down", "link_lost"):

@@ -1,4 +1,4 @@
-"""What a handoff takes, against the client's speed: clients that walk to and fro between two rows of brokers.
+"""Handoff time against client speed, for clients that move back and forth between two rows of brokers.
 
 Run by name: python -m tests.bench.protocols.bench_roaming [--seeds N] [--radio unit_disk|log_distance] [SPEED ...]
 --write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load changes nothing.
@@ -30,7 +30,7 @@ HEAD = (
 
 
 def lasts(speed: float) -> float:
-    """s: slow clients move seldom."""
+    """Return the run's duration in s. Slow clients need longer, because they rarely change brokers."""
     return 100.0 if speed >= 5 else 300.0
 
 
@@ -64,7 +64,7 @@ publish = [{", ".join(f"{{ hosts = [{k}], at = {5 + k / BROKERS}, every = 1, eve
 
 
 class Watch:
-    """Takes the records of one run in."""
+    """Collects handoff times from the records of one run."""
 
     def __init__(self) -> None:
         self.out: list[float] = []  # s from the loss of the broker's radio to the next attachment
@@ -73,7 +73,7 @@ class Watch:
         self.fetched = self.duplicates = self.attached = self.control = self.announcements = 0
         self.published: dict[str, float] = {}
         self.got: dict[int, dict[str, float]] = {}
-        self._waits: dict[int, float] = {}  # device -> since when for its first event
+        self._waits: dict[int, float] = {}  # device -> start of the wait for its first event
         self._broker: dict[int, int] = {}
         self._lost: dict[int, float] = {}  # device -> when the radio of its broker was lost
         self.moves = 0

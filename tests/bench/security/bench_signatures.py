@@ -37,7 +37,7 @@ RUN_HEAD = (
 
 
 def timed(action: Callable[[wire.Event], object], events: list[wire.Event]) -> tuple[str, list]:
-    """The mean time in µs, and what the action gave."""
+    """Return the mean time in µs, and the action's results."""
     began = time.process_time()
     results = [action(event) for event in events]
     return f"{(time.process_time() - began) / len(events) * 1e6:.0f}", results

@@ -1,4 +1,4 @@
-"""What a saturated channel carries on our medium, next to a slot-by-slot simulation of IEEE 802.11.
+"""Saturation throughput of our medium, compared with a slot-by-slot simulation of IEEE 802.11.
 
 Run by name: python -m tests.bench.worlds.bench_contention [--write]
 --write puts the table into docs/results/worlds.md. Time is virtual, so the machine's load changes nothing. It takes a

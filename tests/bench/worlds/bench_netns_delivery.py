@@ -1,5 +1,4 @@
-"""What park-30's tree delivers in network namespaces, beside `sim`: each seed in both, with the same movement and
-workload.
+"""Delivery of park-30 in network namespaces and in `sim`, with the same seeds, movement and workload.
 
 Run by name: python -m tests.bench.worlds.bench_netns_delivery [--write | --seeds N]
 The namespaces run in real time: 5 seeds take 26 minutes, on a machine that does nothing else. A run that calls itself
@@ -30,7 +29,7 @@ HEAD = (
 def summaries(world: str, seeds: int, folder: Path) -> list[dict[str, Any]]:
     """The summary of park-30 in one world, seed by seed."""
     out = folder / world
-    for seed in range(1, seeds + 1):  # one after the other: a world in real time has the machine to itself
+    for seed in range(1, seeds + 1):  # sequentially, because a real-time run needs an idle machine
         subprocess.run(
             [
                 ROOT / "roamcast",

@@ -127,8 +127,8 @@ def test_an_ambiguous_jump_in_disaster_area_needs_the_number_of_nodes(tmp_path):
 @pytest.mark.parametrize(
     ("records", "presence"),
     [
-        ("50 9 9 1 60 8 8 0", [[50, np.inf]]),  # comes at 50 s
-        ("50 9 9 2 60 8 8 0", [[-np.inf, 50]]),  # was there until then
+        ("50 9 9 1 60 8 8 0", [[50, np.inf]]),  # arrives at 50 s
+        ("50 9 9 2 60 8 8 0", [[-np.inf, 50]]),  # leaves at 50 s
         ("50 9 9 1 55 8 8 2 60 8 8 1", [[50, 55], [60, np.inf]]),
         ("0 9 9 2 50 9 9 2 60 8 8 1", [[60, np.inf]]),
         ("0 9 9 1 50 9 9 0", [[-np.inf, np.inf]]),

@@ -53,7 +53,7 @@ def test_each_flaw_has_a_default_and_an_option_that_gets_no_warning(tmp_path, op
 
 
 @pytest.mark.parametrize(("option", "rows", "warnings", "choices"), FLAWS)
-def test_a_runs_scenario_replays_the_cleaned_movement(tmp_path, option, rows, warnings, choices):
+def test_the_saved_scenario_replays_the_cleaned_movement(tmp_path, option, rows, warnings, choices):
     (tmp_path / "x.csv").write_text(table(rows))
     (tmp_path / "x.toml").write_text('run.duration = 6\nrun.deadline = 1\nmobility.trace = "x.csv"\n')
     for choice, x in choices.items():
@@ -74,7 +74,7 @@ def test_a_runs_scenario_replays_the_cleaned_movement(tmp_path, option, rows, wa
         ("t.anim", None, False),
     ],
 )
-def test_absent_applies_before_the_first_record(tmp_path, name, absent, up_before):
+def test_the_absent_option_applies_before_the_first_record(tmp_path, name, absent, up_before):
     [trajectory] = read(tmp_path, LATE[name], name, time_zero="file", absent=absent).trajectories
     assert (trajectory.present(20), trajectory.present(40), trajectory.present(41)) == (up_before, True, True)
     [trajectory] = read(tmp_path, LATE[name], name, time_zero="first", absent=absent).trajectories

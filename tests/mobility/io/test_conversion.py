@@ -152,7 +152,7 @@ def test_a_snapshot_keeps_its_contacts(tmp_path, name):
 
 
 @pytest.mark.parametrize("name", ["t.csv", "t.mob", "t.one", "t.scen", "t.contacts"])
-def test_a_duration_that_counts_from_the_first_record_is_written_whole(tmp_path, name):
+def test_a_trace_that_starts_late_is_written_in_full(tmp_path, name):
     trajectories = [waypoints((1000, 0, 0), (1040, 400, 0)), waypoints((1000, 400, 0), (1040, 400, 0))]
     mobility.write(Movement(["1", "2"], trajectories, 40), tmp_path / name, radius=100 if "contacts" in name else None)
     [(_, _, *span)] = mobility.read(tmp_path / name, time_zero="file").contacts(100).tolist()
@@ -265,7 +265,7 @@ def test_unix_times_count_from_the_first_move(tmp_path, name):
         ("", "kaist", "old.txt", "new or empty folder"),
     ],
 )
-def test_other_files_are_neither_replaced_nor_adopted(tmp_path, name, format, other, problem):
+def test_unrelated_files_are_not_overwritten_or_used_as_side_files(tmp_path, name, format, other, problem):
     (tmp_path / other).write_text("mine")
     with pytest.raises(TraceError, match=problem):
         mobility.write(_pair(), tmp_path / name, format)

@@ -102,7 +102,7 @@ def test_a_table_is_identified_from_all_its_lines(tmp_path, row, message):
         ("ns2", "0 1 2 10 11 2\n0 3 4 10 5 6\n", 'format = "bonnmotion"'),
     ],
 )
-def test_ns2_and_bonnmotion_name_each_other(tmp_path, format, text, hint):
+def test_confusing_ns2_with_bonnmotion_suggests_the_other_format(tmp_path, format, text, hint):
     (tmp_path / "x.dat").write_text(text)
     with pytest.raises(TraceError, match=hint):
         mobility.read(tmp_path / "x.dat", format)
@@ -136,7 +136,7 @@ def test_the_error_names_the_right_gps_format(path, format):
         ("ns2/sumo30.ns2config.tcl", "configuration"),
     ],
 )
-def test_files_without_movement_are_named(path, message):
+def test_files_without_movement_are_identified_in_the_error(path, message):
     with pytest.raises(TraceError, match=f"{message}.* no movement"):
         sample(path)
 
@@ -169,7 +169,7 @@ def test_an_ambiguous_table_needs_a_format(tmp_path, row, format):
 @pytest.mark.parametrize(
     "text",
     [
-        "0 1 2\n0 3 4\n0 5 6\n",  # hosts that stand
+        "0 1 2\n0 3 4\n0 5 6\n",  # stationary hosts
         "0 1 2 900 1 2\n0 3 4 900 5 6\n0 3 4 900 8 6\n",
         "10 160 140 20 260 140\n10 110 120 20 210 120\n",
         "1 100 100 3 175 100 6 175 250\n1 300 100 3 225 100 6 225 250\n",

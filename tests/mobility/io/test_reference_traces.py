@@ -1,4 +1,4 @@
-"""Every BonnMotion and ns-2 file of tests/data, against facts found by other programs."""
+"""Every BonnMotion and ns-2 file in tests/data, against expected values computed by other programs."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from roamcast.mobility.io.textfile import read_lines
 from tests.support.traces import TRACES
 
 FOLDERS = ("bonnmotion", "ns2", "odd")
-FORMATS = {"BonnMotion movements": "bonnmotion", "ns-2 movement": "ns2"}  # by how the facts begin
+FORMATS = {"BonnMotion movements": "bonnmotion", "ns-2 movement": "ns2"}  # keyed by the start of the description
 
 
 def _files() -> dict[str, tuple[str, dict]]:
-    """path -> (format, facts)"""
+    """Return (format, expected values) by path."""
     found = {}
     for path, facts in json.loads((TRACES / "expected.json").read_text()).items():
         for begin, format in FORMATS.items():
@@ -45,7 +45,7 @@ def _ids(names: list[str]) -> list[str]:
     return names if len(names) <= 10 else [*names[:2], "...", names[-1]]
 
 
-def test_every_file_has_facts():
+def test_every_file_has_expected_values():
     on_disk = {
         str(path.relative_to(TRACES))
         for folder in FOLDERS

@@ -174,7 +174,7 @@ def test_the_format_is_recognized_or_suggested_without_a_file_ending(example, tm
 
 
 @pytest.mark.extended_after(8)
-def test_packing_line_ends_and_a_byte_order_mark_change_nothing(example):
+def test_compression_line_ends_and_a_byte_order_mark_change_nothing(example):
     same = [gzip.compress(example.data), lzma.compress(example.data, preset=0)]
     if example.text:
         same += [re.sub(rb"\r?\n", b"\r\n", example.data), b"\xef\xbb\xbf" + example.data]
@@ -204,7 +204,7 @@ def test_numbers_that_are_not_finite_are_never_used(tmp_path, name):
 
 
 @pytest.mark.extended_after(4)
-def test_bombs_are_refused(example):
+def test_decompression_bombs_are_refused(example):
     entities = "".join(f'<!ENTITY e{k + 1} "{f"&e{k};" * 10}">' for k in range(10))
     laughs = f'<?xml version="1.0"?>\n<!DOCTYPE a [<!ENTITY e0 "ha">{entities}]>\n<a>&e10;</a>\n'.encode()
     found = example.read(laughs)
@@ -244,7 +244,7 @@ def test_options_of_other_formats_are_refused(example):
 
 
 @pytest.mark.parametrize("path", FACTS)
-def test_real_files_agree_with_their_facts(path):
+def test_real_files_match_their_expected_values(path):
     facts = FACTS[path]
     movement = mobility.read(TRACES / path, **facts["read_as"], time_zero="file")
     assert FORMATS[facts["read_as"]["format"]].recognize(Head(TRACES / path)) is not Match.NO

@@ -80,7 +80,7 @@ def test_hosts_on_two_continents_get_a_warning(tmp_path):
     assert codes(read(tmp_path, "t,node,lat,lon\n0,a,50,7\n0,b,40,-74\n")) == ["distorted-distances"]
 
 
-def test_positions_that_hold_and_hosts_that_stay(tmp_path):
+def test_hold_disables_interpolation_and_stay_keeps_hosts_present(tmp_path):
     samples = Samples(Source(tmp_path, (), Options()))
     samples.add(1, "a", 2, 1, 0)
     samples.add(2, "a", 4, 5, 0)

@@ -17,12 +17,12 @@ from tests.support.traces import (
 
 
 @pytest.mark.parametrize("side_file", ["x.txt.params", "x.params"])
-def test_a_trace_with_any_ending_has_params(tmp_path, side_file):
+def test_params_are_found_for_any_file_extension(tmp_path, side_file):
     (tmp_path / side_file).write_text("duration=77\n")
     assert read(tmp_path, "0 1 2\n", "x.txt", format="bonnmotion").duration == 77.0
 
 
-def test_the_ending_may_follow_the_whole_name(tmp_path):
+def test_the_extension_may_be_appended_to_the_full_file_name(tmp_path):
     (tmp_path / "x.movements.params").write_text("nn=5\n")
     assert "1 nodes, but nn=5 in x.movements.params" in refusal(tmp_path, "0 1 2 20 3 3\n", "x.movements")
 

@@ -30,7 +30,7 @@ from roamcast.mobility.models import (
 TRACES = Path(__file__).resolve().parents[2] / "data" / "traces"
 AREA, SPEED = (600.0, 400.0), (1.0, 5.0)
 UNIFORM, ONE_OVER_V = stats.uniform(1, 4).cdf, stats.loguniform(1, 5).cdf
-LEVEL = 0.002  # of one test, out of about fifty
+LEVEL = 0.002  # significance level of each of about fifty tests
 
 
 def speeds(movement, t=0.0):
@@ -131,8 +131,11 @@ def bonnmotion(name):
     return mobility.read(TRACES / f"{name}.movements.gz")
 
 
-def habits(movement, area):
-    """Per host, because hosts are independent: mean speed, its deviation, distance to the border and after 30 s."""
+def host_statistics(movement, area):
+    """Return per host the mean speed, its deviation, the distance to the border, and the distance after 30 s.
+
+    Hosts are independent, so each is one sample.
+    """
     points = np.array([movement.positions(t) for t in range(0, 600, 2)])
     speed, far = (np.linalg.norm(points[step:] - points[:-step], axis=2) for step in (1, 15))
     return speed.mean(axis=0), speed.std(axis=0), to_border(points, area).mean(axis=0), far.mean(axis=0)
@@ -164,15 +167,15 @@ def habits(movement, area):
         ),
     ],
 )
-def test_hosts_move_like_bonnmotions(name, model, mistakes):
-    theirs = habits(bonnmotion(name), model.area)
+def test_movement_statistics_match_bonnmotion(name, model, mistakes):
+    theirs = host_statistics(bonnmotion(name), model.area)
     for mistake in ({}, *mistakes):
-        ours = habits(model.model_copy(update=mistake).movement(80, 600, seed=1), model.area)
+        ours = host_statistics(model.model_copy(update=mistake).movement(80, 600, seed=1), model.area)
         worst = min(stats.kstest(one, other).pvalue for one, other in zip(ours, theirs))
         assert (worst < LEVEL) == bool(mistake), mistake
 
 
-def test_random_direction_has_bonnmotions_steady_state():
+def test_random_direction_steady_state_matches_bonnmotion():
     ours, cold = (RandomDirection(area=AREA, speed=SPEED, ignore=t).movement(1000, 1, seed=1) for t in (3600, 0))
     theirs = bonnmotion("reference/direction800")
     for measure in (speeds, lambda movement: to_border(movement.positions(0))):
@@ -185,7 +188,7 @@ def pairs(**changes):
     return ReferencePointGroup(**given | changes)
 
 
-def test_groups_have_bonnmotions_steady_state():
+def test_group_steady_state_matches_bonnmotion():
     ours, other = (model.movement(800, 1, seed=1) for model in (pairs(), pairs(maxdist=10, pause=(0, 0), ignore=0)))
     theirs = bonnmotion("reference/rpgm800")
     for measure in (to_partner, lambda m: speeds(m)[::2], lambda m: to_border(m.positions(0))[::2]):
@@ -227,7 +230,7 @@ def test_paths_respect_the_limits_and_depend_only_on_the_seed(model):
 
 
 @pytest.mark.parametrize("model", [*(kind(area=AREA) for kind in MODELS.values() if kind.scattered), pairs()])
-def test_more_hosts_move_nobody(model):
+def test_adding_hosts_does_not_change_existing_paths(model):
     assert (model.movement(3, 99, 1).positions(99) == model.movement(7, 99, 1).positions(99)[:3]).all()
 
 

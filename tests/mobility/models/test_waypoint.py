@@ -1,4 +1,4 @@
-"""Random waypoint: that the steady start is steady, that the classic one is not, and the streams."""
+"""Random waypoint: stationarity of the steady-state start, decay of the classic start, and random streams."""
 
 from __future__ import annotations
 
@@ -32,8 +32,10 @@ def classic():
 
 
 def test_steady_start_is_stationary(steady):
-    """x, y, speed of the moving and the distance from the middle have the same distribution at 0 and at
-    1000 s: Kolmogorov-Smirnov's p above 0.01 for 3000 hosts and this seed."""
+    """Position, speed and distance from the center have the same distribution at 0 s and at 1000 s.
+
+    The Kolmogorov-Smirnov p-value exceeds 0.01 for 3000 hosts and this seed.
+    """
     (p0, v0), (p1, v1) = _state(steady, 0.0), _state(steady, 1000.0)
     middle = np.array(AREA) / 2
     for one, other in (
@@ -50,7 +52,7 @@ def test_steady_start_is_stationary(steady):
         assert speeds.mean() == pytest.approx(mean_speed(AREA, SPEED, PAUSE), rel=0.05)
 
 
-def test_speed_of_the_moving_has_density_one_over_v(steady):
+def test_speed_of_moving_hosts_has_density_one_over_v(steady):
     """F(v) = ln(v/v0) / ln(v1/v0) (Navidi and Camp, theorem 3)."""
     _, speeds = _state(steady, 0.0)
     moving = speeds[speeds > 0]
@@ -59,7 +61,7 @@ def test_speed_of_the_moving_has_density_one_over_v(steady):
     assert moving.mean() == pytest.approx((SPEED[1] - SPEED[0]) / math.log(SPEED[1] / SPEED[0]), rel=0.02)
 
 
-def test_residual_pauses_have_their_density():
+def test_residual_pauses_follow_the_theoretical_density():
     """(1 - F(p)) / E[P] for uniform pauses on [10, 40] s."""
     low, high = 10.0, 40.0
     movement = mobility.random_waypoint(HOSTS, (30.0, 30.0), (1.0, 1.0), (low, high), 1.0, seed=5)
@@ -93,14 +95,14 @@ def test_classic_start_slows_down_and_gathers_in_the_middle(classic):
 
 
 def test_mean_speed_over_time_is_the_analytic_one():
-    """Way over time of 400 hosts during 2000 s, without pauses and with them."""
+    """Distance divided by time, for 400 hosts over 2000 s, with and without pauses."""
     for pause in ((0.0, 0.0), (5.0, 40.0)):
         movement = mobility.random_waypoint(400, (500.0, 300.0), (1.0, 6.0), pause, 2000.0, seed=2).window(0.0, 2000.0)
         way = sum(np.linalg.norm(np.diff(t.points, axis=0), axis=1).sum() for t in movement.trajectories)
         assert way / (400 * 2000.0) == pytest.approx(mean_speed((500.0, 300.0), (1.0, 6.0), pause), rel=0.02)
 
 
-def test_mean_leg_of_rectangles():
+def test_mean_leg_length_in_a_rectangle():
     assert mean_leg((1.0, 1.0)) == pytest.approx(0.5214054331647207)  # (2 + sqrt 2 + 5 ln(1 + sqrt 2)) / 15
     draw = random.Random(4)
     for area in ((600.0, 600.0), (1500.0, 300.0)):
@@ -117,7 +119,7 @@ def test_mean_leg_of_rectangles():
 
 
 @pytest.mark.parametrize("start", ["steady", "classic"])
-def test_more_hosts_and_longer_runs_change_nobody(start):
+def test_more_hosts_and_longer_runs_do_not_change_existing_paths(start):
     few = mobility.random_waypoint(5, AREA, SPEED, PAUSE, 200.0, seed=9, start=start)
     many = mobility.random_waypoint(9, AREA, SPEED, PAUSE, 700.0, seed=9, start=start)
     for one, other in zip(few.trajectories, many.trajectories):
@@ -152,7 +154,7 @@ def test_stays_in_the_area_and_within_the_speeds():
         ({"count": -1}, "0 or more"),
     ],
 )
-def test_refusals_say_why(change, words):
+def test_errors_give_the_reason(change, words):
     arguments = {
         "count": 2,
         "area": AREA,

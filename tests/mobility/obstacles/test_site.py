@@ -49,7 +49,7 @@ from tests.support.maps import (
         (feature(natural="scrub", depth_loss=1), 2 * UNIT),
     ],
 )
-def test_own_losses_come_before_those_of_a_kind_and_the_default(tmp_path, item, expected):
+def test_per_feature_losses_override_per_kind_and_default_losses(tmp_path, item, expected):
     obstacles = read(tmp_path, "\ufeff\r\n" + collection(item), [("natural=wood", (0.0, 0.2))])
     assert across(obstacles) == pytest.approx(expected)
 

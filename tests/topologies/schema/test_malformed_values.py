@@ -30,7 +30,7 @@ def load(text):
 @pytest.mark.parametrize(
     "text, said", [('log = "x.csv"', "host:number"), ("publish = [{burst = 0.5, event = {a = 1}}]", "burst")]
 )
-def test_a_type_for_hosts_and_a_burst_of_nothing_are_refused(text, said):
+def test_a_typed_host_column_and_an_empty_burst_are_refused(text, said):
     write("x.csv", "time,host:number,a\n20,1,5\n")
     with pytest.raises(ScenarioError, match=said):
         load(f"{STILL}workload.{text}")

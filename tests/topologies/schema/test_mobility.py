@@ -29,7 +29,7 @@ def test_every_model_works_with_its_defaults_and_survives_being_written(name):
     assert codes(scenario) == []
 
 
-def test_bonnmotions_names_mean_the_same_as_pairs():
+def test_bonnmotion_parameter_names_are_equivalent_to_ranges():
     theirs = build("random_waypoint", AREA | {"minspeed": 1, "maxspeed": 3, "maxpause": 9})
     assert theirs == build("random_waypoint", {"area": [300, 200], "speed": [1, 3], "pause": [0, 9]})
     assert describe_key("mobility.maxspeed", topologies.Scenario)[0] == "m/s"

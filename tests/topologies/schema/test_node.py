@@ -1,4 +1,4 @@
-"""A key of [node] that a choice claims changes a run with that choice, or gets a note.
+"""Each [node] key that the schema lists for a choice either affects a run with that choice, or gets a warning.
 
 tests/node/schema/test_config_warnings.py has the converse. A new key fails here until one of the networks shows its
 effect.
@@ -50,7 +50,7 @@ NETWORKS = (
 )
 LEASES = {"lease": 8.0, "refresh": 2.0, "hop_delay_max": 0.1}
 COLORED = {"tree": "colored", "strategy": "colored", "diameter": 4, **LEASES}
-NEEDS = {  # by choice or key: what goes with it
+NEEDS = {  # other settings that a choice or key requires
     "colored": COLORED,
     "leased": {"forwarding": "covering", **LEASES},
     "wrapped": LEASES,
@@ -63,7 +63,7 @@ VALUES = {
     "hop_delay_min": (0.05,),
     "seeds": ("10.0.0.6",),
 }
-RARE = {  # keys that matter only after something that these networks do not bring about
+RARE = {  # keys that matter only in situations that these networks do not produce
     ("maodv", "leader_losses"): "a leader's beacons stop although no link breaks",
     ("fixed", "leader_losses"): "a leader's beacons stop although no link breaks",
     ("path", "subscription_timer"): "a path is refused",
@@ -72,7 +72,7 @@ RARE = {  # keys that matter only after something that these networks do not bri
 
 
 def claims() -> list[tuple[str, str, str]]:
-    """(key with choices, a choice, a key that it claims)."""
+    """Enumerate (selector key, choice, key that the choice uses)."""
     return [
         (name, choice.name, claimed)
         for name, key in config.builtin_keys().items()
@@ -116,7 +116,7 @@ def build(network: int, node: dict[str, object]) -> topologies.Scenario:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("by", "choice", "key"), claims())
-def test_a_key_that_a_choice_claims_changes_a_run_or_gets_a_warning(by, choice, key):
+def test_a_key_listed_for_a_choice_affects_the_run_or_gets_a_warning(by, choice, key):
     node = {by: choice} | NEEDS.get(choice, {}) | NEEDS.get(by, {})
     for network in range(len(NETWORKS)):
         usual = outcome(network, tuple(node.items()))

@@ -1,4 +1,4 @@
-"""What contact traces mean: real files against their facts, and the oddities of each format."""
+"""Contact traces: real files against their expected values, and the quirks of each format."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def read(folder: Path, text: str, format: str | None = None, **options) -> Movem
 
 
 @pytest.mark.parametrize("path", [ONE, DTNSIM2, "reference/rwp50_ped.one_contacts_100m.txt"])
-def test_real_files_agree_with_their_facts(path):
+def test_real_files_match_their_expected_values(path):
     facts, trace = json.loads((TRACES / "expected.json").read_text())[path], mobility.read(TRACES / path)
     links = trace.links
     assert [*trace.names[:2], "...", trace.names[-1]] == facts["node_ids"] and not trace.warnings
@@ -38,7 +38,7 @@ def test_the_haggle_file_has_the_closed_contacts_of_its_source():
     assert set(haggle) <= set(one) and [down for *_, down in set(one) - set(haggle)] == [1768, 1768]
 
 
-def test_a_link_dump_has_the_contacts_of_its_movement_and_is_written_as_bonnmotion_does(tmp_path):
+def test_a_link_dump_matches_its_movement_and_is_written_in_bonnmotion_style(tmp_path):
     path = TRACES / "reference/rwp3d_15.linkdump_100.txt"
     dump, expected = mobility.read(path), mobility.read(TRACES / "bonnmotion/rwp3d_15.movements.gz").contacts(100)
     assert np.array(dump.links.tolist()) == pytest.approx(np.array(expected.tolist()), abs=1e-9)
@@ -87,7 +87,7 @@ def test_bad_lines_are_refused(tmp_path, format, text, problem):
         read(tmp_path, text, format)
 
 
-def test_hosts_without_contacts_are_kept_or_stated_as_lost(tmp_path):
+def test_hosts_without_contacts_are_kept_or_reported_as_lost(tmp_path):
     trajectories = [Trajectory([0], [[0, 0]], presence) for presence in (None, [], [15, 41, 99, np.inf])]
     movement = Movement(["0", "1", "2"], trajectories, 90)
     for name in ("x.contacts", "x.conn"):

@@ -15,7 +15,7 @@ from tests.support.traces import (
 )
 
 
-def test_a_folder_of_cabs(tmp_path):
+def test_a_cabspotting_folder_is_read(tmp_path):
     shutil.copy(TRACES / "derived/cab.txt", tmp_path / "new_a.txt")
     (tmp_path / "_cabs.txt").write_text('<cab id="a" updates="16"/>\n')
     movement = mobility.read(tmp_path, time_zero="file")
@@ -26,7 +26,7 @@ def test_a_folder_of_cabs(tmp_path):
         mobility.read(tmp_path)
 
 
-def test_a_folder_of_people(tmp_path):
+def test_a_kaist_folder_is_read(tmp_path):
     for count in (3, 4):
         rows = [f"  {3 * k}.0000e+001\t -{k}.0000e+000\t  5.0000e+000\t\r\n" for k in range(count)]
         (tmp_path / f"KAIST_30sec_00{count}.txt").write_text("".join(rows))

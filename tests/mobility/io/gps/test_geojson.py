@@ -45,7 +45,7 @@ def test_labeled_points_form_one_track_without_those_that_lack_a_fix(tmp_path):
     assert times_by_host(read(tmp_path, features(*points))) == {"trace": [0, 1, 3, 4]}
 
 
-def test_the_crs_of_a_geometry_counts(tmp_path):
+def test_a_geometry_in_another_crs_than_wgs_84_is_refused(tmp_path):
     point = {"type": "Point", "coordinates": [7, 50], "crs": "EPSG:4230"}
     with pytest.raises(TraceError, match="other than WGS 84"):
         read(tmp_path, json.dumps({"type": "Feature", "geometry": point, "properties": {"time": 0}}), format="geojson")

@@ -64,7 +64,7 @@ def test_zones_fractions_and_points_without_a_fix(tmp_path):
     assert times_by_host(movement) == {"pi-1": [1.25], "pi-2": [3]}
 
 
-def test_unknown_heights_are_not_depths():
+def test_placeholders_for_unknown_heights_are_not_read_as_heights():
     movement = raw_sample("gpx/unknown_heights.gpx", dimensions=3)
     assert movement.trajectories[0].points[:, 2].min() > -1000
 
@@ -97,7 +97,7 @@ def test_tracks_with_one_name_are_numbered(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["gpx/route.gpx", "gpx/constant_time.gpx", "gpx/sumo3.kml", "other/drive.geojson"])
-def test_a_track_without_times_is_walked_unless_a_step_is_given(name):
+def test_a_track_without_times_gets_walking_speed_unless_a_step_is_given(name):
     assert codes(sample(name)) == ["no-timestamps"] and "mean speed 1.4 m/s" in sample(name).summary()
     assert not sample(name, step=10).warnings and set(np.diff(sample(name, step=10).trajectories[0].times)) == {10}
 
@@ -121,7 +121,7 @@ def test_malformed_files_are_refused(tmp_path, text, problem):
 
 
 @pytest.mark.parametrize(("ending", "meters"), [("kml", 0.06), ("nmea", 1), ("unicsv.csv", 0.06), ("geojson", 1e-4)])
-def test_gpsbabels_exports_agree_with_their_source(ending, meters):
+def test_gpsbabel_exports_agree_with_their_source(ending, meters):
     """The tolerance is half of the export's last digit."""
     source = raw_sample("gpx/drive.gpx", dimensions=3)
     [expected], [found] = (
@@ -132,7 +132,7 @@ def test_gpsbabels_exports_agree_with_their_source(ending, meters):
     assert (found.times == (5 * np.arange(12) if ending == "geojson" else expected.times)).all()
 
 
-def test_sumos_exports_agree():
+def test_sumo_exports_agree():
     gpx, kml = raw_sample("gpx/sumo3.gpx"), raw_sample("gpx/sumo3.kml")
     table = raw_sample("other/sumo3.gpsdat.txt", time_zero="first")
     assert (

@@ -32,7 +32,7 @@ def test_the_sentences_of_one_epoch_are_joined(tmp_path):
 
 
 @pytest.mark.parametrize("order", [1, -1])
-def test_the_most_precise_sentence_of_an_epoch_counts(tmp_path, order):
+def test_the_most_precise_sentence_of_an_epoch_is_used(tmp_path, order):
     starts = ["GPGGA,100000,5000.01", "GNGGA,100000,5000.0180"][::order]
     text = "".join(sentence(f"{start},N,00700.0000,E,1,8,1,9,M,,M,,") for start in starts)
     assert read(tmp_path, text).origin == (50.0003, 7)

@@ -92,7 +92,7 @@ EXPORTED = [
 
 
 @pytest.mark.parametrize("name", EXPORTED)
-def test_bonnmotions_export_is_the_same_movement_with_a_border(name):
+def test_a_bonnmotion_export_is_the_same_movement_with_a_border(name):
     ns2 = next((TRACES / "ns2").glob(f"bm_{name}.ns_movements*"))
     one, other = mobility.read(TRACES / f"bonnmotion/{name}.movements.gz"), mobility.read(ns2)
     for t in np.linspace(0, one.duration, 97):
@@ -134,7 +134,7 @@ def test_the_activity_file_defines_presence(tmp_path):
 
 
 @pytest.mark.parametrize("stem", ["mobility", "activity"])
-def test_the_activity_of_a_study_named_mobility_is_found(tmp_path, stem):
+def test_the_activity_file_is_found_if_mobility_occurs_twice_in_the_name(tmp_path, stem):
     (tmp_path / f"{stem}_study.ns2activity.tcl").write_text(ACTIVITY)
     assert not read(tmp_path, CARS, "mobility_study.ns2mobility.tcl").present(20.0).any()
 
@@ -188,7 +188,7 @@ def test_partial_trips_without_an_activity_file_get_a_warning(tmp_path, third, s
     assert "missing-activity" in codes(mobility.read(tmp_path / "mobility.tcl"))
 
 
-def test_a_status_of_disaster_area_gets_a_warning(tmp_path):
+def test_a_disaster_area_status_gets_a_warning(tmp_path):
     assert codes(read(tmp_path, PLACED + '$ns_ at 1 "$node_(0) setdest 5 9 1 2.0"\n')) == ["missing-activity"]
 
 

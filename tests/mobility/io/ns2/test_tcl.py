@@ -26,7 +26,7 @@ LEG = '$ns_ at 0 "$node_(0) setdest 100 0 1"\n'
         'set god_ [God instance]\n$god_ set-dist 0 1 1\n$ns_ at 1 "$god_ set-dist 1 2 1"\n'
         '$ns_ at 1 "$node_(3) setdest 7 7 7"\n$ns_ at 1 "$node_(3) setdest 10 0 2"',
         '$ns_ at 4 "$node_(3) setdest 10 0 2"\n$ns_ at 1 "$node_(3) setdest 10 0 2"\n',
-        '$ns_ at 1 "$node_(03) setdest 10 0 2 0.0"\n',  # a status, as nothing is placed in z
+        '$ns_ at 1 "$node_(03) setdest 10 0 2 0.0"\n',  # the last number is a status, because no node sets z
     ],
 )
 def test_dialects(tmp_path, text):
@@ -180,7 +180,7 @@ def test_long_runs_of_blanks_cause_no_backtracking(tmp_path, line):
     assert ":1: " in refusal(tmp_path, line.format(" " * 100_000))
 
 
-def test_a_stray_quote_passes_only_after_a_closing_one(tmp_path):
+def test_a_stray_quote_is_accepted_only_after_a_closing_quote(tmp_path):
     placed = "$node_(0) set X_ 1\n$node_(0) set Y_ 31"
     read(tmp_path, f'{placed}\n$ns_ at 0 "$node_(0) set Z_ 0" "\n', "x.tcl")
     with pytest.raises(mobility.TraceError, match="2: found unclosed quotes"):
@@ -196,7 +196,7 @@ def test_a_stray_quote_passes_only_after_a_closing_one(tmp_path):
         "$god_ new_node $n " + LEG,
     ],
 )
-def test_movement_within_a_command_for_god_is_refused(tmp_path, line):
+def test_movement_inside_a_god_object_command_is_refused(tmp_path, line):
     assert refusal(tmp_path, LEG + line).startswith("trace:2: ")
 
 

@@ -47,7 +47,7 @@ def test_a_person_and_a_vehicle_may_share_an_id(tmp_path):
 
 
 @pytest.mark.parametrize("first", ["vehicle", "person"])
-def test_sumos_own_csv_has_all_kinds_in_the_columns_of_the_first(tmp_path, first):
+def test_sumo_csv_stores_all_object_kinds_in_the_columns_of_the_first_kind(tmp_path, first):
     head = (CSV.strip() + ";vehicle_type;vehicle_lane;vehicle_edge\n0;7;200;50;bus;ab_1;\n").replace("vehicle", first)
     movement = read(tmp_path, head + "0;7;300;50;DEFAULT_PEDTYPE;;ab\n0;k;400;50;DEFAULT_CONTAINERTYPE;;ab\n")
     assert movement.names == ["7", "person:7"]
@@ -78,7 +78,7 @@ def test_an_interrupted_simulation_is_read_up_to_its_last_timestep(tmp_path):
     assert read(tmp_path, CSV + "0;a;200;0\n1;a;201;0\n2;a;202;0\n2;b;2", truncated="keep").duration == 1
 
 
-def test_a_host_of_omnet_stays_until_it_is_destroyed(tmp_path):
+def test_an_omnet_host_exists_until_it_is_destroyed(tmp_path):
     place = "<location><xpos>200</xpos><ypos>200</ypos></location>"
     rows = [f"<create><nodeid>{host}</nodeid><time>{host}</time>{place}</create>" for host in range(3)]
     rows += [f"<destroy><nodeid>{host}</nodeid><time>{time}</time></destroy>" for host, time in ((0, 5), (2, 9))]

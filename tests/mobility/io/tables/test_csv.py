@@ -152,7 +152,7 @@ def test_times_in_small_units_equal_those_in_seconds(tmp_path, unit, tenth):
     assert trajectory.times.tolist() == [k / 10 for k in range(400)]
 
 
-def test_a_folder_has_a_file_per_host_and_all_count_for_a_sweep(tmp_path):
+def test_a_folder_has_one_file_per_host_and_the_sweep_digest_covers_them(tmp_path):
     for y, name in enumerate(("n10.csv", "n2.csv"), 1):
         _file(tmp_path, f"t,x,y 0,0,0 9,1,{y}", name)
     _file(tmp_path, "hello", "README")

@@ -57,7 +57,7 @@ def test_an_error_names_the_row(tmp_path):
         mobility.read(tmp_path / "x")
 
 
-def test_a_table_that_unpacks_to_too_much_is_refused(tmp_path):
+def test_a_table_that_is_too_large_when_decompressed_is_refused(tmp_path):
     pq.write_table(pa.table({"t": [0], "x": [0], "y": [0], "more": ["a" * 10**7]}), tmp_path / "x", compression="zstd")
     with pytest.raises(TraceError, match="too large"):
         mobility.read(tmp_path / "x")
