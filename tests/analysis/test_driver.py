@@ -148,7 +148,7 @@ def test_markup_in_names_and_records_is_escaped_in_the_report(tmp_path):
     assert "&lt;/script&gt;" in page and "<script>alert" not in page and "<img src=x" not in page
 
 
-def test_an_unwritable_warehouse_is_one_error(tmp_path):
+def test_an_unwritable_warehouse_gives_one_error(tmp_path):
     path = tiny_run(tmp_path / "run")
     (path / "tables").touch()
     with pytest.raises(AnalysisError, match=f"^{path}/tables.*: Not a directory$"):

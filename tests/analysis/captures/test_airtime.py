@@ -37,7 +37,7 @@ def ht(index, flags=0, *aggregate):
     return 1 << 19 | bool(aggregate) << 20, bytes([0x3F, flags, index]) + more
 
 
-def of_100_bytes(folder, *radiotaps):
+def decode_100_byte_frames(folder, *radiotaps):
     frame = PLAIN[:24] + bytes(72)
     return decode_bytes(
         folder,
@@ -45,7 +45,7 @@ def of_100_bytes(folder, *radiotaps):
     )
 
 
-TIMES = {  # us of 100 bytes, which are 822 bits with OFDM
+TIMES = {  # airtime in us of 100 bytes, which are 822 bits with OFDM
     "long preamble": (legacy(2), 192 + 400),
     "short preamble": (legacy(2, 2), 96 + 400),
     "1 Mbit/s has no short preamble": (legacy(1, 2), 192 + 800),
@@ -66,20 +66,22 @@ TIMES = {  # us of 100 bytes, which are 822 bits with OFDM
 
 
 @pytest.mark.parametrize("form", TIMES)
-def test_a_frame_takes_as_long_as_its_radiotap_header_says(tmp_path, form):
+def test_airtime_follows_from_the_radiotap_header(tmp_path, form):
     header, expected = TIMES[form]
-    assert 1e6 * of_100_bytes(tmp_path, header)["estimated_airtime"].to_numpy() == pytest.approx([expected])
+    assert 1e6 * decode_100_byte_frames(tmp_path, header)["estimated_airtime"].to_numpy() == pytest.approx([expected])
 
 
 def test_the_frames_of_an_aggregate_share_one_preamble(tmp_path):
     first, later = 36 + 4 * 4, 8 * 104 / 65
-    actual = of_100_bytes(tmp_path, *(ht(7, 0, *item) for item in ((1, 0), (1, 0), (2, 4), (2, 12), (2, 4))))
+    actual = decode_100_byte_frames(tmp_path, *(ht(7, 0, *item) for item in ((1, 0), (1, 0), (2, 4), (2, 12), (2, 4))))
     assert 1e6 * actual["estimated_airtime"].to_numpy() == pytest.approx([first, later, first, later, first])
 
 
 def test_frames_with_one_tsft_are_an_aggregate(tmp_path):
     first, later, (present, fields) = 36 + 4 * 4, 8 * 104 / 65, ht(7)
-    actual = of_100_bytes(tmp_path, *((present | 1, struct.pack("<Q", time) + fields) for time in (0, 0, 7, 7, 90)))
+    actual = decode_100_byte_frames(
+        tmp_path, *((present | 1, struct.pack("<Q", time) + fields) for time in (0, 0, 7, 7, 90))
+    )
     assert 1e6 * actual["estimated_airtime"].to_numpy() == pytest.approx([first, first, first, later, first])
 
 

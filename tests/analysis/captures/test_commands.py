@@ -93,7 +93,7 @@ def test_frames_sent_after_the_last_traffic_record_give_no_warning(frames, warni
 
 
 @pytest.mark.extended
-def test_a_numbered_file_without_its_run_is_a_sniffers(output):
+def test_a_numbered_file_outside_a_run_is_treated_as_a_sniffer_capture(output):
     assert output("captures", "hearing").receiver.tolist() == ["capture 1"]
 
 
@@ -143,7 +143,7 @@ def test_the_number_of_jobs_does_not_grow_with_the_runs(spark, folder):
         ("frames walk.pcap --out no/folder", "there is no folder"),
     ],
 )
-def test_bad_arguments_give_one_line_before_any_work(tmp_path, command, error):
+def test_bad_arguments_give_a_one_line_error_before_any_work(tmp_path, command, error):
     Log(2, 30.0).write(tmp_path / "run")
     (tmp_path / "empty").mkdir()
     for name, content in {"text.pcap": b"not a capture", "walk.pcap": SNIFFED, "walk.cap": SNIFFED}.items():

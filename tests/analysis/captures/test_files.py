@@ -1,4 +1,4 @@
-"""Which files in a folder are captures, and whose."""
+"""Finding the captures in a folder, and the host of each."""
 
 from __future__ import annotations
 

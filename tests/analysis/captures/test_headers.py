@@ -150,7 +150,7 @@ def inside(protocol: int, payload: bytes) -> bytes:
     ],
     ids=["batman-adv", "GRE", "VXLAN", "ICMP"],
 )
-def test_a_datagram_in_a_tunnel_does_not_pass_for_foreign_traffic(tmp_path, frame, unread):
+def test_a_tunneled_datagram_is_not_mistaken_for_foreign_traffic(tmp_path, frame, unread):
     assert decode_bytes(tmp_path, build.pcap([frame]))["malformed"].is_valid().to_pylist() == [unread]
 
 
@@ -173,7 +173,7 @@ def test_the_udp_checksum_detects_a_bit_error(tmp_path, ip, counter):
     "ip", [IP(src="10.0.0.2", dst="10.0.0.255"), IPv6(src="fe80::2", dst="ff02::1")], ids=["4", "6"]
 )
 @pytest.mark.parametrize("state", ["right", "left to the hardware", "damaged"])
-def test_an_offloaded_checksum_is_no_bit_error(tmp_path, ip, state):
+def test_an_offloaded_checksum_is_not_a_bit_error(tmp_path, ip, state):
     udp = UDP(sport=build.HEADER.port, dport=build.HEADER.port)
     if state == "left to the hardware":  # Linux has only summed the addresses, the protocol and the length
         addresses = b"".join(ip_address(item).packed for item in (ip.src, ip.dst))

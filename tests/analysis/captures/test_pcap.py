@@ -36,13 +36,13 @@ def written(folder: Path, data: bytes, name: str = "x.pcap") -> Path:
 
 
 def assert_accounted(data: bytes, actual: list[dict]) -> None:
-    """Every byte is in one row, but for the head of pcap and blocks of pcapng that hold no packet."""
+    """Assert that every byte belongs to one row, except for the pcap header and pcapng blocks without a packet."""
     is_pcap = (
         int.from_bytes(data[:4], "little") in pcap.RESOLUTIONS or int.from_bytes(data[:4], "big") in pcap.RESOLUTIONS
     )
     offset = pcap.FILE_HEADER if is_pcap and len(data) >= pcap.FILE_HEADER else 0
     for row in actual:
-        while offset < row["offset"]:  # a block that says how long it is
+        while offset < row["offset"]:  # skip a block by its length field
             sizes = [int.from_bytes(data[offset + 4 : offset + 8], order) for order in ("little", "big")]
             size = next(size for size in sizes if 12 <= size <= row["offset"] - offset)
             assert (

@@ -50,7 +50,7 @@ def test_packets_that_a_capture_missed_are_listed(blocks):
     assert "missed 9 packets" in missed["malformed"] and kept["malformed"] is None
 
 
-def test_the_flags_of_a_frame_count():
+def test_fcs_length_and_error_flags_are_honored():
     assert rows(packet(struct.pack("<HHI", 2, 4, 4 << 5)))[0]["air"] == len(BEACON)
     assert "errors" in rows(packet(struct.pack("<HHI", 2, 4, 1 << 24)))[0]["malformed"]
     assert (
@@ -59,7 +59,7 @@ def test_the_flags_of_a_frame_count():
 
 
 @pytest.mark.parametrize("rest", [packet(), b""], ids=["middle", "last"])
-def test_dissect_does_not_take_damage_for_the_end(rest):
+def test_dissect_does_not_mistake_damage_for_the_end_of_the_file(rest):
     assert len(list(dissect.lines(pcapng(packet() * 2)))) == 2
     with pytest.raises(ValueError, match="is missing"):
         list(dissect.lines(pcapng(packet() + packet()[:-4] + bytes(4) + rest)))

@@ -222,7 +222,7 @@ def test_an_event_does_not_reach_its_publisher(rows):
     assert rows("flood", "events", "reached received") == [([2], 0)]
 
 
-def test_an_overheard_unicast_is_no_reception(rows):
+def test_an_overheard_unicast_is_not_a_reception(rows):
     assert rows("overheard", "events", "reached") == [([0],), (None,), ([0],)]
     assert rows("cooked host", "events", "reached") == [([0],), (None,)]
 

@@ -20,8 +20,10 @@ SECONDS = 40
 
 
 def delay(source: int, to: int, k: int) -> float:
-    """True s from the k-th publication to its delivery: 20 ms and more to and from node 1, 8 ms and more between 0 and
-    2, and not the same both ways."""
+    """Return the true latency of the k-th event in s.
+
+    It is asymmetric, and at least 20 ms to and from node 1, and 8 ms between nodes 0 and 2.
+    """
     return (0.02 if 1 in (source, to) else 0.008) + 0.002 * (k % 30) + (0.001 if source < to else 0.0)
 
 
@@ -123,7 +125,7 @@ def test_an_unbounded_clock_error_withholds_all_latencies_of_its_node(tmp_path, 
     assert any("the clocks of nodes 2 have no bound" in note for note in notes)
 
 
-def test_the_clocks_of_one_machine_withhold_nothing():
+def test_no_latency_is_withheld_if_the_nodes_share_a_clock():
     rules = MeasurementConfig((0.0, 1.0), 0.0, 1.0, True, False, True)
     assert rules.max_clock_offset(0, 1) is None and rules._replace(clocks={0: 0.1, 1: 0.2}).max_clock_offset(
         0, 1

@@ -41,7 +41,7 @@ def outcomes(flooded):
 
 
 @pytest.mark.extended_after(2)
-def test_the_bound_goes_over_one_way_links(flooded, outcomes):
+def test_the_physical_bound_uses_one_way_links(flooded, outcomes):
     assert outcomes.loc[[("0.1.1", 1), ("0.1.1", 2)], "bound"].tolist() == [10.0, 10.0]
     assert outcomes.loc[("0.1.2", 3), "bound"] == 24.0  # carried from 20 to 24 s
     # 0.1.1 comes to two hosts, the others to three each; partitions are of two-way links

@@ -36,12 +36,13 @@ def outcomes(tmp_path_factory):
             log.deliver(host, t + 0.1, name, 2, t)
         return name
 
-    event(1, (1, 4), delivered=(4,))  # 1 does not know that 3 wants it
-    event(2)  # 1 knows of nobody, and says so
+    event(1, (1, 4), delivered=(4,))  # host 1 has no route to host 3
+    event(2)  # host 1 has no route at all, and records that
     third = event(3, (1, 2), (1, 4), delivered=(4,))
     log.add(1, 13.1, "event_dropped", event=third, link=links[1, 2], reason="link_lost")
-    log.add(1, 13.2, "event_dropped", event=third, link=links[1, 2], reason="overflow")  # the later one is no cause
-    event(4, (1, 2), (1, 4), delivered=(4,))  # came to 2, which says nothing of it
+    # the later drop is not the cause
+    log.add(1, 13.2, "event_dropped", event=third, link=links[1, 2], reason="overflow")
+    event(4, (1, 2), (1, 4), delivered=(4,))  # reached host 2, which has no record of it
     fifth = "0.1.5"  # too many hops at 1, which forwards it to nobody
     log.publish(0, 15.0, fifth, {})
     log.add(0, 15.0, "forwarded", event=fifth, to=[links[0, 1]], **{"from": None})
@@ -146,7 +147,7 @@ def test_an_event_may_find_the_next_link_closed(tmp_path, closed, other, reason)
 
 
 @pytest.mark.extended
-def test_a_next_link_that_closed_before_the_event_was_queued_broke(tmp_path):
+def test_a_next_hop_that_closed_before_the_event_was_queued_is_a_broken_link(tmp_path):
     log, links = chain()
     log.publish(0, 20.0, "0.1.1", {})
     log.add(1, 20.1, "link_lost", link=links[1], neighbor=2, reason="unanswered")
@@ -158,7 +159,7 @@ def test_a_next_link_that_closed_before_the_event_was_queued_broke(tmp_path):
 @pytest.mark.parametrize("fault, reason", [("radio", "link_broke"), ("host", "node_down")])
 def test_a_run_may_end_before_a_channel_gives_up(tmp_path, fault, reason):
     log, links = chain()
-    log.contact(0, 2, 0.0)  # no link of the tree
+    log.contact(0, 2, 0.0)  # not a tree link
     if fault == "radio":
         log.add(-1, 27.9, "radio_down", **{"from": 0, "to": 1})
     else:
@@ -179,7 +180,7 @@ def test_a_crash_loses_only_events_that_had_not_arrived(tmp_path):
 
 
 @pytest.mark.extended
-def test_a_large_event_is_never_sent_only_once(tmp_path):
+def test_large_events_are_assumed_reliable_even_without_retransmission(tmp_path):
     log, links = chain()
     log.scenario["node"]["retransmission"] = False
     for number, size in ((1, 0), (2, 3000)):
@@ -213,7 +214,7 @@ def test_a_loss_at_the_publishers_own_host_is_not_blamed_on_the_tree(tmp_path):
 @pytest.mark.parametrize(
     ("detour", "broken", "crashed"), [(True, "link_broke", "node_down"), (False, "apart", "partitioned")]
 )
-def test_a_fault_in_the_instant_of_sending_is_no_loss_of_the_radio(tmp_path, detour, broken, crashed):
+def test_a_fault_at_the_time_of_sending_is_not_a_radio_loss(tmp_path, detour, broken, crashed):
     log, links = chain()
     if detour:
         log.contact(0, 2, 0.0)

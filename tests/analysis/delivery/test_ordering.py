@@ -55,12 +55,12 @@ def by_definition(required: str, steps: list[Step]) -> dict[tuple[float, str], s
 
 @pytest.mark.extended
 @pytest.mark.parametrize("required", ["fifo", "causal"])
-def test_every_violation_is_named_and_no_other(required):
+def test_exactly_the_real_violations_are_reported(required):
     total = 0
     for seed in range(150):
         steps = history(random.Random(seed))
         expected = by_definition(required, steps)
-        result = check(required, sorted(steps, key=lambda step: step.client))  # as they stand in the hosts' files
+        result = check(required, sorted(steps, key=lambda step: step.client))  # the order in the hosts' files
         reported = {(entry.t, entry.event): entry.after for entry in result.violations.itertuples()}
         assert reported.keys() == expected.keys() and not result.unchecked, f"seed {seed}"
         assert all(after in expected[key] for key, after in reported.items()), f"seed {seed}"
@@ -80,7 +80,7 @@ def test_records_that_contradict_each_other_are_counted_and_do_not_stop_the_chec
 
 
 def answer_before_question(tmp_path, order):
-    """Host 1 answers host 0, and host 2 gets the answer first. Host 0 restarts; its new client owes the old nothing."""
+    """Host 1 answers host 0, and host 2 gets the answer first. Host 0 restarts as a causally unrelated client."""
     log = Log(3, 40.0)
     log.scenario["node"]["order"] = order
     log.up(0, 1, 2)
@@ -97,7 +97,7 @@ def answer_before_question(tmp_path, order):
         (2, 13.0, "0.1.2"),
     ):
         log.deliver(host, t, event, 1, 0.0)
-    log.lines[1].sort(key=lambda line: line[1]["kind"] == "published")  # in one instant: the lines decide
+    log.lines[1].sort(key=lambda line: line[1]["kind"] == "published")  # equal times are ordered by line
     result = analyse_run(log.write(tmp_path / "run"))
     summary = Summary.of_run(result)
     return result, summary.table(), html.render(result)
@@ -113,7 +113,7 @@ def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
 
 
 @pytest.mark.extended
-def test_the_same_run_keeps_the_order_of_each_publisher(tmp_path):
+def test_a_causal_violation_still_satisfies_fifo_order(tmp_path):
     result, table, page = answer_before_question(tmp_path, "fifo")
     assert (result.numbers["order_checked"], result.numbers["misordered"]) == (5, 0)
     assert "order (node.order) holds" in table and "FIFO-publisher order, and it holds" in page
@@ -125,7 +125,7 @@ def test_no_verdict_without_a_check(tmp_path):
     assert math.isnan(result.numbers["misordered"]) and "order (node.order)" not in table and 'id="order"' not in page
 
 
-def test_check_says_how_far_the_promise_goes(tmp_path):
+def test_check_warns_about_the_limits_of_the_order_guarantee(tmp_path):
     path = tmp_path / "ordered.toml"
     path.write_text(f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\norder = "fifo"\n')
     assert any(warning.key == "node.order" for warning in lint.check(topologies.load(path)))

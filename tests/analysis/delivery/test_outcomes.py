@@ -20,7 +20,7 @@ def result(tmp_path_factory):
     log.up(6, t=70.0, epoch=2)
     for i in range(4):
         log.contact(i, i + 1, 0.0)
-    log.contact(5, 0, 48.0, 50.0)  # a carrier's meeting, no link
+    log.contact(5, 0, 48.0, 50.0)  # a contact for carrying, without a tree link
     log.add(-1, 0.0, "radio_up", **{"from": 5, "to": 4})  # one-way, and nothing comes from 5
     log.contact(4, 6, 0.0)
     links = {i: log.link(i, i + 1, 1.0, nonce=i + 1) for i in (0, 2, 3)}
@@ -80,7 +80,7 @@ def reason(outcomes, number: int, node: int) -> str:
     return outcomes.loc[(f"0.1.{number}", node), "reason"]
 
 
-def test_who_is_expected(outcomes):
+def test_expected_deliveries(outcomes):
     pairs = set(outcomes.index)
     assert {(e, n) for e, n in pairs if e == "0.1.1"} == {("0.1.1", n) for n in (0, 4, 5, 6)}
     assert ("0.1.2", 3) not in pairs  # subscribed later than grace before it, and left before the deadline
@@ -88,7 +88,7 @@ def test_who_is_expected(outcomes):
     assert outcomes["local"].to_dict() == {(e, n): n == 0 for e, n in pairs}
 
 
-def test_hosts_that_were_down_are_set_apart(outcomes, result):
+def test_hosts_that_were_down_are_counted_separately(outcomes, result):
     down = set(outcomes.index[outcomes["node_down"]])
     # 6 is down from 55 to 70: events 3 (45-55 is up to the very end), 4, 5 and 6
     assert down == {("0.1.4", 6), ("0.1.5", 6), ("0.1.6", 6)}
@@ -116,7 +116,7 @@ def test_reasons(outcomes):
     assert reason(outcomes, 4, 4) == "late"
     assert reason(outcomes, 5, 4) == "link_broke"
     assert outcomes.loc[("0.1.5", 4), "detail"].startswith("a link broke while")
-    assert reason(outcomes, 6, 4) == "unmerged"  # nobody has recorded that it seeks
+    assert reason(outcomes, 6, 4) == "unmerged"  # no host has recorded a search for a parent
     assert reason(outcomes, 7, 4) == "radio"
     assert outcomes.loc[("0.1.3", 5), "bound"] == 48.0
 

@@ -97,7 +97,7 @@ class Oracle:
             # Routes lead through a stopped host until its neighbor notices.
             if any(down == stopped for _, stopped in self.alive[i]) and (link, j, i) in self.ends:
                 self.ends[link, i, j] = [(up, max(down, self.ends[link, j, i][0][1]))]
-        self.gone = {(link, i): own[0][1] for (link, i, _), own in self.ends.items()}  # when an end held it no more
+        self.gone = {(link, i): own[0][1] for (link, i, _), own in self.ends.items()}  # when each end closed the link
         self.closed = {(record["node"], record["link"]): record["t"] for record in reversed(records["link_lost"])}
         self.by_event = defaultdict(lambda: defaultdict(list))
         for kind in ("published", "forwarded", "delivered", "duplicate", "event_dropped", "undelivered"):

@@ -1,4 +1,4 @@
-"""Whatever a hostile datagram can make a node write is a record: it is collected, read and analysed."""
+"""Any record that a hostile datagram can cause is collected, read and analysed."""
 
 from __future__ import annotations
 
@@ -72,14 +72,14 @@ def test_collect_reads_the_extremes_of_every_kind(tmp_path):
 @pytest.mark.parametrize(
     "kind", [kind for kind in schema.records() if kind not in KINDS and fields(kind).keys() & HOST_FIELDS]
 )
-def test_the_world_names_only_its_hosts(kind):
-    """Tables are indexed by these."""
+def test_world_records_with_unknown_host_ids_are_rejected(kind):
+    """Host ids are used as table indexes."""
     small = {name: 1 if name in HOST_FIELDS else value for name, value in fields(kind).items()}
     assert read([{"kind": kind, **small}, {"kind": kind, **fields(kind)}], -1) == [kind, None]
 
 
 @pytest.mark.extended
-def test_strangers_change_no_delivery_and_size_no_table(tmp_path):
+def test_unknown_node_ids_affect_neither_deliveries_nor_table_sizes(tmp_path):
     log = Log(3, 20.0, deadline=5.0)
     log.up(0, 1, 2)
     log.contact(0, 1, 0.0)

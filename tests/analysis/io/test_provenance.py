@@ -19,7 +19,7 @@ TRACE = {"trace": "trace.movements.gz"}
         ({"model": "gauss_markov"}, "trace.movements.gz", 1),
     ],
 )
-def test_files_count_by_content_unless_the_seed_generates_them(tmp_path, mobility, file, settings):
+def test_files_are_compared_by_content_unless_generated_from_the_seed(tmp_path, mobility, file, settings):
     keys = set()
     for seed, content in enumerate([b"0 0 0", b"0 0 0", b"0 1 0"]):
         log = Log(2, 60.0, seed=seed)

@@ -20,7 +20,7 @@ def test_types_are_read_from_their_notation():
     assert [f.name for f in records.arrow_type(parse_record_type("value"))] == ["n", "s", "b", "x"]
 
 
-def test_every_kind_is_a_table_and_the_two_meanings_of_from_stay_apart():
+def test_every_kind_has_a_table_and_the_two_from_fields_stay_distinct():
     known = records.schemas()
     assert known.keys() == schema.records().keys()
     assert known["radio_up"].field("from").type == pa.int64()

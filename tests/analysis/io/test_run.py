@@ -72,7 +72,7 @@ def test_refuses_a_damaged_scenario(tmp_path, content):
         (".", "makes one from these records"),
     ],
 )
-def test_explains_a_path_that_is_no_run(tmp_path, name, message):
+def test_explains_why_a_path_is_not_a_run(tmp_path, name, message):
     write_run(tmp_path / "run")
     (tmp_path / "1.jsonl").touch()
     with pytest.raises(AnalysisError, match=message):

@@ -57,7 +57,7 @@ def test_runs_with_different_keys_and_types_share_a_table(tmp_path):
     assert store.read("runs").to_pydict() == expected
 
 
-def test_a_run_id_follows_the_content_and_not_the_place(tmp_path):
+def test_a_run_id_depends_on_content_and_not_on_location(tmp_path):
     first, second = (tiny_run(tmp_path / str(seed) / "my run", seed) for seed in (1, 2))
     copy = shutil.copytree(first, tmp_path / "copy" / "my run")
     assert run_id(read(copy)) == run_id(read(first)) != run_id(read(second))
@@ -84,7 +84,7 @@ def test_a_changed_input_is_detected_and_its_tables_are_replaced(tmp_path, name,
 
 
 @pytest.mark.parametrize("change", ["schema", "plugin"])
-def test_other_analysis_code_makes_tables_stale(tmp_path, monkeypatch, change):
+def test_changed_analysis_code_makes_tables_stale(tmp_path, monkeypatch, change):
     monkeypatch.setattr(warehouse.plugins, "discover", lambda group: ["plugin"])
     monkeypatch.setattr(warehouse.plugins, "source_digest", str.lower)
     path = tiny_run(tmp_path / "run")

@@ -64,7 +64,7 @@ def uptime(records, end):
     return {host: spans(changed, end) for host, changed in changes.items()}
 
 
-def test_delivery_and_bound_are_what_plain_python_counts(analysed):
+def test_delivery_and_bound_match_a_plain_python_recount(analysed):
     path, records, result = analysed
     end, grace, deadline = 80.0, 3.0, 8.0
     alive = uptime(records, end)

@@ -49,7 +49,7 @@ def test_the_cost_of_a_run(tmp_path):
     assert result.numbers["normalized_cost"] == pytest.approx(2 * (7 + 20 * 0.1) + 2)
     assert result.numbers["cost_per_loss"] == pytest.approx(20 / 2)
     assert result.numbers["misrouted_share"] == 0.5
-    assert math.isnan(result.numbers["airtime_share"])  # no medium said anything
+    assert math.isnan(result.numbers["airtime_share"])  # there are no records from the medium
     report = render(result)
     assert "20.00 in all, 10.00 per tree link lost" in report
     assert "normalized cost per lost link" in Summary.of_run(result).table()

@@ -53,7 +53,7 @@ def test_a_run_without_recovery_has_no_facts():
     )
 
 
-def test_givers():
+def test_recovered_events_are_grouped_by_supplier():
     rows = recovery.by_giver(frame([(1, 0, 0, 1, 0.5), (2, 0, 4, 3, 1.0), (3, 0, 4, 2, 2.0), (3, 0, 4, 1, 9.0)]))
     assert rows == [
         {"giver": 4, "events": 3, "takers": 2, "rounds": 2.0, "seconds": 2.0},
@@ -61,7 +61,7 @@ def test_givers():
     ]
 
 
-def test_no_giver_is_left_out():
+def test_the_list_of_suppliers_is_not_truncated():
     assert len(recovery.by_giver(frame([(1, 0, giver, 1, 0.5) for giver in range(30)]))) == 30
 
 

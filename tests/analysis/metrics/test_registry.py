@@ -72,13 +72,13 @@ def test_each_loss_cause_has_a_metric():
     assert {reason for reason, _ in DROPS.values()} <= REASONS.keys()
 
 
-def test_names_stand_alone():
+def test_metric_names_are_meaningful_without_their_heading():
     assert BY_KEY["latency_median"].name == "median latency" and BY_KEY["ratio"].name == "delivery ratio"
     assert BY_KEY["lost_stale_route"].name == "lost, stale route" and BY_KEY["hops_mean"].name == "hops, mean"
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_every_form_is_written_for_one_run_and_for_several(form):
+def test_every_number_format_works_for_one_run_and_for_several(form):
     assert format_estimate(Estimate(0.5, 0.0, 1), form) and "±" in format_estimate(Estimate(0.5, 0.25, 3), form)
     assert format_estimate(Estimate(math.nan, 0.0, 0), form) == "-"
     zeros = dict.fromkeys(BY_KEY, 0.0)

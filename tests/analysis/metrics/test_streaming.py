@@ -71,7 +71,7 @@ NARROW = {"run": {"duration": 30, "warm_up": 5, "deadline": 2, "capture": False,
     ],
     ids=["informed", "churn", "flood", "nothing", "roaming", "colored"],
 )
-def test_numbers_are_those_of_the_analysis(tmp_path, monkeypatch, tables):
+def test_streaming_metrics_equal_those_of_the_analysis(tmp_path, monkeypatch, tables):
     monkeypatch.setattr(streaming, "BATCH_RECORDS", 100)
     scenario = topologies.build(deepcopy(tables))
     analysed = analyse_run(runner.run(scenario, tmp_path / "run")).numbers

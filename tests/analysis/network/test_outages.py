@@ -40,16 +40,16 @@ def only(result: pd.DataFrame) -> tuple:
 TRIANGLE = [(0, 1, 0.0, 20.0), (0, 2, 0.0, END), (1, 2, 0.0, END)]
 
 
-def test_a_repair_counts_from_the_radios_loss_not_from_when_it_was_noticed():
+def test_repair_time_starts_at_the_radio_loss_and_not_at_its_detection():
     tree = [("a", 0, 1, 1.0, 23.0), ("b", 0, 2, 1.0, END), ("c", 1, 2, 23.5, END)]
     assert only(outages_of(tree, TRIANGLE)) == ("joined", 3.5, 20.0, 23.0)
 
 
-def test_a_link_whose_radio_is_dead_joins_nothing():
+def test_a_tree_link_without_a_radio_link_does_not_end_an_outage():
     tree = [("a", 0, 1, 1.0, 23.0), ("b", 0, 2, 1.0, 30.0), ("c", 1, 2, 23.5, END)]
     radio = [(0, 1, 0.0, 20.0), (0, 2, 0.0, 22.0), (1, 2, 0.0, END), (0, 3, 0.0, END), (2, 3, 0.0, END)]
     result = outages_of(tree, radio)
-    assert result["outcome"].tolist() == ["ended", "ended"]  # 2 is held by 0 but cannot be heard
+    assert result["outcome"].tolist() == ["ended", "ended"]  # 0 keeps its link to 2 open, but cannot hear it
     assert result["seconds"].tolist() == [80.0, 78.0]
 
 
@@ -58,7 +58,7 @@ def test_a_radio_partition_excludes_or_censors_an_outage():
     assert only(outages_of(tree, [(0, 1, 0.0, 20.0)]))[:2] == ("apart", 0.0)
     radio = [(0, 1, 0.0, 20.0), (0, 2, 0.0, 24.0), (1, 2, 0.0, END), (1, 2, 0.0, END)]
     assert only(outages_of(tree, radio))[:2] == ("parted", 4.0)
-    radio += [(0, 3, 22.0, END), (2, 3, 22.0, END)]  # another way in time
+    radio += [(0, 3, 22.0, END), (2, 3, 22.0, END)]  # an alternative path appears in time
     assert only(outages_of(tree, radio))[:2] == ("ended", 80.0)
 
 
@@ -77,7 +77,7 @@ def test_links_that_close_for_other_reasons_cause_no_outage():
 
 @pytest.mark.extended
 @pytest.mark.parametrize("seed", range(6))
-def test_random_cases_against_looking_at_every_instant(seed):
+def test_random_cases_agree_with_brute_force(seed):
     rng = random.Random(seed)
     hosts = rng.randint(5, 8)
 
@@ -127,12 +127,12 @@ def test_the_estimate_uses_censored_durations():
     # by hand: 5 at risk at 1 s, 4 at 2 s, 2 at 4 s
     left = survival(np.array([1.0, 2.0, 3.0, 4.0, 5.0]), np.array([True, True, False, True, False]))
     assert left == pytest.approx([4 / 5, 3 / 5, 3 / 5, 3 / 10, 3 / 10])
-    # of one length: two ended, one was cut short
+    # equal durations: two completed, one censored
     assert survival(np.array([1.0, 1.0, 1.0]), np.array([True, False, True])) == pytest.approx([1 / 3] * 3)
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_the_estimate_is_that_of_scipy(seed):
+def test_the_estimate_matches_scipy(seed):
     rng = np.random.default_rng(seed)
     seconds, joined = np.sort(rng.integers(1, 30, 60)).astype(float), rng.random(60) < 0.7
     expected = stats.ecdf(stats.CensoredData.right_censored(seconds, ~joined)).sf.evaluate(seconds)

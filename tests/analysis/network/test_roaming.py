@@ -76,7 +76,7 @@ def result(tmp_path_factory):
     log.add(1, 16.0, "forwarded", event="1.1.8", to=[links[0, 1]], **{"from": None})
     log.add(0, 22.4, "session_closed", device=DEVICE, turn=1, reason="stopped", events=1)
     log.deliver(DEVICE, 22.6, "1.1.8", 1, 16.0)
-    log.publish(1, 23.0, "1.1.9", {"n": 9})  # from its broker; what went to 0 besides, after STOP, was for nobody
+    log.publish(1, 23.0, "1.1.9", {"n": 9})  # from its broker; the copy sent to 0 after STOP had no subscriber
     log.add(1, 23.0, "forwarded", event="1.1.9", to=[links[0, 1], links[1, 2]], **{"from": None})
     log.deliver(DEVICE, 23.1, "1.1.9", 1, 23.0)
     log.add(0, 18.0, "buffer_dropped", device=DEVICE, event="1.1.2", reason="bytes")
@@ -200,7 +200,7 @@ def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
 
 
 @pytest.mark.extended
-def test_the_first_event_after_a_move_is_another_hosts(tmp_path):
+def test_time_to_first_event_after_a_move_ignores_own_events(tmp_path):
     log = Log(4, 60.0)
     log.scenario["workload"] = {"roam": [DEVICE]}
     log.up(*range(4))

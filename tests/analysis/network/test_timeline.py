@@ -12,7 +12,7 @@ from tests.analysis.support.intervals import FRAME, SPAN
 
 
 @given(FRAME, SPAN)
-def test_a_timeline_finds_what_a_scan_finds(frame, span):
+def test_timeline_queries_agree_with_a_linear_scan(frame, span):
     up, down = frame["up"].to_numpy(), frame["down"].to_numpy()
     with mock.patch.object(timeline, "STRIDE", 2):
         result = timeline.Timeline(up, down).rows(*span)
@@ -20,7 +20,7 @@ def test_a_timeline_finds_what_a_scan_finds(frame, span):
 
 
 @given(FRAME, FRAME)
-def test_overlapping_rows_are_those_of_two_loops(left, right):
+def test_the_overlap_join_agrees_with_nested_loops(left, right):
     assert timeline.overlapping(left, right, ["node"]).to_numpy().tolist() == [
         [node, up, down, up2, down2]
         for node, up, down in left.to_numpy()

@@ -64,7 +64,7 @@ def test_exchange_metrics_are_zero_if_the_feature_is_unused(tmp_path):
     assert analyse_run(log.write(tmp_path / "run")).numbers["exchanges"] == 0
 
 
-def test_check_goes_on_after_a_wrong_file_and_warns_about_a_short_timer(tmp_path):
+def test_check_continues_after_an_invalid_file_and_warns_about_a_short_timer(tmp_path):
     base = f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\n'
     (tmp_path / "a.toml").write_text(base + 'order = "casual"\n')
     (tmp_path / "b.toml").write_text(base + 'optimize = "ci"\nexchange_wait = 0.001\n')

@@ -72,11 +72,11 @@ def test_a_complete_run_expects_events_at_a_silent_host(tmp_path):
 @pytest.mark.parametrize(
     ("how", "down", "stopped", "up", "lives"),
     [
-        ("stop", 20.0, 20.004, 20.5, [[0.0, 20.004], [20.05, 60.0]]),  # the node takes a moment to obey
-        ("crash", 20.1, None, 20.1001, [[0.0, 20.05], [20.05, 60.0]]),  # the world takes one to write it down
+        ("stop", 20.0, 20.004, 20.5, [[0.0, 20.004], [20.05, 60.0]]),  # the node stops slightly late
+        ("crash", 20.1, None, 20.1001, [[0.0, 20.05], [20.05, 60.0]]),  # the world records the change slightly late
     ],
 )
-def test_the_nodes_records_correct_the_worlds_times(tmp_path, how, down, stopped, up, lives):
+def test_node_records_correct_the_times_recorded_by_the_world(tmp_path, how, down, stopped, up, lives):
     log = Log(2, 60.0, world="netns")
     log.up(0, 1)
     log.add(-1, down, "host_down", host=1, how=how)

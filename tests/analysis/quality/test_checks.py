@@ -63,7 +63,7 @@ def test_an_order_that_cannot_be_violated_gets_a_note(asked, clients, noted):
 
 @pytest.mark.extended
 @pytest.mark.parametrize(("delivered", "ratios"), [(15.0, []), (15.1, ["50.0 %"])])
-def test_a_client_that_left_and_came_back_is_served_only_by_the_deadline(tmp_path, delivered, ratios):
+def test_a_delivery_to_a_returning_client_counts_only_before_the_deadline(tmp_path, delivered, ratios):
     log = Log(2, 30.0)
     log.up(0, 1)
     log.publish(0, 5.0, "0.1.1", {})

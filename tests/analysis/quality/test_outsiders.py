@@ -1,4 +1,4 @@
-"""A host without records must not pass for a broker that does nothing."""
+"""A host without records must not be mistaken for an idle broker."""
 
 from __future__ import annotations
 

@@ -120,7 +120,7 @@ def test_the_slider_moves_time_and_the_drawing(browser):
 
 
 @pytest.mark.real_time
-def test_play_moves_on_and_pause_stops(browser):
+def test_play_advances_time_and_pause_stops_it(browser):
     browser.execute_script("player.setSpeed(0.1)")  # or it can reach the end first, and the second click plays it again
     move_slider(browser, 0)
     button = browser.find_element(By.ID, "play")
@@ -162,7 +162,7 @@ def card(browser) -> dict[str, str]:
     }
 
 
-def test_numbers_of_the_page_are_those_of_the_tables(browser, outcomes, lost):
+def test_the_numbers_on_the_page_match_the_tables(browser, outcomes, lost):
     counted = outcomes[~outcomes["local"] & ~outcomes["node_down"]]
     assert f"{counted['in_time'].sum()} of {len(counted)} expected" in browser.find_element(By.CLASS_NAME, "cards").text
     names = [lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)]
@@ -197,7 +197,7 @@ def test_a_mark_on_the_time_line_shows_where_an_event_ended(browser, lost):
         lane for lane in lanes(browser) if lane.text.startswith(loss["reason"].replace("_", " "))
     ).find_element(By.TAG_NAME, "canvas")
     before = picture(browser)
-    at = loss["published"] / 60.0 - 0.5  # of its width, from its middle
+    at = loss["published"] / 60.0 - 0.5  # as a fraction of the width, from the center
     ActionChains(browser).scroll_to_element(canvas).move_to_element_with_offset(
         canvas, round(at * canvas.size["width"]), 0
     ).click().perform()
@@ -238,7 +238,7 @@ def test_losses_can_be_selected_with_the_keyboard(browser, lost):
 
 
 @pytest.mark.real_time
-def test_an_event_is_played_slowly(browser, lost):
+def test_an_event_is_replayed_in_slow_motion(browser, lost):
     browser.find_element(By.ID, "next-loss").click()
     while not (slow := browser.find_element(By.CSS_SELECTOR, "#loss button")).is_enabled():
         browser.find_element(By.ID, "next-loss").click()
@@ -248,7 +248,7 @@ def test_an_event_is_played_slowly(browser, lost):
     until = time.monotonic() + 300
     while browser.find_element(By.ID, "play").text == "Pause" and time.monotonic() < until:
         time.sleep(0.1)
-    # it was rounded
+    # the displayed time is rounded
     assert browser.find_element(By.ID, "play").text == "Play" and start - 0.1 < clock(browser) < start + 10
     browser.find_element(By.XPATH, "//div[@id='loss']//button[text()='Close']").click()
     assert (
@@ -257,18 +257,19 @@ def test_an_event_is_played_slowly(browser, lost):
     )
 
 
-def test_a_chart_saves_as_svg_that_stands_alone(browser, downloads):
+def test_a_chart_is_saved_as_a_standalone_svg(browser, downloads):
     browser.find_element(By.CSS_SELECTOR, "figure[data-name=made-hops] .save button").click()
     until = time.monotonic() + 300
     file = downloads / "made-hops.svg"
-    while not (file.is_file() and file.stat().st_size) and time.monotonic() < until:  # an empty one may hold its place
+    # the browser may create an empty file first
+    while not (file.is_file() and file.stat().st_size) and time.monotonic() < until:
         time.sleep(0.1)
     text = file.read_text()
     assert "var(--" not in text and "#1f6fb2" in text  # colors without the page
     assert ElementTree.fromstring(text.encode()).tag == "{http://www.w3.org/2000/svg}svg"
 
 
-def test_boxes_change_the_drawing(browser):
+def test_checkboxes_change_the_drawing(browser):
     move_slider(browser, 1000)
     before = picture(browser)
     box = browser.find_element(By.ID, "show-radio")

@@ -59,7 +59,7 @@ def counted(run: Path) -> pd.DataFrame:
     return pairs[~pairs["local"] & ~pairs["node_down"]]
 
 
-def test_the_runs_of_a_scenario_are_one_report(seeds):
+def test_the_runs_of_a_scenario_share_one_report(seeds):
     folder, summary, page = seeds
     assert re.findall(r'<a href="([^"]+)">', page) == ["seed-1/report.html", "seed-2/report.html"]
     runs = cells(page, 'id="runs"')
@@ -77,7 +77,7 @@ def test_the_runs_of_a_scenario_are_one_report(seeds):
     assert "Safety holds in every run" in page and "Not valid" not in page
 
 
-def test_its_charts_draw_the_numbers_of_the_tables(seeds):
+def test_the_charts_match_the_tables(seeds):
     folder, _, page = seeds
     pairs = {f"seed {seed}": counted(folder / f"seed-{seed}") for seed in (1, 2)}
     assert drawn(page, "all-ratio")["value"].to_list() == pytest.approx(
@@ -96,7 +96,7 @@ def test_its_charts_draw_the_numbers_of_the_tables(seeds):
         )
 
 
-def test_settings_side_by_side_are_one_report(seeds):
+def test_several_settings_are_compared_in_one_report(seeds):
     folder, *_ = seeds
     others = []
     for seed in (1, 2):
@@ -130,7 +130,7 @@ def test_runs_without_tables_have_no_links_but_show_violations(seeds, tmp_path):
     assert [row[0].endswith("safety violated") for row in cells(page, 'id="runs"')] == [False, True]
 
 
-def test_the_commands_write_it(seeds, capsys, tmp_path):
+def test_the_commands_write_the_combined_report(seeds, capsys, tmp_path):
     folder, *_ = seeds
     runs = [str(folder / "seed-1"), str(folder / "seed-2")]
     assert main(["analyse", *runs, "--out", str(tmp_path / "x.html")]) == 0

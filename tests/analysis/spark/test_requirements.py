@@ -26,7 +26,7 @@ def test_refuses_a_malformed_remote(remote):
     assert "secret" not in str(error.value)
 
 
-def test_one_address_must_listen():
+def test_at_least_one_address_must_be_listening():
     with socket.socket() as closed, socket.create_server(("127.0.0.1", 0)) as server:
         closed.bind(("127.0.0.1", 0))
         down, up = ("{}:{}".format(*bound.getsockname()) for bound in (closed, server))

@@ -40,14 +40,14 @@ def test_a_running_session_is_reused_and_never_replaced(spark):
         (os._exit, 1, "a Spark worker died"),
     ],
 )
-def test_a_failed_task_is_one_line(spark, function, argument, message):
+def test_a_failed_task_gives_a_one_line_error(spark, function, argument, message):
     with pytest.raises(AnalysisError, match=f"^{message}.*$"), running_jobs(spark):
         call_in_task(spark, function, argument)
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize(("query", "message"), [("SELEC 1", "'SELEC'"), ("SELECT x", "`x`"), ("SELECT 1/0", "by zero")])
-def test_bad_sql_is_one_line(spark, capfd, query, message):
+def test_bad_sql_gives_a_one_line_error(spark, capfd, query, message):
     with pytest.raises(AnalysisError, match=f"^.*{message}.*$"), running_jobs(spark):
         spark.sql(query).collect()
     assert capfd.readouterr().err == ""

@@ -144,6 +144,6 @@ def test_the_command_prints_a_table_csv_or_json(results, folder):
         ("SELECT * FROM airtime", "captures"),
     ],
 )
-def test_a_bad_query_is_one_line(results, folder, query, message):
+def test_a_bad_query_gives_a_one_line_error(results, folder, query, message):
     result = here("sql", ".", query, cwd=folder)
     assert (result.returncode, result.stdout, result.stderr.count("\n")) == (2, "", 1) and message in result.stderr

@@ -21,12 +21,12 @@ def test_the_numeric_key_is_the_axis_and_labels_name_the_lines(results):
     assert list(results.chart(x="host_churn").points.x) == [5, 4, 3] * 2
 
 
-def test_any_key_can_make_the_lines(results):
+def test_lines_can_be_grouped_by_any_key(results):
     points = results.chart(by="uptime").points
     assert set(points.line) == {"uptime=20", "uptime=30", "uptime=60"} and set(points.x) == {"old", "new"}
 
 
-def test_calm_runs_are_drawn_at_zero_churn():
+def test_runs_without_churn_are_drawn_at_zero_churn():
     runs = [
         samples([{"ratio": 1, "host_churn": rate}], churn | {"radio.range": radius})[0]
         for radius in (100.0, 200.0, 300.0)

@@ -36,7 +36,7 @@ def test_equal_seeds_are_paired():
     assert "lost_late" not in rows(report).index
 
 
-def test_other_seeds_get_welchs_test():
+def test_different_seeds_use_the_welch_test():
     text = str(compare([0.8, 0.9, 1.0], [0.5, 0.6, 0.7], first_seed=2))
     assert "Welch" in text and "seeds 1, 2, 3 | 2, 3, 4" in text and "the seeds 2, 3: compare only these" in text
 
@@ -66,14 +66,14 @@ def test_the_table_shows_missing_and_small_values(left, right, text):
     assert text in str(compare(left, right, "latency_median"))
 
 
-def test_churn_is_compared_with_calm():
+def test_runs_with_churn_are_compared_with_runs_without():
     results = Results(samples([1, 0.9]) + samples([0.8, 0.6], {"churn.uptime": 60.0, "churn.downtime": 10.0}))
     for report in (results.compare(), results.compare("churn_uptime")):
         assert labels(report) == [("no churn", "uptime=60")] and not report.diagnostics
         assert "differ in churn.uptime unset | 60, churn.downtime unset | 10" in str(report)
 
 
-def test_by_keeps_the_other_keys_equal_and_holm_covers_all_comparisons(tmp_path):
+def test_comparing_by_a_key_holds_the_others_fixed_and_applies_holm_to_all(tmp_path):
     write_grid(tmp_path)
     report = load(tmp_path).compare("reconcile")
     assert labels(report) == [(f"old: uptime={uptime}", f"new: uptime={uptime}") for uptime in (20, 30, 60)]

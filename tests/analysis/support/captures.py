@@ -22,7 +22,7 @@ DEFAULTS = {"u8": 1, "u16": 2, "u32": 3, "node": 4, "epoch": 1, "bool": False, "
 
 
 def message(name: str, **fields: object) -> list:
-    """A message as CBOR has it; fields that are not given get some value of their type."""
+    """Return a message in its CBOR form. Omitted fields get an arbitrary value of their type."""
     table = schema.messages()[name]
     assert fields.keys() <= {field.name for field in table.fields}
     sent = [field for field in table.fields if field.name in fields or not field.omissible]

@@ -1,14 +1,14 @@
-"""Scenarios that each produce one cause of loss and no other, for the tests of the analysis' judgement.
+"""Scenarios that each produce exactly one loss cause, to test the classification of losses.
 
-What is injected does not come from the records: a scenario breaks something at a moment that it names, and publishes at
-moments when that alone can keep its events back. So every loss in such a run has the cause of the injection.
+Each scenario injects a fault at a known time, and publishes only while that fault alone can block the events. The
+expected cause is therefore independent of the records.
 
-Most are of one shape (`fork`): a publisher 0 with a companion 4, and two ways, by 1 and by 3, to the subscribers 1, 2
-and 3. Cuts and restored links leave one of these ways at a time. With a companion, no end of a cut link is alone, and
-whoever loses its parent seeks, rather than leads at once.
+Most use the FORK topology: publisher 0 with a neighbor 4, and two paths, via 1 and via 3, to the subscribers 1, 2 and
+3. Faults leave one path up at a time. Thanks to host 4, no end of a cut link is isolated, so a node that loses its
+parent searches for a new one instead of becoming a leader at once.
 
-A link's break is noticed after some 0.2 to 1.1 s (docs/concepts/protocols.md), and a new neighbor counts after three
-beacons, 0.9 s at the least; the windows of publication keep clear of both.
+A link break is detected after about 0.2 to 1.1 s (docs/concepts/protocols.md), and a new neighbor is accepted after
+three beacons, which take at least 0.9 s. The publication windows avoid both transitions.
 """
 
 from __future__ import annotations
@@ -21,19 +21,19 @@ Table = dict[str, Any]
 
 FORK = [[0, 0], [80, 60], [160, 0], [80, -60], [-100, 0]]  # m; range 110: 0 hears 1, 3 and 4; 2 hears 1 and 3
 ROW = [[100 * host, 0] for host in range(5)]
-SETTLED = 15.0  # s until the tree is whole
+SETTLED = 15.0  # s until the tree has converged
 CYCLE = 20.0  # s from one injection to the next
 WANTED = 'kind = "x"'
 
 
 class Injection(NamedTuple):
-    """`scenario`: how many times the injection is repeated -> the tables of a scenario."""
+    """An injected loss cause. `scenario` maps the number of repetitions to the tables of a scenario."""
 
     reason: str
     scenario: Callable[[int], Table]
-    detail: str = ""  # a part of it
+    detail: str = ""  # a substring of the expected detail
     real: bool = True  # whether real time and namespaces are exact enough for it
-    limit: int | None = None  # of hops, in place of the node's 255
+    limit: int | None = None  # hop limit, in place of the node's 255
     silence: int | None = None  # the host whose records are taken away
     distrusting: int | None = None  # the host whose roster is empty
 
@@ -81,7 +81,7 @@ def burst(at: float, until: float, host: int = 0, every: float = 0.01, **event: 
 
 
 def at_once(at: float, events: int, **event: object) -> list[Table]:
-    """So many events within a millisecond."""
+    """Publish `events` events within a millisecond."""
     return [{"hosts": [0], "at": round(at + 0.00002 * n, 6), "event": {"kind": "x", **event}} for n in range(events)]
 
 
@@ -90,7 +90,7 @@ def link(at: float, action: str, *ends: int) -> Table:
 
 
 def flips(times: int, later: float = 0.0) -> list[Table]:
-    """At each moment the way that there was breaks, and the other one is there, `later` s after."""
+    """At each injection, cut the current path, and restore the other one `later` s afterwards."""
     faults, relays = [link(0, "cut", 0, 3)], [1, 3]
     for t in injection_times(times):
         faults += [link(t + later, "restore", 0, relays[1]), link(t, "cut", 0, relays[0])]
@@ -99,7 +99,7 @@ def flips(times: int, later: float = 0.0) -> list[Table]:
 
 
 def gaps(times: int, seconds: float) -> list[Table]:
-    """The publisher's side is parted from the subscribers for so long before each moment."""
+    """Partition the publisher from the subscribers for `seconds` before each injection."""
     return [link(0, "cut", 0, 3)] + [
         fault for t in injection_times(times) for fault in (link(t - seconds, "cut", 0, 1), link(t, "restore", 0, 1))
     ]
@@ -144,7 +144,7 @@ def unmerged(times: int) -> Table:
 
 # ---- tables ---------------------------------------------------------------------------------------------------------
 def not_spread(times: int) -> Table:
-    """A subscription and, in the same millisecond and four hops away, the event that it wants."""
+    """Subscribe, and publish a matching event four hops away in the same millisecond."""
     result = scenario(times, ROW, [], [4], run={"grace": 0})
     result["workload"] = {
         "subscribe": [
@@ -160,9 +160,11 @@ def not_spread(times: int) -> Table:
 
 
 def held_back(times: int) -> Table:
-    """The broker 1 on the way dies, and cannot send ACTIVATE to the new end of the link that takes its place, which
-    waits for it and tells nothing of others meanwhile: what is published beyond that link is lost to the hosts behind
-    its end. The end itself wants nothing, since its own clients' filters are told at once."""
+    """Crash relay 1, so that it cannot send ACTIVATE to the new end of the replacement link.
+
+    While that end waits, it holds back other brokers' subscriptions, so the hosts behind it miss the events published
+    beyond the link. The end has no subscription of its own, because those are announced at once.
+    """
     faults = [link(0, "cut", 2, 3)]
     for t in injection_times(times):
         faults += [
@@ -183,8 +185,7 @@ def held_back(times: int) -> Table:
 
 
 def held_beyond(times: int) -> Table:
-    """The same, published one host further on: its neighbor has not withdrawn yet what the dead broker's side
-    wanted."""
+    """Like `held_back`, but publish one hop further away, where the stale subscription is not yet withdrawn."""
     result = held_back(times)
     result["mobility"]["positions"] = [*FORK[:4], [260, 0]]
     result["node"] |= {"unsubscription_timer": 12}
@@ -213,7 +214,7 @@ def full_channel(times: int) -> Table:
 
 
 def full_radio(times: int) -> Table:
-    """Events that are sent once, each a datagram, and room for two frames."""
+    """Send each event once, in its own datagram, into a radio queue of two frames."""
     return scenario(
         times,
         ROW[:2],
@@ -263,7 +264,7 @@ def bad_broadcasts(times: int) -> Table:
 
 # ---- hosts -----------------------------------------------------------------------------------------------------------
 def next_down(times: int) -> Table:
-    """The broker on the way dies, and another way is there at once."""
+    """Crash the relay while an alternative path is available."""
     faults = [link(0, "cut", 0, 3)]
     for t in injection_times(times):
         faults += [
@@ -278,7 +279,7 @@ def next_down(times: int) -> Table:
 
 
 def publisher_down(times: int) -> Table:
-    """An instant after it published, before a frame can have left."""
+    """Take the publisher down just after it publishes, before any frame is sent."""
     faults = [
         fault
         for t in injection_times(times)
@@ -318,7 +319,7 @@ def late_frames(times: int) -> Table:
 
 # ---- clients that roam -----------------------------------------------------------------------------------------------
 def away(times: int) -> Table:
-    """A device (4) that no broker reaches; what waits for it is given up after a second."""
+    """Device 4 is out of every broker's range, and its buffered events expire after a second."""
     faults = [fault for t in injection_times(times) for fault in (link(t, "cut", 0, 4), link(t + 7, "restore", 0, 4))]
     return scenario(
         times,
