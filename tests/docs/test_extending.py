@@ -280,7 +280,7 @@ for number in "12":
 
 
 def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(folder):
-    """In a process of its own, because a process finds the node's parts only once."""
+    """Runs in a subprocess, because a process discovers the node's components only once."""
     (folder / "helper.py").touch()
     (folder / "near.py").write_text((folder / "near.py").read_text() + "import helper\n")
     env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}"}

@@ -1,4 +1,4 @@
-"""docs/reference/filters.md: every example there is as it says."""
+"""Every example in docs/reference/filters.md behaves as documented."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PAGE = (Path(__file__).resolve().parents[2] / "docs/reference/filters.md").read_
 
 
 def rows(heading: str) -> list[list[str]]:
-    """The cells of the first table below a heading, without its head."""
+    """Return the cells of the first table below a heading, without the header row."""
     table = re.search(r"(?:^\|.*\n)+", PAGE.split(f"\n## {heading}\n")[1], re.MULTILINE).group()
     return [[cell.strip() for cell in line.strip("|").split(" | ")] for line in table.splitlines()[2:]]
 
@@ -28,7 +28,7 @@ def code(cell: str) -> str:
 
 
 @pytest.mark.parametrize("row", rows("What matches"), ids=lambda row: " ".join(row[:2]))
-def test_what_matches(row):
+def test_matching_examples(row):
     wanted, event, matches = code(row[0]), parse_attributes(shlex.split(code(row[1]))), row[2]
     assert matches in ("yes", "no")
     assert filters.parse(wanted).matches(event) == (matches == "yes")
@@ -40,19 +40,19 @@ def test_there_are_examples_of_every_operator():
 
 
 @pytest.mark.parametrize("row", rows("One filter, many ways to write it"), ids=lambda row: row[0])
-def test_other_ways_are_the_same_filter(row):
+def test_alternative_spellings_parse_to_the_same_filter(row):
     shown, also = map(code, row)
     assert str(filters.parse(also)) == shown and filters.parse(also) == filters.parse(shown)
 
 
 @pytest.mark.parametrize("row", rows("What is refused"), ids=lambda row: row[0])
-def test_what_is_refused(row):
+def test_invalid_examples_are_refused(row):
     with pytest.raises(filters.FilterError) as refused:
         filters.parse(code(row[0]))
     assert str(refused.value) == row[1]
 
 
-def test_what_covers():
+def test_covering_examples():
     pairs = re.findall(r"`([^`]+)` covers\s+`([^`]+)`", PAGE)
     assert len(pairs) == 3
     for wide, narrow in pairs:
@@ -60,12 +60,12 @@ def test_what_covers():
         assert not filters.covers(filters.parse(narrow), filters.parse(wide))
 
 
-def test_the_grammar_is_the_parsers():
+def test_the_documented_grammar_matches_the_parser():
     grammar = re.search(r"(?:^    .*\n)+", PAGE.split("\n## Grammar\n")[1], re.MULTILINE).group()
     assert grammar in parser.__doc__
 
 
-def test_the_bounds_are_the_codes():
+def test_the_documented_limits_match_the_code():
     documented = {
         cells[0]: [int(number.replace(",", "")) for number in re.findall(r"[\d,]*\d", cells[1])]
         for cells in rows("Bounds")

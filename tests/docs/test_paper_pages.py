@@ -23,7 +23,7 @@ def test_a_page_names_existing_panels_and_all_its_figures(name):
     assert set(page.figures) == {path.stem for path in ROOT.glob(f"docs/results/figures/{name}/*.svg")}
 
 
-def test_whole_seeds_are_added_within_the_budget_and_never_repeated(tmp_path, monkeypatch):
+def test_seeds_are_added_within_the_time_budget_and_never_repeated(tmp_path, monkeypatch):
     executed = []
 
     def run_all(run, runs, save):

@@ -59,7 +59,7 @@ def test_the_equations():
 
 
 @pytest.mark.parametrize(("lifetime", "holders"), [(60, [1, 2]), (25, [1])])
-def test_only_the_better_carrier_takes_events_and_delivers_them_while_they_live(lifetime, holders):
+def test_only_the_better_carrier_takes_events_and_delivers_them_before_they_expire(lifetime, holders):
     world = network(PROPHET, "prophet", lifetime=lifetime)
     meet(world, 1, 2)
     for _ in range(100):

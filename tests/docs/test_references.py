@@ -1,4 +1,4 @@
-"""Papers, pages, files and commits that the code and the docs name exist. MkDocs checks anchors and navigation."""
+"""The papers, pages, files and commits cited in the code and the docs exist. MkDocs checks anchors and navigation."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def texts() -> list[tuple[str, str]]:
     ]
 
 
-def test_every_paper_that_is_named_is_listed():
+def test_every_cited_paper_is_listed():
     listed = set(
         re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/reference/papers.md").read_text(encoding="utf-8"), re.MULTILINE)
     )
@@ -31,14 +31,14 @@ def test_every_paper_that_is_named_is_listed():
     assert len(named) > 20 and [(paper, name) for paper, name in sorted(named) if paper not in listed] == []
 
 
-def test_every_page_that_is_named_exists():
+def test_every_referenced_page_exists():
     named = re.compile(r"\bdocs/[\w-]+(?:/[\w-]+)*(?:\.\w+)?\b")
     wrong = [f"{name}: {page}" for name, text in texts() for page in named.findall(text) if not (ROOT / page).exists()]
     assert wrong == []
 
 
-def test_files_that_code_names_exist():
-    """In docstrings and comments; tests name files that they make."""
+def test_files_referenced_in_the_code_exist():
+    """Checks docstrings and comments. Tests also mention files that they create themselves."""
     named = re.compile(
         r"(?<![\w/.-])((?:node|mobility|topologies|emulation|analysis|cli|tests|docs)/[\w/]*\w\.(?:py|pyi|toml|md|html))\b"
     )
@@ -53,7 +53,7 @@ def test_files_that_code_names_exist():
 
 
 @pytest.mark.needs("git")
-def test_commits_that_pages_name_are_in_the_history():
+def test_commits_cited_in_the_docs_are_in_the_history():
     if (
         not (ROOT / ".git").exists()
         or subprocess.run(
@@ -79,7 +79,7 @@ def test_commits_that_pages_name_are_in_the_history():
 
 @pytest.mark.parametrize("page", PAGES, ids=relative)
 def test_links_and_files_of_a_page_exist(page):
-    # files that a recipe makes
+    # files that the instructions create
     text = re.sub(r"^```\w+ \S+$", "```", page.read_text(encoding="utf-8"), flags=re.MULTILINE)
     links = [link for link in re.findall(r"\]\(([^)#]+)[^)]*\)", text) if "://" not in link]
     packages = r"(?:node|mobility|topologies|emulation|analysis|cli|tests|docs)"
@@ -88,7 +88,7 @@ def test_links_and_files_of_a_page_exist(page):
     assert [file for file in files if not (ROOT / file).exists() and "/NAME" not in file] == []
 
 
-def test_a_measured_part_names_the_command_that_writes_it():
+def test_a_measured_block_names_the_command_that_writes_it():
     parts = [
         (relative(page), part)
         for page in PAGES

@@ -12,7 +12,7 @@ def samples(ratios, airtime):
     return [measure.Sample("walking", seed, numbers | {"ratio": ratio}, "") for seed, ratio in enumerate(ratios, 1)]
 
 
-def test_losses_follow_from_the_valid_runs():
+def test_winners_are_computed_from_valid_runs_only():
     data = {
         "roamcast": samples([0.8, 0.9, 0.7], 0.1),
         "mqtt": samples([0.89, 1.0, 0.81], 0.095),
@@ -24,7 +24,7 @@ def test_losses_follow_from_the_valid_runs():
     assert list(page.winners(data, "roamcast", "walking", "ratio")) == ["MQTT 89.0 %"]
 
 
-def test_only_missing_and_invalid_runs_are_made(tmp_path, monkeypatch):
+def test_only_missing_and_invalid_runs_are_executed(tmp_path, monkeypatch):
     made = []
 
     def run(folder, system, scenario, seed):

@@ -66,8 +66,10 @@ class KeyedWorld(World):
             self.start(host)
 
     def play(self, capture, to=HOSTS, origin: bytes | None = None, pause: float = 0.005) -> int:
-        """Play a capture to these hosts, from its senders' addresses by default. Returns how much was accepted. Time
-        passes, so that the challenges that it causes are answered."""
+        """Replay a capture to these hosts, and return the number of accepted datagrams.
+
+        The source addresses default to the original ones. Time advances, so that the resulting challenges are answered.
+        """
         accepted = 0
         for sender, datagram in list(capture):
             for host in to:
@@ -77,7 +79,7 @@ class KeyedWorld(World):
         return accepted
 
     def sent(self, host: int, kind: type, since: int = 0, unicast: bool | None = None) -> list:
-        """The messages of a kind that a host has sent, from a place on the capture."""
+        """Return the messages of one type that a host has sent since a position in the capture."""
         own = (one for sender, one in self.capture[since:] if sender == host and unicast in (None, bool(one[3] & 2)))
         datagrams = (wire.decode(one, True) for one in own)
         return [one for datagram in datagrams for one in datagram.messages if type(one) is kind]
@@ -88,14 +90,14 @@ class KeyedWorld(World):
         return self.got(0)[-3:] == self.got(DEVICE)[-3:] == events
 
     def state_changes(self, since: float) -> Counter:
-        """The kinds of records since then that show a change of state."""
+        """Return the kinds of the records since the given point that indicate a state change."""
         return Counter(kind for t, host, kind, _ in self.records if t > since and host >= 0 and kind != "traffic")
 
 
 def forge(
     world: KeyedWorld, sender: Peer, counter: int, *messages, key: Key | None = OLD, at: bytes = ELSEWHERE
 ) -> bool:
-    """Whether host 0 accepts a datagram made with this key."""
+    """Return whether host 0 accepts a datagram authenticated with this key."""
     datagram = wire.encode(sender, counter, messages, key and wire.MacContext(key, at, 0))
     return world.sim.brokers[0].datagram_received(datagram, None, at)
 
@@ -111,7 +113,7 @@ def test_replayed_datagrams_are_rejected(when, origin):
     assert len(capture) > 100 and all(world.sent(host, wire.Reply) for host in HOSTS)
     if when == "after restarts":
         world.restart(*HOSTS)
-        assert world.play(capture, origin=origin, pause=0.0) == 0  # while nobody knows anybody
+        assert world.play(capture, origin=origin, pause=0.0) == 0  # before any neighbor is verified
         world.run(10.0)
     elif when == "after 600 s":
         world.run(600.0)
@@ -126,7 +128,7 @@ def test_replayed_datagrams_are_rejected(when, origin):
 
 @pytest.mark.extended
 def test_replayed_beacons_do_not_revive_a_neighbor():
-    """Its beacons list us, and they are all new to a node that has forgotten it."""
+    """The beacons list the receiver, and look new to a node that has forgotten their sender."""
     world = KeyedWorld()
     world.run(40.0)
     beacons = [one for one in world.capture if one[0] == 3]
@@ -148,7 +150,7 @@ def test_delayed_datagrams_expire():
     quiet = challenge.IDLE_INTERVALS * NodeConfig().hello_interval
     world, capture = unheard(quiet + 1)
     assert world.play(capture, to=[2]) == 0
-    world, capture = unheard(quiet - 3)  # a trickle keeps the silence from being long enough
+    world, capture = unheard(quiet - 3)  # a trickle of datagrams prevents the silence timeout
     assert world.play(capture[:1], to=[2], origin=ELSEWHERE) == 0
     assert 0 < world.play(capture * 2, to=[2], pause=0.0) == len(set(capture))
     accepted = []
@@ -159,11 +161,11 @@ def test_delayed_datagrams_expire():
     assert 28 < max(t for t, taken in accepted if taken) <= 32  # the last verification is from the first 2 s
 
 
-def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s(monkeypatch):
-    """An attacker brings node 2 those broadcasts of node 3 that do not give away that it has left."""
+def test_a_departed_neighbor_cannot_be_kept_alive_for_35_s(monkeypatch):
+    """An attacker relays node 3's broadcasts to node 2, except those that reveal that node 3 has left."""
     monkeypatch.setattr(
         "roamcast.node.link.neighbors.MAX_KEEPALIVE_INTERVALS", 1000
-    )  # so that the verification's end alone decides
+    )  # so that only the expiry of the verification matters
     world = KeyedWorld()
     world.run(7.0)  # just after a renewal
     neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
@@ -225,7 +227,7 @@ def test_forged_counters_epochs_and_acknowledgements_do_nothing():
 
 
 @pytest.mark.parametrize("address", ["10.0.0.1", "fe80::1"])
-def test_address_and_both_ports_make_the_source(address):
+def test_the_source_consists_of_the_address_and_both_ports(address):
     sources = {source(one, *ports) for one in (address, address + "1") for ports in ((1, 1), (1, 2), (2, 1))}
     assert len(sources) == 6 and source("fe80::1%wlan0", 1, 1) == source("fe80::1", 1, 1)
 
@@ -239,7 +241,7 @@ def test_transport_learns_addresses_only_from_accepted_datagrams():
     radio._send = lambda datagram, address: sent.append(address)
 
     def answers(address: str, accepted: bool) -> list[str]:
-        """Where a unicast goes while a datagram from this address is handled, and where afterwards."""
+        """Return a unicast's destination during and after the handling of a datagram from this address."""
         with socket.socket(type=socket.SOCK_DGRAM) as far:
             far.bind((address, 0))
             far.sendto(wire.encode(Peer(7, 1), 1, [wire.Reset(1)]), ("127.0.0.1", port))
@@ -348,7 +350,7 @@ def test_verification_survives_loss_and_slow_beacons(more):
 def handshake(
     world: KeyedWorld, sender: Peer, counter: int, at: bytes, delay: float = 0.0, back: bytes | None = None
 ) -> bool:
-    """A member speaks to host 0 and answers its challenge after `delay` s, from `back`. Whether that is accepted."""
+    """Contact host 0, and answer its challenge from `back` after `delay` s. Return whether the reply is accepted."""
     mark = len(world.capture)
     assert not forge(world, sender, counter, wire.Reset(1), at=at)
     (asked,) = world.sent(0, wire.Challenge, mark)
@@ -424,7 +426,7 @@ def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
 
 
 def start_replay_flood(world: KeyedWorld, to: list[int], message: wire.Message, rate: int) -> None:
-    """From now on these hosts hear `rate` old datagrams a second, of 2,000 senders that never answer."""
+    """Start replaying `rate` datagrams per second to these hosts, from 2,000 senders that never answer."""
     contexts = (wire.MacContext(OLD, b"%d" % node, None) for node in range(100, 2100))
     capture = cycle([(wire.encode(Peer(int(one.source), 1), 1, [message], one), one.source) for one in contexts])
 
@@ -455,7 +457,7 @@ def test_a_node_recovers_from_a_high_counter_forged_by_a_key_holder():
     assert world.delivers()
 
 
-def test_an_overtaken_datagram_is_accepted_only_briefly():
+def test_a_reordered_datagram_is_accepted_only_briefly():
     state = challenge._PeerState(1, None, b"here", counter=100, verified_at=0.0, heard_at=0.0)
     assert state.accept(110, b"here", 0.0) and state.accept(105, b"here", 0.1)
     assert state.accept(111, b"here", 0.8) and state.accept(112, b"here", 1.6)
@@ -483,7 +485,7 @@ def test_a_full_beacon_takes_only_the_replies_that_fit():
     assert wire.MAX_DATAGRAM - 13 < len(world.capture[mark][1]) <= wire.MAX_DATAGRAM
 
 
-def test_nonces_never_repeat_and_follow_from_the_seed():
+def test_nonces_never_repeat_and_are_derived_from_the_seed():
     def nonces(seed: int) -> list[bytes]:
         world = KeyedWorld(seed)
         world.restart(1)
@@ -526,7 +528,7 @@ def test_nonces_after_a_change_of_key_depend_on_the_new_key():
         assert nonces(NEW, host) and nonces(NEW, host).isdisjoint(nonces(Key(4, b"m" * 32), host))
 
 
-def test_a_journal_replays_exactly_with_the_keys_and_does_not_hold_them(tmp_path):
+def test_a_journal_replays_exactly_with_the_keys_and_does_not_contain_them(tmp_path):
     world = KeyedWorld(journaled=[1])
     for keys in ROTATION:
         for host in HOSTS:

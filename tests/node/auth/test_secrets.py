@@ -45,7 +45,7 @@ def private(path, text):
     return path
 
 
-def test_new_keys_are_random_private_and_added_without_changing_the_sender(tmp_path):
+def test_new_keys_are_random_private_and_added_without_changing_the_sending_key(tmp_path):
     said = [here("key", "new", name, cwd=tmp_path).stdout for name in ("a", "a", "b")]
     a, b = (keyfile.read(tmp_path / name) for name in "ab")
     assert (a.numbers, a.sending, b.numbers) == ([0, 1], 0, [0]) and "send = 1" in said[1]
@@ -80,7 +80,7 @@ def test_key_numbers_wrap_and_run_out(tmp_path):
         (f'send = 1\n[keys]\n0 = "{DIGITS}"\n', "key 1 is the sending key"),
     ],
 )
-def test_a_wrong_file_is_refused_without_being_quoted_or_overwritten(tmp_path, text, says):
+def test_an_invalid_file_is_refused_without_being_quoted_or_overwritten(tmp_path, text, says):
     path = private(tmp_path / "keys", text)
     done = here("key", "new", "keys", cwd=tmp_path)
     assert done.returncode == 2 and says in done.stderr and "5a5a" not in done.stderr and path.read_text() == text
@@ -110,7 +110,7 @@ def test_passphrase_uses_scrypt_and_a_short_one_gives_a_warning():
     assert doubted == [True, False, False, False]
 
 
-def test_a_run_keeps_no_secret_and_replays_with_it(tmp_path):
+def test_a_run_does_not_store_the_secret_but_replays_when_given_it(tmp_path):
     path = private(tmp_path / "s.toml", SCENARIO)
     run = runner.run(topologies.load(path), tmp_path / "run")
     key = Keyring.from_passphrase(PASSPHRASE).sending_key.secret
@@ -177,7 +177,7 @@ def test_node_without_a_key_warns(three, tmp_path):  # noqa: F811
     assert "node 1" in three[0].process.stderr.readline() and "no group key" in three[0].process.stderr.readline()
 
 
-def test_a_key_file_is_not_read_in_part(tmp_path):
+def test_an_oversized_key_file_is_refused(tmp_path):
     keyfile.add(file := tmp_path / "keys")
     file.write_text(f'{file.read_text()}#{"-" * keyfile.MAX_BYTES}\n1 = "{"ab" * 32}"\n')
     with pytest.raises(keyfile.KeyFileError, match="at most 1 MiB"):

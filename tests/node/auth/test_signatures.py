@@ -26,7 +26,7 @@ OLD, NEW = Key(0, b"o" * 32), Key(1, b"n" * 32)
 
 
 class Group(RadioWorld):
-    """The publisher, the member and one more broker hear only the victim. Each has a client that wants everything."""
+    """The publisher, the member and one more broker hear only the victim. Each has a client that subscribes to all."""
 
     def __init__(self, signatures=True, **config):
         self.got = defaultdict(list)
@@ -49,7 +49,7 @@ class Group(RadioWorld):
         return self.got[node][-1]
 
     def next_event(self, node=PUBLISHER, **changes):
-        """What the node will publish next, as it signs it."""
+        """Return the node's next event, with its genuine signature."""
         event = wire.Event(node, self.epochs[node], 1, 8.0, 0, {"n": 1}, b"genuine")._replace(**changes)
         return self.signed_by(node, event)
 
@@ -57,7 +57,7 @@ class Group(RadioWorld):
         return self.brokers[node].signatures.sign(event) if self.config.signatures else event
 
     def forged(self, event):
-        """Signed by the member, but marked as the key of its alleged source, so that only Ed25519 can tell."""
+        """Sign as the member, but with the key id of the claimed source, so that only Ed25519 detects the forgery."""
         signature = self.signed_by(MEMBER, event).signature
         return event._replace(signature=signature and b"\0" + ROSTER[event.source][0][:1] + signature[2:])
 
@@ -226,7 +226,7 @@ def test_removing_a_group_key_invalidates_its_events(keys, reason):
 
 
 @pytest.mark.parametrize("on", [False, True])
-def test_an_event_from_before_the_window_is_not_delivered_again(on):
+def test_signatures_prevent_redelivery_of_an_event_older_than_the_window(on):
     group = Group(on)
     first = group.next_event()
     for sequence in (1, 3000, 6000):
@@ -242,7 +242,7 @@ DEVICE = 2
 
 
 def roaming(on):
-    """Two brokers, and a device at the first. All want everything."""
+    """Return two brokers, and a device attached to the first. All subscribe to everything."""
     world = roaming_world.World(2, secret="emulated", signatures=on)
     for host in range(3):
         world.subscribe(host, "n >= 0")
@@ -261,7 +261,7 @@ def altered(world, source):
 
 
 @pytest.mark.parametrize("on", [False, True])
-def test_devices_sign_and_check_like_brokers(on):
+def test_devices_sign_and_verify_like_brokers(on):
     world = roaming(on)
     broker, device = world.sim.brokers[0], world.sim.brokers[DEVICE]
     broker.sessions.by_device[DEVICE].deliver(altered(world, 1))
@@ -289,7 +289,7 @@ def test_handoff_verifies_each_event(on):
 
 
 # ---- the wire
-def test_an_unsigned_event_has_no_field_for_a_signature_and_one_encoding():
+def test_an_unsigned_event_omits_the_signature_field_and_has_one_encoding():
     event, items = wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p"), [22, 1, 2, 3, 4.0, 5, {"n": 1}, b"p"]
     head = wire.encode(Peer(1, 1), 1, [wire.Reset(1)])[: wire.overhead() - 1]
     for message, sent in ((event, items), (event._replace(signature=b"s"), [*items, b"s"])):

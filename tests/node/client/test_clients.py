@@ -70,7 +70,7 @@ def test_pub_refuses_bad_payloads(tmp_path):
 
 
 @pytest.mark.extended
-def test_sub_and_status_outlast_a_restart_and_files_arrive_unchanged(node, tmp_path):
+def test_sub_and_status_survive_a_restart_and_files_arrive_unchanged(node, tmp_path):
     (tmp_path / "photo").write_bytes(LARGEST)
     control = "--control", node.socket
     with (

@@ -57,7 +57,7 @@ def test_a_publication_that_may_have_happened_is_not_repeated(session):
         session.result(request, 1)
 
 
-def test_a_full_node_is_tried_again_but_another_version_is_not(session):
+def test_a_full_node_is_retried_but_a_version_mismatch_is_not(session):
     session.connection_lost()
     feed(session, {"ok": False, "error": "full"})
     session.connection_lost()

@@ -145,7 +145,7 @@ def test_the_tree_may_refuse(node, method):
 # ---- failures, which the thesis excludes
 @pytest.mark.parametrize("number", range(45))
 def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
-    """A channel is FIFO, so no later step passes there either; but here it does not even fail."""
+    """Channels are FIFO, so later exchange messages on that link are dropped too. The channel itself does not fail."""
     world, seen = Line(order="causal", replay_window=10), []
 
     def discards(sender, receiver, message):
@@ -173,7 +173,7 @@ def test_fallback_resynchronizes_the_old_link():
 
 
 @pytest.mark.parametrize(("a", "b"), list(pairwise(CYCLE)))
-def test_a_lost_link_of_the_cycle_ends_all_locks_without_a_timer(a, b):
+def test_losing_a_link_of_the_cycle_releases_all_locks_without_a_timeout(a, b):
     world, _ = stalled()
     world.cut(a, b)
     world.run(0.5)
@@ -181,7 +181,7 @@ def test_a_lost_link_of_the_cycle_ends_all_locks_without_a_timer(a, b):
 
 
 def queueing(**config):
-    """An exchange in which events wait at broker 5 for a SEPARATOR that does not come."""
+    """Start an exchange in which events queue at broker 5 for a SEPARATOR that never arrives."""
     world = Line(order="fifo", **config)
     world.discards = lambda sender, receiver, message: (sender, receiver, message.name) == (4, 5, "SEPARATOR")
     outcome = world.exchange(CYCLE, OLD)
@@ -245,7 +245,7 @@ def test_an_event_that_a_closing_channel_has_acknowledged_is_delivered():
 
 # ---- other components
 def stalled(name="SEPARATOR", **config):
-    """An exchange in which no message of this name arrives, and the link token."""
+    """Start an exchange in which all messages of this type are lost. The result includes the link token."""
     world = Line(**config)
     world.discards = lambda sender, receiver, message: message.name == name
     world.exchange(CYCLE, OLD)

@@ -26,7 +26,7 @@ SENSITIVITY = -91  # dBm below which nothing arrives
 
 
 class FadingWorld(World):
-    """`signals`: dBm of a pair, else `usual`; `losses`: share of the datagrams from one host to another."""
+    """`signals` maps a pair to dBm (default: `usual`). `losses` maps a direction to its datagram loss rate."""
 
     def __init__(self, nodes, usual=-60, **config):
         self.usual, self.signals, self.losses = usual, {}, {}
@@ -55,7 +55,7 @@ class FadingWorld(World):
 
 
 def chain(nodes, *spares, **options):
-    """0 - 1 - ... led by 0; the pairs of `spares` are in range too."""
+    """Return the chain 0 - 1 - ... with leader 0. The pairs in `spares` are also in range."""
     world = FadingWorld(nodes, **options)
     world.link(*range(nodes))
     world.run(8)
@@ -70,7 +70,7 @@ def chain(nodes, *spares, **options):
 
 
 def fade(world, a, b):
-    """2 dB a second until the link is gone, with 20 events a second; returns the deliveries that are missing."""
+    """Fade a link by 2 dB/s until it breaks, while publishing 20 events/s. Return the missing deliveries."""
     for step in range(240):
         world.set(a, b, -70 - step / 10)
         world.publish_any()
@@ -94,7 +94,7 @@ def test_a_trend_is_the_weighted_least_squares_line(seed):
 
 
 @pytest.mark.parametrize(("slope", "weak"), [(-2, True), (0, False), (0.3, False)])
-def test_the_same_signal_is_weak_only_if_it_falls(slope, weak):
+def test_the_same_signal_level_counts_as_weak_only_while_falling(slope, weak):
     world = chain(2)
     for step in range(-200, 1):
         world.set(0, 1, -84.4 + slope * step / 10)
@@ -191,7 +191,7 @@ def test_spares_are_ranked_by_quality_and_depth(to_0, to_2, chosen):
 
 
 @pytest.mark.parametrize(("direction", "cause"), [((1, 2), "beacons"), ((2, 1), "parent")])
-def test_without_a_signal_lost_beacons_warn_in_either_direction(direction, cause):
+def test_without_rssi_loss_in_either_direction_triggers_an_exchange(direction, cause):
     world = chain(3, (0, 2), usual=None, tries=1, hello_losses=10)
     for loss in np.linspace(0.1, 0.5, 60):
         world.losses[direction] = loss
@@ -200,7 +200,7 @@ def test_without_a_signal_lost_beacons_warn_in_either_direction(direction, cause
     assert world.of_kind("link_fading")[0]["cause"] == cause
 
 
-def test_a_replay_with_signals_makes_the_same_records(tmp_path):
+def test_a_replay_with_signal_levels_reproduces_the_records(tmp_path):
     with open_journal(tmp_path / "2") as file, open_journal(tmp_path / "others") as others:
         world = FadingWorld(
             3, shift=0.0, make=lambda node, *rest: JournaledBroker(file if node == 2 else others, node, *rest)
@@ -218,7 +218,7 @@ def test_a_replay_with_signals_makes_the_same_records(tmp_path):
 
 
 # ---- bad input ------------------------------------------------------------------------------------------------
-def test_a_signal_that_no_radio_reports_is_counted_and_ignored():
+def test_an_implausible_signal_level_is_counted_and_ignored():
     world = chain(3, (0, 2))
     world.set(1, 2, 10**6)
     world.run(3)
@@ -290,7 +290,7 @@ def test_spares_are_validated_and_bounded():
 
 
 # ---- the real radio (the hwsim tests read real signals) ------------------------------------------------------
-def test_signals_are_read_from_a_dump_of_stations():
+def test_signal_levels_are_read_from_a_station_dump():
     def endpoint(mac, *info):
         return bytes(4) + attribute(rssi.MAC, mac) + attribute(rssi.STATION_INFO, b"".join(info))
 
@@ -301,7 +301,7 @@ def test_signals_are_read_from_a_dump_of_stations():
         rssi.parse_station_dump([dump[0][:-6]])
 
 
-def test_an_interface_that_is_no_radio_has_no_signal():
+def test_a_non_wireless_interface_has_no_signal_level():
     loopback, asked = socket.if_nametoindex("lo"), []
     with pytest.raises(OSError):
         rssi.stations(loopback)

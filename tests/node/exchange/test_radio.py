@@ -1,4 +1,4 @@
-"""The planned exchange in whole brokers, over a radio that loses datagrams, with beacons that compare tables."""
+"""The planned exchange in complete brokers, over a lossy radio, with table digests in the beacons."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ def test_the_index_misses_no_cover(drawn, gone):
 
 
 def test_covering_is_transitive_at_boundary_values():
-    """A withdrawn filter is replaced by those that it covers, so it must find all that it has stood for."""
+    """A withdrawn filter is replaced by the filters that it covers, so the index must find all of them."""
     numbers = 5, ABOVE, BELOW, 0, 5e-324, 2**53, 2.0**53 + 2, LARGEST, -LARGEST, math.nextafter(LARGEST, 0)
     texts = "", "\0", "\0" * 32, "\0" * 33, "a", "a\0", "ab", "\U0010ffff", "\U0010fffe\U0010ffff"
     pool, index = [parse("x exists"), parse(f"x in [5, {ABOVE}]"), parse('x in [5, "a"]')], CoverIndex()

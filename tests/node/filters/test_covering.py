@@ -23,7 +23,7 @@ def words(letters: list, longest: int, empty) -> list:
     return [empty[:0].join(word) for size in range(longest + 1) for word in itertools.product(letters, repeat=size)]
 
 
-# The least letter, two neighbors in the middle, the greatest letter and the one before it.
+# The lowest character, two adjacent ones in the middle, and the two highest.
 TEXTS = words(["\0", "a", "b", "\U0010fffe", "\U0010ffff"], 4, "")
 BYTES = words([b"\0", b"a", b"\xfe", b"\xff"], 4, b"")
 NUMBERS = [
@@ -42,7 +42,7 @@ NUMBERS = [
     math.nextafter(LARGEST, 0),
     LARGEST,
 ]
-# Where there is a witness against covering at all, there is one among the bounds and the doubles beside them.
+# If covering has a counterexample, there is one among the bounds and their adjacent doubles.
 NEARBY = sorted(
     {near for bound in NUMBERS for near in (math.nextafter(bound, -LARGEST), bound, math.nextafter(bound, LARGEST))}
 )
@@ -151,7 +151,7 @@ def test_an_unsatisfiable_filter_never_matches(f, event):
     assert not (why_unsatisfiable(f) and f.matches(event))
 
 
-def test_the_ends_of_the_domains():
+def test_covering_at_the_extremes_of_each_domain():
     def single(op, value):
         return Filter([Constraint("x", op, (value,))])
 
@@ -214,7 +214,7 @@ def test_mergers(f, g, merged):
     assert merge(parse(g), parse(f)) == expected
 
 
-def test_a_merger_keeps_the_bounds_of_a_filter():
+def test_a_merger_respects_the_size_limits_of_a_filter():
     many = Filter([Constraint("x", "in", range(20))]), Filter([Constraint("x", "in", range(20, 40))])
     assert merge(*many) is None
     long = [

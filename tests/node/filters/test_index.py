@@ -49,7 +49,7 @@ def test_index_equals_brute_force(steps, events, rng):
 
 @pytest.mark.parametrize("names", [1, 3])
 def test_large_clusters_grow_and_shrink(names):
-    """Many filters behind one access predicate: counted, and looked at one by one when few are left."""
+    """Filters that share an access predicate are matched by counting, or individually once few are left."""
     rng = random.Random(names)
     index, pairs = Index(), set()
 
@@ -87,7 +87,7 @@ def test_large_clusters_grow_and_shrink(names):
     assert is_empty(index) and index.match({"kind": "k", "x0": 1}) == set()
 
 
-# ---- many filters about the same attributes: each is a bit
+# ---- many filters on the same attributes, stored as bitmaps
 
 ORDERED = [
     0,
@@ -150,8 +150,8 @@ def some_constraint(rng: random.Random, name: str) -> Constraint:
     st.booleans(),
     st.lists(st.dictionaries(st.sampled_from("ab"), EVENT_VALUES), min_size=1, max_size=12),
 )
-def test_many_filters_about_the_same_attributes_equal_brute_force(seed, hops, equality, events):
-    """Of all operators and types, two of a kind on an attribute too; with and without an equality before."""
+def test_many_filters_on_the_same_attributes_equal_brute_force(seed, hops, equality, events):
+    """Covers all operators and types, repeated operators on an attribute, and an optional leading equality."""
     rng = random.Random(seed)
     index, pairs = Index(), set()
     first = [Constraint("kind", "=", ("k",))] if equality else []
@@ -182,7 +182,7 @@ def test_many_filters_about_the_same_attributes_equal_brute_force(seed, hops, eq
 
 @pytest.mark.parametrize("type_of_bound", [float, str])
 def test_ranges_match_while_chunks_split_and_merge(type_of_bound):
-    """Several pieces of bounds, split and joined; a bound that many share stands in several of them."""
+    """The sorted bounds span several chunks. A bound that many filters share appears in more than one chunk."""
     rng = random.Random(5)
     index, spans = Index(), {}
 
@@ -255,7 +255,7 @@ def test_add_and_remove_report_changes():
 
 
 def test_an_emptied_index_holds_nothing():
-    """What was added and removed again must not stay in memory: filters come from the air."""
+    """Filters come from the network, so removed filters must not stay in memory."""
     index, pairs = Index(), [(parse("*"), 0)]
     for i in range(200):
         pairs.append((parse(f'k = {i} and x > {i} and y prefix "{i}" and z in [{i}, 5]'), i))

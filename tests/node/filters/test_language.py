@@ -1,4 +1,4 @@
-"""The filter language: what matches, one canonical form, the text form and its errors, the wire form."""
+"""The filter language: matching, the canonical form, parsing and its errors, and the wire format."""
 
 from __future__ import annotations
 
@@ -153,7 +153,7 @@ def test_errors_give_the_column_and_a_hint(text, error):
 
 
 @given(st.text(max_size=60))
-def test_any_text_parses_or_gives_a_column(text):
+def test_any_string_parses_or_reports_an_error_column(text):
     try:
         parse(text)
     except FilterError as error:
@@ -189,7 +189,7 @@ def test_any_text_parses_or_gives_a_column(text):
         max_size=12,
     )
 )
-def test_any_tokens_are_a_filter_or_an_error(tokens):
+def test_any_token_sequence_parses_or_raises_a_filter_error(tokens):
     try:
         found = parse(" ".join(tokens))
     except FilterError:
@@ -198,7 +198,7 @@ def test_any_tokens_are_a_filter_or_an_error(tokens):
 
 
 @given(st.lists(st.one_of(constraints(), any_constraint), max_size=6).map(Filter))
-def test_text_and_wire_and_copies_give_the_same_filter(f):
+def test_a_filter_round_trips_through_text_wire_format_and_copying(f):
     assert parse(str(f)) == f
     assert Filter.from_wire(f.to_wire()) == f
     assert Filter.from_wire(cbor2.loads(cbor2.dumps(f.to_wire()))) == f
@@ -224,7 +224,7 @@ def test_order_and_repetition_do_not_matter(parts, rng, event):
     assert f.matches(event) == all(part.matches(event) for part in parts)
 
 
-def test_numbers_are_numbers_and_booleans_are_not():
+def test_booleans_are_distinct_from_numbers():
     assert parse("x = 1") == parse("x = 1.0") and parse("x = -0.0") == parse("x = 0")
     assert parse("x = 1") != parse("x = true") and parse("x = 1").hash != parse("x = true").hash
     assert parse("x in [1, 1.0]") == parse("x = 1")
@@ -233,12 +233,12 @@ def test_numbers_are_numbers_and_booleans_are_not():
 
 
 def test_the_hash_is_stable():
-    # Neighbors compare these, and so must two versions of this program.
+    # Neighbors compare these hashes, so they must not change between versions.
     assert parse('kind = "temp" and value > 30').hash.hex() == "3e62789265e4dd142aa74e534a9e86b2"
     assert parse("*").hash.hex() == "b8afefdc6a3ec0dd7716193624623c8e"
 
 
-def test_filters_and_constraints_do_not_change():
+def test_filters_and_constraints_are_immutable():
     f = parse("x = 1")
     with pytest.raises(AttributeError):
         f.hash = b""
@@ -298,7 +298,7 @@ def test_an_invalid_wire_form_is_rejected(wire):
         Filter.from_wire(wire)
 
 
-def test_bounds_of_filters():
+def test_filter_size_limits():
     assert Filter.from_wire([["x", "in", *range(24), *range(24, 32)]])
     assert len(Filter([Constraint("x", "=", ("x" * 1024,))]).constraints) == 1
     with pytest.raises(FilterError, match="found 17 constraints in a filter; expected at most 16"):
@@ -341,7 +341,7 @@ def test_attributes_within_bounds():
 
 
 @given(filters(), attributes())
-def test_records_are_as_the_schema_says(f, event):
+def test_records_conform_to_the_schema(f, event):
     common = {"t": 0.0, "node": 1, "client": "c"}
     assert (
         schema.record_errors(
@@ -369,7 +369,7 @@ def test_records_are_as_the_schema_says(f, event):
     )
 
 
-def test_records_of_values():
+def test_encoding_of_values_in_records():
     assert attributes_as_record({"a": 1, "b": True, "c": "x", "d": b"\x01"}) == [
         {"name": "a", "value": {"n": 1}},
         {"name": "b", "value": {"b": True}},

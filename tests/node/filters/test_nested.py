@@ -43,7 +43,7 @@ def test_a_reading_fits_an_event_and_can_be_filtered():
         assert not parse(text).matches(attributes), text
 
 
-def test_flat_attributes_cost_nothing():
+def test_flat_attributes_are_unchanged_by_flattening():
     flat = {"a.b": 0, "raw": b"\0", "on": False}
     assert flatten(flat) == flat == unflatten(flat)
 

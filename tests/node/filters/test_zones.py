@@ -1,4 +1,4 @@
-"""The measure of zones, against counting the points of a grid."""
+"""Zone sizes, checked by counting the points of a grid."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def random_zone(rng, max_filters):
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_size_is_the_number_of_cells_that_match(seed):
+def test_zone_size_equals_the_number_of_matching_cells(seed):
     rng = random.Random(seed)
     cells = [{"x": x + 0.5, "y": y + 0.5, "kind": kind} for x, y, kind in itertools.product(range(8), range(8), KINDS)]
     for _ in range(25):
@@ -65,6 +65,6 @@ def test_the_narrowest_filter_still_has_a_size():
 
 
 @pytest.mark.parametrize("filters", [[f"a{n} > 0" for n in range(40)], [f"a > {n}" for n in range(500)]])
-def test_zones_that_would_take_too_long_are_refused(filters):
+def test_zones_too_complex_to_measure_are_refused(filters):
     with pytest.raises(ZoneError, match="steps"):
         common(zone("*"), zone(*filters))

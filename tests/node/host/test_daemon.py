@@ -124,7 +124,7 @@ def test_the_commands_pub_and_sub(three):
     )
     assert sub.stderr.readline() == 'subscribed: kind = "temp"\n'
 
-    def arrives() -> bool:  # the subscription takes a moment to spread
+    def arrives() -> bool:  # the subscription takes a moment to propagate
         published = subprocess.run(
             [*roamcast, "pub", "--control", a.socket, "kind=temp", "value:=31"],
             env=environment(),
@@ -207,7 +207,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
                     answer = json.loads(answers.readline())
                     assert answer["ok"] is False and answer["error"]
             except ConnectionError:
-                assert len(rubbish) > protocol.MAX_LINE_BYTES  # turned away while it was still talking
+                assert len(rubbish) > protocol.MAX_LINE_BYTES  # disconnected while still sending
     with Client(a.socket) as one, Client(b.socket) as two:
         two.subscribe('kind = "temp"')
         assert received(one, two, {"kind": "temp"})[1].attributes == {"kind": "temp"}

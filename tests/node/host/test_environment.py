@@ -19,7 +19,7 @@ from roamcast.node.host.settings import Settings
 
 
 @pytest.mark.parametrize("stalled", range(5))
-def test_a_stall_between_two_readings_at_start_does_not_shift_a_nodes_clock(monkeypatch, stalled):
+def test_a_stall_between_two_clock_readings_at_startup_does_not_shift_the_clock(monkeypatch, stalled):
     clock, readings = MockClock(), itertools.count()
 
     def wall():
@@ -57,7 +57,7 @@ def test_operator_warnings(capsys):
     assert "a path of 5 hops" in said[2] and "raise node.diameter" in said[2]
 
 
-def test_a_nodes_time_does_not_go_back_if_the_run_begins_later():
+def test_time_is_monotonic_if_the_run_starts_in_the_future():
     async def incarnation(radio):
         port = HostEnvironment(Settings(node=1, began=time.time() + 3600), radio, 1)
         assert port.now() <= port.tick() < 0
@@ -67,7 +67,7 @@ def test_a_nodes_time_does_not_go_back_if_the_run_begins_later():
 
 
 @pytest.mark.parametrize("asleep", [0, 300])
-def test_the_first_record_after_a_sleep_is_the_clock(tmp_path, monkeypatch, asleep):
+def test_the_first_record_after_a_suspend_is_a_clock_record(tmp_path, monkeypatch, asleep):
     clock, slept = trio.testing.MockClock(), []
     machine = SimpleNamespace(time=lambda: clock.current_time() + sum(slept), monotonic=clock.current_time)
     monkeypatch.setattr("roamcast.node.host.environment.time", machine)  # a test cannot put the machine to sleep

@@ -28,7 +28,7 @@ __all__ = ["hosts", "three"]  # fixtures
 
 
 def plug_in(host, number: int, address: str) -> None:
-    """Give the host's namespace its device `radio` (again), on the bridge of the first namespace."""
+    """Create or recreate the interface `radio` in the host's namespace, attached to the bridge."""
     bridge = re.sub(r"\d+$", "0", host.namespace)
     ip("link", "add", f"port{number}", "type", "veth", "peer", "name", "radio", "netns", host.namespace, at=bridge)
     ip("link", "set", f"port{number}", "master", "air", "up", at=bridge)
@@ -70,7 +70,7 @@ def test_a_replugged_interface_is_used_again(three):
 @pytest.mark.real_time
 @as_root
 @pytest.mark.extended
-def test_an_address_that_changes_is_followed(three):
+def test_a_node_follows_an_address_change(three):
     a, b, _ = three
     for host in (a, b):
         host.start()
@@ -88,7 +88,7 @@ def test_an_address_that_changes_is_followed(three):
         ip("-4", "address", "flush", "dev", "radio", at=b.namespace)
         ip("address", "add", "10.77.0.2/24", "brd", "+", "dev", "radio", at=b.namespace)
     assert "radio now has the address 10.77.0.99" in b.end()
-    assert not b.kinds("identity_conflict")  # what it sent from its old address and heard again was its own
+    assert not b.kinds("identity_conflict")  # it recognizes echoes from its old address
 
 
 @pytest.mark.needs("ip", "nsenter")
@@ -120,7 +120,7 @@ def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
 @pytest.mark.real_time
 @as_root
 @pytest.mark.extended
-def test_nodes_talk_over_ipv6_without_an_address_given(three):
+def test_nodes_communicate_over_ipv6_without_a_configured_address(three):
     a, b, _ = three
     for host in (a, b):
         until(
@@ -188,7 +188,7 @@ def command(*arguments: str) -> tuple[int, str]:
     return done.returncode, done.stderr
 
 
-BAD = {  # what node.toml says, what the error names
+BAD = {  # content of node.toml, expected error
     'id = "one"\ninterface = "lo"': ("id: found 'one'", "whole number"),
     'id = 5000000000\ninterface = "lo"': ("id: found 5000000000", "0 to 4294967295"),
     'id = 1\ninterfce = "lo"': ("interfce", "did you mean interface?"),

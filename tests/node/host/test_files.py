@@ -57,7 +57,7 @@ def test_stale_temporary_files_are_replaced(tmp_path, link):
     assert victim.read_text() == "mine"
 
 
-def test_the_epoch_grows_at_every_start_with_and_without_a_clock(tmp_path, monkeypatch, capsys):
+def test_the_epoch_increases_at_every_start_with_and_without_a_clock(tmp_path, monkeypatch, capsys):
     state = tmp_path / "deep/down/state"
     first = next_epoch(state, 3)
     assert abs(first - time.time()) < 60

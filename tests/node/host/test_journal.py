@@ -1,4 +1,4 @@
-"""The input journal: a real run's nodes, run again from it, make exactly their records."""
+"""The input journal: replaying a node's journal reproduces its records exactly."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.node.support.radio_world import RadioWorld
 
 @pytest.fixture(scope="module")
 def run(tmp_path_factory):
-    """A run of five nodes with loss, repairs, a crash, a return and clients, all of it journaled."""
+    """Journal a run of five nodes with clients, loss, repairs, a crash and a restart."""
     folder = tmp_path_factory.mktemp("journals")
     files = {}
 
@@ -31,7 +31,7 @@ def run(tmp_path_factory):
         files[node] = open_journal(folder / f"{node}.journal")
         return JournaledBroker(files[node], node, *arguments)
 
-    world = RadioWorld(5, seed=12, loss=0.1, make=make, shift=0.0)  # records have the time of the world
+    world = RadioWorld(5, seed=12, loss=0.1, make=make, shift=0.0)  # records use the global time
     world.link(0, 1, 2, 3, 4, 0)
     for node, broker in world.brokers.items():
         broker.attach("c", lambda event: None)
@@ -67,7 +67,7 @@ def originals(world, node):
 
 
 @pytest.mark.parametrize("node", range(5))
-def test_a_replay_makes_the_same_records(run, node):
+def test_a_replay_reproduces_the_records(run, node):
     world, folder = run
     replayed = json.loads(json.dumps(list(replay(folder / f"{node}.journal"))))
     assert replayed == originals(world, node)
@@ -80,12 +80,12 @@ def test_both_incarnations_are_journaled(run):
     assert started == [1, 2]
 
 
-def test_an_endless_line_is_refused():
+def test_an_overlong_line_is_refused():
     with pytest.raises(JournalError, match="/dev/zero:1: not a line"):
         list(replay("/dev/zero"))
 
 
-def test_a_torn_last_line_is_left_out_and_cut_off_when_the_node_returns(run, tmp_path):
+def test_a_partial_last_line_is_skipped_and_truncated_on_restart(run, tmp_path):
     world, folder = run
     data = (folder / "1.journal").read_bytes()
     torn = tmp_path / "torn"
@@ -104,7 +104,8 @@ def test_a_torn_last_line_is_left_out_and_cut_off_when_the_node_returns(run, tmp
         (lambda lines: lines[10][:20] + b"\n", "11: not a line"),
         (lambda lines: b"[1]\n", "11: not a line"),
         (lambda lines: b'{"t":1.0,"in":"datagram","data":"%%%"}\n', "11: damaged line"),
-        (lambda lines: b'{"t":1.0,"in":"datagram","data":"YR=="}\n', "11: damaged line"),  # bits behind the last byte
+        # Trailing bits after the last byte.
+        (lambda lines: b'{"t":1.0,"in":"datagram","data":"YR=="}\n', "11: damaged line"),
         (lambda lines: b'{"t":1.0,"in":"datagram"}\n', "11: damaged line"),
         (lambda lines: b'{"t":1.0,"in":"meteor"}\n', "11: unknown input 'meteor'"),
         (lambda lines: b'{"t":1.0,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
@@ -116,7 +117,7 @@ def test_a_torn_last_line_is_left_out_and_cut_off_when_the_node_returns(run, tmp
         (lambda lines: lines[0].replace(b'"hello_up"', b'"hello_down"'), "11: written by version .* 'hello_down'"),
     ],
 )
-def test_damage_elsewhere_names_file_and_line(run, tmp_path, damage, found):
+def test_other_corruption_is_reported_with_file_and_line(run, tmp_path, damage, found):
     lines = (run[1] / "1.journal").read_bytes().splitlines(keepends=True)
     path = tmp_path / "damaged"
     path.write_bytes(b"".join([*lines[:10], damage(lines), *lines[10:]]))
@@ -126,7 +127,7 @@ def test_damage_elsewhere_names_file_and_line(run, tmp_path, damage, found):
 
 
 @pytest.mark.parametrize("code", [{"code": "0" * 16}, {}])
-def test_other_code_gets_a_warning(run, tmp_path, code):
+def test_a_different_code_version_gets_a_warning(run, tmp_path, code):
     first, *lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     header = {key: value for key, value in json.loads(first).items() if key != "code"} | code
     path, reported = tmp_path / "other", []
@@ -139,7 +140,7 @@ def test_other_code_gets_a_warning(run, tmp_path, code):
     ("file", "counts"),
     [("a.py", True), ("trees/b.py", True), ("schema/c.toml", True), ("__pycache__/a.pyc", False), (".#a.py", False)],
 )
-def test_the_digest_of_the_code_depends_on_its_sources_and_not_on_its_place(tmp_path, file, counts):
+def test_the_code_digest_depends_on_content_and_not_on_location(tmp_path, file, counts):
     for name in ("one/a.py", "two/a.py", f"two/{file}"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         with (tmp_path / name).open("a") as source:
@@ -147,7 +148,7 @@ def test_the_digest_of_the_code_depends_on_its_sources_and_not_on_its_place(tmp_
     assert (code_digest(tmp_path / "one") != code_digest(tmp_path / "two")) == counts
 
 
-def test_inputs_before_a_header_are_damage(tmp_path):
+def test_inputs_before_a_header_count_as_corruption(tmp_path):
     path = tmp_path / "headless"
     path.write_text('{"t":1.0,"in":"start"}\n')
     with pytest.raises(JournalError, match=":1: an input before"):
@@ -187,11 +188,11 @@ def test_the_command_checks_against_the_originals(run, records, capsys):
     assert roamcast(run[1] / "1.journal", "--check", records) == 0
     assert "all the same" in capsys.readouterr().out
     with records.open("a") as file:
-        file.write('{"t": 20.0, "node"')  # torn
+        file.write('{"t": 20.0, "node"')  # a partial line
     assert roamcast(run[1] / "1.journal", "--check", records) == 0
 
 
-def test_the_first_difference_is_named(run, records, capsys):
+def test_the_first_difference_is_reported(run, records, capsys):
     lines = records.read_text().splitlines()
     lines[7] = lines[7].replace('"node": 1', '"node": 2')
     records.write_text("\n".join(lines) + "\n")
@@ -201,7 +202,7 @@ def test_the_first_difference_is_named(run, records, capsys):
     assert roamcast(run[1] / "1.journal", "--check", records, "--until", 0.0) in (0, 1)
 
 
-def test_a_difference_has_its_line_and_the_gaps_that_may_explain_it(run, records, capsys):
+def test_a_difference_is_reported_with_its_line_and_any_gaps_in_the_log(run, records, capsys):
     lines = records.read_text().splitlines()
     host_records = [
         json.dumps({"t": 0.0, "node": 1, "kind": kind, "records": 1}) for kind in ("records_limited", "records_thinned")
@@ -233,7 +234,7 @@ def test_a_partial_journal_gets_a_warning(run, tmp_path, capsys):
     assert "1.journal:50: ends while the node runs" in said and "earlier incarnations are in separate files" in said
 
 
-def test_another_key_of_the_same_number_is_refused(tmp_path):
+def test_a_different_key_with_the_same_number_is_refused(tmp_path):
     own, other = (Keyring((Key(0, bytes([byte]) * 32),), 0) for byte in (1, 2))
     with open_journal(tmp_path / "keyed") as file:
         RadioWorld(1, seed=3, make=lambda *arguments: JournaledBroker(file, *arguments, keys=own)).run(1.0)
@@ -281,7 +282,7 @@ def test_unusable_files(run, tmp_path):
 
 
 @pytest.mark.parametrize("content", [b"", b'{"journal": 1, "node"', b"torn"])
-def test_a_file_without_a_whole_line_is_no_journal(tmp_path, capsys, content):
+def test_a_file_without_a_complete_line_is_not_a_journal(tmp_path, capsys, content):
     (tmp_path / "1.journal").write_bytes(content)
     for more in ((), ("--check", tmp_path / "1.journal")):
         with pytest.raises(UserError, match="1.journal: there is no whole line in it; a journal holds"):
@@ -317,7 +318,7 @@ def test_an_invalid_config_is_refused(run, tmp_path):
 
 @pytest.mark.parametrize("begins", [0.0, -0.04])
 def test_the_start_time_of_an_incarnation_is_restored(tmp_path, begins):
-    """Its parts look at the clock when they are made, before any input. In real time, that can be before the run."""
+    """Components read the clock on construction, before any input. In real time, that can precede the run's start."""
     keys = Keyring((Key(0, bytes(32)),), 0)
     with open_journal(tmp_path / "late") as file:
 

@@ -34,7 +34,7 @@ def taken(path) -> int:
 
 
 def write_many_records(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
-    """A node that subscribes twice, takes one subscription back, meets a neighbor and loses it, and publishes much."""
+    """Log two subscriptions, one unsubscription, a neighbor that comes and goes, and many publications."""
     records, reported = FieldRecordLog(path, 3, budget, None), []
 
     def record(t: float, kind: str, **fields: object) -> None:
@@ -83,7 +83,7 @@ def test_old_records_are_deleted_but_state_is_kept(tmp_path):
 
 
 def test_compaction_precedes_deletion(tmp_path, monkeypatch):
-    monkeypatch.setattr(log_compaction, "STEP", 4000)  # several steps to a piece
+    monkeypatch.setattr(log_compaction, "STEP", 4000)  # several steps per segment
     path = tmp_path / "3.jsonl"
     records = FieldRecordLog(path, 3, BUDGET, None)
     records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
@@ -111,7 +111,7 @@ def test_each_segment_is_self_contained(tmp_path):
     for segment in [*rotated_files(path), path]:
         found = [json.loads(line) for line in segment.read_text().splitlines()]
         assert found[0]["kind"] == "continued" and found[1]["kind"] == "node_started"
-        assert found[0]["carried"] == 4  # this life, a subscription, a link, where it stands in its tree
+        assert found[0]["carried"] == 4  # the incarnation, a subscription, a link and the tree state
         assert [r["kind"] for r in found[1:5]] == ["node_started", "subscribed", "link_gained", "tree_state"]
 
 
@@ -124,7 +124,7 @@ def test_rotated_files_ignores_similar_names(tmp_path):
 
 @pytest.fixture
 def small_disk(tmp_path):
-    """A file system of 256 kB and four files."""
+    """Provide a file system limited to 256 kB and four files."""
     disk = tmp_path / "disk"
     disk.mkdir()
     if subprocess.run(
@@ -181,7 +181,7 @@ def test_logging_continues_if_rotation_fails(small_disk, capsys):
 
 
 @as_root
-def test_a_full_disk_ends_the_journal_and_nothing_else(small_disk, capsys):
+def test_a_full_disk_stops_only_the_journal(small_disk, capsys):
     journal = JournalFile(small_disk / "3.journal")
     for k in range(300):
         journal.write(f'{{"n":{k},"x":"{"y" * 2000}"}}\n')
@@ -194,7 +194,7 @@ def test_a_full_disk_ends_the_journal_and_nothing_else(small_disk, capsys):
 
 
 def run_journaled(path, budget: int, inputs: int) -> int:
-    """A life that is journaled; how many inputs are in its file afterwards."""
+    """Run one journaled incarnation, and return the number of inputs in the journal afterwards."""
     journal = JournalFile(path, budget)
     world = RadioWorld(1, seed=3, make=lambda *arguments: JournaledBroker(journal, *arguments))
     for k in range(inputs):
@@ -217,8 +217,8 @@ def test_old_journals_are_deleted_before_the_current_one_ends(tmp_path, capsys):
     assert rotated_files(path) == [] and list(replay(path))[0]["kind"] == "node_started"
 
 
-def test_a_concurrent_sync_does_not_cover_a_write(tmp_path, monkeypatch):
-    """The thread may come between at any step of a write: what is told to be on disk was synced after the write."""
+def test_a_concurrent_sync_does_not_mark_an_unsynced_write_as_durable(tmp_path, monkeypatch):
+    """The sync thread can run at any point of a write. Data reported as durable must be synced after the write."""
     path, synced, real = tmp_path / "3.jsonl", [0], os.fsync
 
     def fsync(file: int) -> None:
@@ -270,7 +270,7 @@ def test_a_partial_last_record_is_removed(tmp_path):
     ]
 
 
-def test_a_full_disk_loses_records_and_nothing_else(capsys):
+def test_a_full_disk_only_loses_records(capsys):
     records = RecordLog(Path("/dev/full"), 3)
     for _ in range(2):
         records.append(1.0, "node_stopped", {"epoch": 1})

@@ -75,7 +75,7 @@ class Node:
 
 @pytest.fixture
 def nodes(tmp_path):
-    """Makes nodes, and ends them."""
+    """Provide a factory for nodes, and stop them afterwards."""
     made: list[Node] = []
 
     def make(name: str, node: int) -> Node:
@@ -204,7 +204,7 @@ def test_pub_synced(node):
 
 
 @pytest.mark.extended
-def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
+def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
     node.start()
     node.ready()
     env = environment() | {"ROAMCAST_CONTROL": str(node.socket)}  # no --control
@@ -347,7 +347,7 @@ def test_programs_that_start_together_are_all_served(node):
 
 @pytest.fixture
 def many_files():
-    """More open files than an ordinary user's 1024, as far as this user may have them."""
+    """Raise the limit on open files above the usual 1024, as far as the hard limit allows."""
     wanted, (soft, hard) = 6000, resource.getrlimit(resource.RLIMIT_NOFILE)
     if resource.RLIM_INFINITY != hard < wanted:
         pytest.skip(f"needs {wanted} open files in one process, and the limit here is {hard}")
@@ -358,8 +358,8 @@ def many_files():
 
 
 @pytest.mark.extended
-def test_a_node_that_is_busy_is_waited_for(node, many_files):
-    """It is stopped, and more knock than its queue takes."""
+def test_a_client_waits_for_a_busy_node(node, many_files):
+    """The node is suspended, and more clients connect than its listen backlog holds."""
     node.start()
     node.ready()
     node.process.send_signal(signal.SIGSTOP)
@@ -374,7 +374,7 @@ def test_a_node_that_is_busy_is_waited_for(node, many_files):
         pass
     else:
         pytest.skip("this kernel's queue has no end")
-    for one in connections:  # they keep their places in the queue
+    for one in connections:  # they stay in the listen backlog
         one.close()
     threading.Timer(0.5, node.process.send_signal, [signal.SIGCONT]).start()
     with Client(node.socket, timeout=PATIENCE) as client:
@@ -408,7 +408,7 @@ def test_filters_are_bounded_and_withdrawn_in_batches(node):
         with pytest.raises(ClientError, match="at most"):
             client.subscribe("one.more exists")
     with Client(node.socket, timeout=PATIENCE) as other:
-        node.process.send_signal(signal.SIGSTOP)  # so that requests wait while the filters leave, however late we run
+        node.process.send_signal(signal.SIGSTOP)  # queues the requests during the withdrawal, regardless of timing
         for client in programs:
             client.close()
         with socket.socket(socket.AF_UNIX) as eager:
@@ -486,7 +486,7 @@ def test_settle_without_neighbors(node):
 
 
 @pytest.mark.extended
-def test_a_log_on_a_full_disk_stops_no_node(node):
+def test_a_log_on_a_full_disk_does_not_stop_the_node(node):
     with open("/dev/full", "wb") as full:
         node.process = subprocess.Popen(
             [*node.command(), "--control", str(node.socket)], env=environment(), stderr=full
@@ -553,7 +553,7 @@ def test_programs_set_the_position_and_use_areas(node, tmp_path):
         with pytest.raises(ClientError, match="inverted"):
             client.subscribe("*", area=(9, 0, 1, 5))
         client.subscribe("*", area=(0, 0, 10, 10))
-        client.publish({"n": 1})  # from nowhere
+        client.publish({"n": 1})  # without a position
         client.set_position(5, 5)
         client.publish({"n": 2}, area=(6, 6, 9, 9))
         client.publish({"n": 3}, area=(4, 4, 9, 9))

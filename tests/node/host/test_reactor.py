@@ -1,4 +1,4 @@
-"""The reactor: order, fairness, and groups that pause and fail alone."""
+"""The reactor: ordering, fairness, and groups that pause and fail independently."""
 
 from __future__ import annotations
 

@@ -47,7 +47,7 @@ def test_a_scenario_can_replace_the_node_file():
 
 
 def test_a_scenario_supplies_its_radio_rates(tmp_path):
-    """In a scenario the rates of [node] are by default those of [radio], and a base may say anything."""
+    """In a scenario, the rates of [node] default to those of [radio], and a base scenario can set either."""
     path = tmp_path / "x.toml"
     path.write_text("[run]\nduration = 60\n[radio]\nbase_rate = 1e6\ndata_rate = 11e6\n[node]\ndata_rate = 5.5e6\n")
     config = read(path).config
@@ -57,7 +57,7 @@ def test_a_scenario_supplies_its_radio_rates(tmp_path):
         read(path)
 
 
-def test_the_table_radio_is_the_network(tmp_path):
+def test_the_radio_table_configures_the_wireless_network(tmp_path):
     path = tmp_path / "node.toml"
     path.write_text('[radio]\nmesh = "web"\nchannel = 6\naddresses = ["10.7.0.1/24", "fd77::1/64"]\ncountry = "DE"\n')
     network = read(path).network

@@ -1,4 +1,4 @@
-"""Signed events as people use them: signing keys and rosters, refusals at start, runs, and real nodes."""
+"""Signed events end to end: signing keys and rosters, startup errors, runs, and real nodes."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
         (FILES + ON, "roster", f"# 2 {A} # 3 {B}\n4 {C} # was 4 {A}", "no line for node 1"),
     ],
 )
-def test_a_node_does_not_start_with_signatures_that_cannot_work(tmp_path, config, file, change, expected):
+def test_a_node_does_not_start_with_an_invalid_signing_setup(tmp_path, config, file, change, expected):
     keyfile.add(tmp_path / "keys")
     sign(tmp_path, "1.key", 1)
     if change is not None:
@@ -118,7 +118,7 @@ def test_a_real_device_needs_a_signing_key():
         RoamingClient("lo", id=7, config=NodeConfig(secret="only for these tests", signatures=True))
 
 
-def test_without_the_library_signatures_are_refused_in_a_sentence(tmp_path, monkeypatch):
+def test_a_missing_signature_library_gives_a_short_error(tmp_path, monkeypatch):
     keyfile.add(tmp_path / "keys")
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "none"\n{FILES}{ON}')
     (tmp_path / "s.toml").write_text(SCENARIO + 'secret = "emulated"\n')
@@ -154,7 +154,7 @@ def test_a_run_with_signatures_needs_a_group_key_and_then_repeats_and_replays(tm
 
 
 @pytest.mark.parametrize("signature", [b"", b"s" * 66])
-def test_the_readers_of_captures_take_events_with_and_without_a_signature(signature):
+def test_capture_readers_accept_signed_and_unsigned_events(signature):
     message = wire.Data((), wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p", signature))
     datagram = wire.encode(Peer(1, 1), 1, [message, wire.Reset(9)])
     event = datagrams.decode_datagram(datagram).messages[0]
@@ -167,7 +167,7 @@ def test_the_readers_of_captures_take_events_with_and_without_a_signature(signat
 @as_root
 @pytest.mark.real_time
 @pytest.mark.extended
-def test_real_nodes_take_a_new_roster_and_a_new_key_and_their_journals_replay(three, tmp_path):  # noqa: F811
+def test_real_nodes_load_a_new_roster_and_a_new_key_and_their_journals_replay(three, tmp_path):  # noqa: F811
     path, late = tmp_path / "roster", tmp_path / "late"
     for host in three[:2]:
         roster.enroll(host.node, tmp_path / f"{host.node}.key", path)

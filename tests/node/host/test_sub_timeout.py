@@ -1,4 +1,4 @@
-"""`roamcast sub -W` at a real node: each event that came in time is printed or counted."""
+"""`roamcast sub -W` on a real node: each event that arrives before the timeout is printed or counted."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ def node(tmp_path):
 
 
 @pytest.mark.extended
-def test_events_that_still_wait_when_the_time_is_over_are_counted(node, monkeypatch):
+def test_events_still_queued_at_the_timeout_are_counted(node, monkeypatch):
     class Busy(io.StringIO):
-        """While `sub` says that it has subscribed, more events come than it can keep."""
+        """Overflows the event buffer of `sub` while it reports its subscription."""
 
         def write(self, text):
             if text == "subscribed: *":

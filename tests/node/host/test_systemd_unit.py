@@ -39,7 +39,7 @@ def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
 
 @pytest.mark.needs("systemd-analyze")
 @pytest.mark.extended
-def test_systemd_finds_the_unit_hardened(tmp_path):
+def test_systemd_rates_the_unit_as_hardened(tmp_path):
     path = tmp_path / "roamcast.service"
     path.write_text(unit(tmp_path))
     words = ["systemd-analyze", "security", "--offline=true", "--threshold=20", path]  # an exposure of 2.0
@@ -50,7 +50,7 @@ def test_systemd_finds_the_unit_hardened(tmp_path):
 
 @pytest.mark.needs("systemd-analyze")
 @pytest.mark.extended
-def test_systemd_reads_paths_with_blanks_and_percent_signs_as_they_are(tmp_path):
+def test_systemd_reads_paths_with_spaces_and_percent_signs_literally(tmp_path):
     folder = tmp_path / "100%h my walk"
     folder.mkdir()
     path = tmp_path / "roamcast.service"
@@ -62,7 +62,7 @@ def test_systemd_reads_paths_with_blanks_and_percent_signs_as_they_are(tmp_path)
 
 @pytest.mark.needs("systemd-analyze")
 @pytest.mark.extended
-def test_systemd_takes_the_unit(tmp_path):
+def test_systemd_accepts_the_unit(tmp_path):
     path = tmp_path / "roamcast.service"
     path.write_text(unit(tmp_path))
     done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], capture_output=True, text=True)

@@ -46,7 +46,7 @@ def test_a_burst_is_reported_but_loses_nothing():
     assert len(b.received[link]) == 50 and not a.links.is_congested()
 
 
-def test_lasting_overload_drops_whole_old_events_and_records_each():
+def test_sustained_overload_drops_whole_old_events_and_records_each():
     air, a, b, link = slow_pair()
     delays = []
     b.on_message = lambda link, message: delays.append(air.time - message.sequence / 50)

@@ -106,7 +106,7 @@ def test_ack_of_a_retransmission_marks_nothing_lost():
 def test_the_window_is_a_span_of_sequence_numbers():
     end = channel(200, channel_window=500)
     assert len(send(end, 0.0)) == MAX_WINDOW
-    end.on_ack(0, 0b11111, 0.01)  # 1..5 have come, 0 has not: no number beyond MAX_WINDOW may go out
+    end.on_ack(0, 0b11111, 0.01)  # 1..5 have arrived but 0 has not, so nothing beyond MAX_WINDOW may be sent
     assert send(end, 0.01) == []
     end.on_ack(6, 0, 0.02)
     assert [f.sequence for f in send(end, 0.02)] == list(range(64, 70))
@@ -120,7 +120,7 @@ def test_gives_up_only_without_progress():
         assert end.on_timeout(now, 1100)
         resend(end, now)
     end.on_ack(1, 0, 12.95)
-    for step in range(MAX_TRIES):  # tries enough, but too soon
+    for step in range(MAX_TRIES):  # enough tries, but too little time
         assert end.on_timeout(13.0 + step / 5, 1100)
         resend(end, 13.0 + step / 5)
     assert end.on_timeout(15.9, 1100)
@@ -210,7 +210,7 @@ def test_undelivered_events_have_no_duplicates():
 def test_selectively_acknowledged_events_count_as_undelivered():
     end = channel(4)
     send(end, 0.0)
-    end.on_ack(1, 0b10, 0.01)  # 0 has come, and 3, which waits there for 1 and 2
+    end.on_ack(1, 0b10, 0.01)  # 0 and 3 have arrived; 3 is buffered until 1 and 2 arrive
     assert end.undelivered_events() == ["1.1.1", "1.1.2", "1.1.3"]
     assert end.acknowledged_position == 1
     end.on_ack(4, 0, 0.02)

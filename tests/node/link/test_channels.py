@@ -18,7 +18,7 @@ from tests.support.examples import examples
 
 
 def pair(air: Air, **config) -> tuple[Host, Host, LinkId]:
-    # without `heard`, so that the channels themselves meet the duplicates
+    # bypass `heard`, so that duplicates reach the channels
     a, b = (Host(air, n, guarded=False, **config) for n in (1, 2))
     (link,) = linked(a, b)
     return a, b, link
@@ -34,7 +34,7 @@ def datagrams_with(host: Host, kind: type) -> list:
 
 # ---- reliable delivery ------------------------------------------------------------------------------
 
-COUNT = 120  # events of each end
+COUNT = 120  # events per end
 
 
 @settings(max_examples=examples(60), deadline=None)
@@ -46,7 +46,7 @@ COUNT = 120  # events of each end
     burst=st.integers(1, 40),
     large=st.integers(0, 9000),
 )
-def test_everything_once_in_order_or_the_link_fails(seed, loss, duplication, slowest, burst, large):
+def test_messages_arrive_once_and_in_order_or_the_link_fails(seed, loss, duplication, slowest, burst, large):
     a, b, link = exchange(seed, loss, duplication, slowest, burst, large)
     for sender, receiver in ((a, b), (b, a)):
         got = numbers(receiver, link)
@@ -63,7 +63,7 @@ def test_everything_once_in_order_or_the_link_fails(seed, loss, duplication, slo
 
 @pytest.mark.slow
 def test_a_thousand_histories_deliver_once_in_order():
-    check = test_everything_once_in_order_or_the_link_fails.hypothesis.inner_test
+    check = test_messages_arrive_once_and_in_order_or_the_link_fails.hypothesis.inner_test
     for seed in range(1000):
         rng = random.Random(seed)
         loss, duplication, slowest = rng.uniform(0, 0.6), rng.uniform(0, 0.5), rng.choice([0.002, 0.02, 0.2])
@@ -103,7 +103,7 @@ def test_links_seldom_fail_at_ten_percent_loss():
 def exchange(
     seed: int, loss: float, duplication: float, slowest: float, burst: int, large: int
 ) -> tuple[Host, Host, LinkId]:
-    """Two hosts that have sent each other COUNT events, `burst` of them every 0.1 s."""
+    """Return two hosts that have sent each other COUNT events, in bursts of `burst` every 0.1 s."""
     air = Air(seed, loss, (0.001, slowest), duplication)
     a, b, link = pair(air, queue_delay=3600.0)  # test_backlog.py covers the drops
     for n in range(COUNT):
@@ -130,7 +130,7 @@ def open_links(host: Host) -> set[LinkId]:
 @example(seed=204, size=9997, loss=0.2)
 def test_large_messages_round_trip(seed, size, loss):
     air = Air(seed, loss, (0.001, 0.01))
-    a, b, link = pair(air, channel_give_up=30.0, queue_delay=30.0)  # the defaults allow for less bad luck
+    a, b, link = pair(air, channel_give_up=30.0, queue_delay=30.0)  # the defaults tolerate less loss
     payload = air.random.randbytes(size)
     sent = [event(0), event(1, payload), event(2)]
     for message in sent:
@@ -156,7 +156,7 @@ def test_oversize_field_raises():
     second=st.floats(0.0, 1.5),
 )
 def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, second):
-    """The ends change over at different moments, with datagrams of the old link in the air."""
+    """The ends switch links at different times, while datagrams of the old link are in flight."""
     air = Air(seed, loss, (0.001, slowest), 0.2)
     a, b, old = pair(air, queue_delay=3600.0)
     new = LinkId.between(1, 2, 8)
@@ -315,7 +315,7 @@ def test_timeout_adapts_to_the_delay():
     air.run(15.0)
     quick = state.rtt.timeout
     assert quick == pytest.approx(a.config.rto_min, abs=0.01)
-    air.delay = (0.2, 0.25)  # beyond the timeout: repeated at first, until a round trip can be measured
+    air.delay = (0.2, 0.25)  # exceeds the timeout: retransmissions occur until the RTT is measured
     air.run(25.0)
     sent_before = len(datagrams_with(a, wire.Data))
     air.run(35.0)
@@ -337,10 +337,10 @@ def test_single_loss_is_repaired_before_the_timeout():
     air.run(5.0)
     assert numbers(b, link) == list(range(100))
     assert len(datagrams_with(a, wire.Data)) == 101
-    assert times[25] - 0.5 < 0.04  # sent at 0.5; the next shows the loss at 0.52
+    assert times[25] - 0.5 < 0.04  # sent at 0.5; the next segment reveals the loss at 0.52
 
 
-def test_link_fails_channel_give_up_after_the_last_progress():
+def test_the_give_up_timeout_counts_from_the_last_progress():
     air = Air(loss=lambda f, to: 1.0 if air.time >= 2.0 else 0.0)
     a, b, link = pair(air)
     for n in range(100):
@@ -433,7 +433,7 @@ def test_messages_and_acks_share_datagrams():
     assert numbers(a, link) == list(range(12))
 
 
-# ---- one broadcast for several ---------------------------------------------------------------
+# ---- one broadcast for several neighbors
 
 
 def test_broadcast_is_retransmitted_by_unicast():
@@ -458,7 +458,7 @@ def test_piggybacked_ack_applies_only_to_its_recipient():
     a, *others = hosts = [Host(air, n) for n in (1, 2, 3, 4)]
     links = linked(*hosts)  # one link_token for all, the worst case
     for link, other in zip(links, others):
-        other.links.send([link], event(0, source=other.local.node))  # that of 4 is lost
+        other.links.send([link], event(0, source=other.local.node))  # host 4's event is lost
     air.run(0.005)
     a.links.send(links, event(0))
     air.run(0.006)
@@ -504,8 +504,8 @@ def test_broadcast_choice_counts_airtime_bystanders_and_losses():
     assert not cheaper(200, 1, 0)
     assert cheaper(200, 2, 0) and not cheaper(200, 2, 1)
     assert cheaper(200, 3, 3) and not cheaper(200, 3, 4)
-    assert not cheaper(1100, 2, 0) and cheaper(1100, 4, 0)  # the base rate weighs on the large ones
-    assert cheaper(1100, 2, 0, data=6e6)  # at equal rates one transmission is always less than two
+    assert not cheaper(1100, 2, 0) and cheaper(1100, 4, 0)  # the base rate penalizes large frames
+    assert cheaper(1100, 2, 0, data=6e6)  # at equal rates one transmission is always cheaper than two
     assert cheaper(200, 3, 0, missing=0.3) and not cheaper(200, 3, 0, missing=0.45)
 
 

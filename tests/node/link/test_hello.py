@@ -54,7 +54,7 @@ def received(decoder: BeaconDecoder, beacon: wire.Message) -> None:
     st.lists(st.tuples(STATES, st.integers(1, 4), st.booleans()), min_size=1, max_size=12),
     st.randoms(use_true_random=False),
 )
-def test_decoded_state_is_right_or_absent_and_one_hello_restores_it(states, rng):
+def test_decoded_state_is_correct_or_absent_and_one_hello_restores_it(states, rng):
     encoder, decoder, number = BeaconEncoder(), BeaconDecoder(), 0
     for state, times, lossy in states:
         for _ in range(times):
@@ -102,7 +102,7 @@ def test_truncated_sequence_numbers_are_expanded(first, gaps):
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
     entry.count_beacon(
         entry.expand_sequence(first % SEQUENCE_MODULUS, 0.0), 1.0, 3
-    )  # the first that is heard may be a short one
+    )  # the first beacon received may have a truncated number
     entry.align_sequence(first + SEQUENCE_MODULUS * 5 + 1)
     assert entry._aligned and entry.sequence % SEQUENCE_MODULUS == first % SEQUENCE_MODULUS
     entry.count_beacon(first + SEQUENCE_MODULUS * 5 + 1, 1.0, 3)
@@ -125,7 +125,7 @@ def test_truncated_sequence_numbers_are_expanded(first, gaps):
 @settings(deadline=None, max_examples=examples(25))
 @given(st.integers(0, 10**6), st.floats(0.0, 0.4), st.sampled_from(((0.001, 0.002), (0.001, 0.8))), st.booleans())
 def test_lossy_beacons_in_any_order_lead_to_the_right_neighbors(seed, loss, delay, restarts):
-    """Lists and digests change while beacons get lost; once the air is good again, all know all."""
+    """Neighbor lists and digests change while beacons are lost. Once the loss ends, all nodes have current state."""
     air = Air(seed, loss=lambda f, to: loss if air.time < 60 else 0.0, delay=delay)
     cell = hosts(air, 1, 2, 3, secret="of all")
     for at in range(5, 60, 5):
@@ -156,7 +156,7 @@ def test_missed_update_is_requested_in_the_next_beacon():
 
 
 def test_one_way_link_is_detected_despite_a_lost_beacon():
-    """2 hears 1 no more and says so; 1 misses the first time."""
+    """Node 2 stops hearing node 1 and announces that. Node 1 misses the first announcement."""
     found = []
     for lost in (False, True):
         shorter: list[float] = []

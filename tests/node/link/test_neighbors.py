@@ -50,7 +50,7 @@ def test_neighbors_come_up_within_a_few_beacons():
     assert {peer for peer, _ in a.hellos} == {b.local}
 
 
-def test_a_link_that_vanishes_is_noticed_in_about_three_intervals():
+def test_a_lost_link_is_detected_in_about_three_intervals():
     delays = []
     for seed in range(40):
         air = Air(seed, loss=lambda f, to: 1.0 if air.time > 100 + seed * 0.1 else 0.0)
@@ -65,7 +65,7 @@ def test_a_link_that_vanishes_is_noticed_in_about_three_intervals():
 
 @pytest.mark.extended
 def test_thirty_percent_loss_does_not_flap():
-    """Six links for an hour, each way losing 30 % for itself; three misses in a row would make 800 flaps."""
+    """Six links lose 30 % in each direction for an hour. A timeout after three misses would cause 800 flaps."""
     for seed in range(6):
         air = Air(seed, loss=0.3)
         pair = hosts(air, 1, 2)
@@ -97,7 +97,7 @@ def test_flap_rate(loss):
     assert silent <= 15 and unanswered <= 15, f"{silent} and {unanswered} flaps in 100 hours"
 
 
-def test_silence_is_suspected_once_after_a_beacon_and_a_quarter():
+def test_a_silent_neighbor_is_suspected_once_after_one_and_a_quarter_intervals():
     vanished = 100.0
     air = Air(loss=lambda f, to: 1.0 if air.time > vanished else 0.0)
     a, b = hosts(air, 1, 2)
@@ -109,7 +109,7 @@ def test_silence_is_suspected_once_after_a_beacon_and_a_quarter():
         assert changes(host)[-1][0] == "down" and host.changes[-1][0] > when + 1.5
 
 
-def test_each_silence_is_suspected():
+def test_every_period_of_silence_raises_a_suspicion():
     air = Air(loss=lambda f, to: 1.0 if int(air.time) % 20 in (10, 11) else 0.0)
     a, b = hosts(air, 1, 2)
     air.run(100.0)
@@ -132,8 +132,8 @@ def test_a_lossy_link_that_vanishes_is_noticed_within_the_bound():
     assert 500 < a.changes[-1][0] <= 500 + MAX_MISSED_BEACONS + 1
 
 
-def test_any_datagram_keeps_a_neighbor():
-    """Beacons of 2 get lost altogether, its data does not."""
+def test_any_datagram_keeps_a_neighbor_alive():
+    """All beacons of node 2 are lost, but its data arrives."""
     air = Air()
     a, b = hosts(air, 1, 2)
     (link,) = linked(a, b)
@@ -163,7 +163,7 @@ def test_channel_failure_takes_the_neighbor_down_temporarily():
 # ---- one way ----------------------------------------------------------------------------------
 
 
-def test_a_one_way_link_never_counts():
+def test_a_one_way_link_never_comes_up():
     air = Air(loss=lambda f, to: 1.0 if (f, to) == (2, 1) else 0.0)
     a, b = hosts(air, 1, 2)
     air.run(300.0)
@@ -193,7 +193,7 @@ def test_partial_lists_keep_all_neighbors_up():
 
 @pytest.mark.parametrize(("step", "ends"), [(1, True), (2, False)])
 def test_lost_beacon_of_a_partial_list_does_not_count_as_unlisted(step, ends):
-    """Each beacon names half of the cell, so whoever loses every second one may never hear its name."""
+    """Each beacon lists half of the cell, so a node that loses every second beacon may never see its own id."""
     world = RadioWorld(1)
     intruder, others = Intruder(world, 0), tuple((node, 1) for node in range(100, 164))
     intruder.meet(7)
@@ -240,14 +240,14 @@ def test_duplicate_id_is_recorded_without_flapping():
     a, one = hosts(air, 1, 2)
     air.run(10.0)
     (other,) = hosts(air, 2, epoch=3)
-    air.hosts["one"] = one  # both live
+    air.hosts["one"] = one  # both are running
     air.run(400.0)
     conflicts = a.recorded("identity_conflict")
     assert {(c["other"], tuple(c["epochs"])) for c in conflicts} == {(2, (1, 3))}
     assert 1 <= len(conflicts) <= 8
     assert [c for c in changes(a) if c[0] == "down"] == [("down", 2, "restarted")]
     assert a.two_way() == {2: Peer(2, 3)}  # from the same address, a higher epoch is a restart
-    # and the two of them know it themselves: from hearing each other, or from whom others hear
+    # Both duplicates detect the conflict too, directly or from their neighbors' lists.
     for clone in (one, other):
         assert clone.recorded("identity_conflict")[0]["epochs"] == [1, 3]
     assert len(table(a)) == 1
@@ -374,7 +374,7 @@ def test_silent_entries_expire():
     air = Air(loss=lambda f, to: 1.0 if air.time > 10 else 0.0)
     a, b = hosts(air, 1, 2)
     air.run(ENTRY_LIFETIME)
-    assert set(table(a)) == {2}  # a late replay is still known as one
+    assert set(table(a)) == {2}  # a late replay is still detected
     air.run(ENTRY_LIFETIME + 20.0)
     assert table(a) == {}
 
@@ -459,7 +459,7 @@ def test_neighbor_recovers_from_a_forged_sequence_number():
 
 
 @pytest.mark.parametrize("min_missed", [1, 3, 12])
-def test_the_shortcut_for_repeated_beacons_keeps_loss_and_timeouts_exact(min_missed):
+def test_the_fast_path_for_repeated_beacons_keeps_loss_and_timeouts_exact(min_missed):
     entry, reference = (Neighbor(Peer(2, 1), 1, 0.0, 1.0) for _ in range(2))
     entry.steady_checksum = 7
     shortcuts = 0

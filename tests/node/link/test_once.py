@@ -12,7 +12,7 @@ from tests.node.support.radio_world import RadioWorld
 
 
 def chain(lose=lambda message: False, **config):
-    """Three brokers in a row that want everything; `sent` holds (sender, message) of all datagrams."""
+    """Return a chain of three brokers that subscribe to everything. `sent` logs (sender, message) per datagram."""
     world = RadioWorld(3, seed=1, **{"retransmission": False, **config})
     world.sent, world.got = [], {node: [] for node in range(3)}
     transmit = world.transmit
@@ -53,7 +53,7 @@ def test_lost_frame_loses_the_event_only_without_retransmission(retransmission):
     lost = []
 
     def first_frame(message):
-        """The first frame with each event over each link is lost."""
+        """Drop the first transmission of each event on each link."""
         inner = getattr(message, "message", None)
         if type(inner) not in wire.EVENTS or (key := (inner.sequence, inner.hop_count)) in lost:
             return False

@@ -49,7 +49,7 @@ class StubEndpoint:
         self.limits.append(name)
 
     def run_timers(self):
-        """Run the timers that are set now; the sum of their delays."""
+        """Fire the pending timers, and return the sum of their delays."""
         timers, self.timers = self.timers, []
         live = [(delay, timer) for delay, timer in timers if timer.run is not None]
         for _, timer in live:
@@ -83,7 +83,7 @@ def make_relay(endpoint):
     return relay, got
 
 
-def test_a_message_is_repeated_until_it_is_acknowledged(endpoint):
+def test_a_message_is_retransmitted_until_it_is_acknowledged(endpoint):
     relay, _ = make_relay(endpoint)
     relay.send(1, LEAVE)
     endpoint.run_timers()

@@ -12,7 +12,7 @@ from roamcast.node.location.geometry import project
 
 
 @pytest.mark.parametrize("origin", [(48.1, 11.6), (-33.9, -70.7), (0.0, 179.99), (78.2, 15.6)])
-def test_the_projection_agrees_with_that_of_traces(origin):
+def test_the_projection_matches_the_one_used_for_traces(origin):
     points = np.array([(7000.0, 7000.0), (-10000.0, 0.0), (3.0, -400.0)])
     for point, degrees in zip(points, Origin(*origin).to_degrees(points), strict=True):
         assert math.dist(project(*degrees, origin), point) < 0.01

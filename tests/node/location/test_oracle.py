@@ -39,7 +39,7 @@ class History:
         return xs[0], ys[0], xs[1], ys[1]
 
     def wants(self, host, number) -> bool:
-        """The specification."""
+        """Return whether the specification requires this delivery."""
 
         def inside(point, area):
             return area is None or point is not None and all(area[k] <= point[k] <= area[k + 2] for k in (0, 1))
@@ -83,7 +83,7 @@ class History:
         self.world.crash(host)
         self.world.boot(host)
         self.positions.pop(host, None)
-        # A new incarnation does not know what the last one delivered.
+        # A new incarnation does not know which events the previous one delivered.
         self.delivered = Counter(pair for pair in self.delivered if pair[1] != host)
         self.attach(host)
 

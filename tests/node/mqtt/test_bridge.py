@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.extended, pytest.mark.needs("mosquitto", "mosquitto_pu
 
 ROAMCAST = sys.executable, "-P", "-m", "roamcast.cli"
 WAIT = 40.0  # s
-QUIET = 2.0  # s in which a duplicate would show; longer than the bridge's SYNC_TIME
+QUIET = 2.0  # s to wait for duplicates; longer than the bridge's SYNC_TIME
 # Host 0 reaches host 4 through host 1, and then through 2 or 3. Those two do not hear each other.
 DIAMOND = f"""
 [run]
@@ -153,7 +153,7 @@ def test_two_bridges_on_one_broker_do_not_loop(sites):
     assert len(a.received()) == 3  # the original, and one copy from each bridge
 
 
-def test_retained_messages_outlast_every_restart_without_duplicates(node, sites):
+def test_retained_messages_survive_every_restart_without_duplicates(node, sites):
     a, b = sites
     for site in sites:
         site.start_broker()
@@ -190,7 +190,7 @@ def test_retained_messages_outlast_every_restart_without_duplicates(node, sites)
     assert a.retained() == b.retained() == ["during 1", "new 1", "valve 2"]
 
 
-def test_the_value_of_the_mesh_replaces_one_that_a_broker_has_stored(node, sites):
+def test_a_retained_value_from_the_mesh_replaces_the_mqtt_brokers_value(node, sites):
     a, _ = sites
     a.start_broker()
     a.publish("valve", "-r", "-m", "old")
@@ -215,7 +215,7 @@ def test_a_broker_with_passwords(sites, tmp_path):
 
 @netns.needs_netns
 @pytest.mark.real_time
-def test_messages_cross_three_hops_exactly_once_also_across_a_repair(tmp_path):
+def test_messages_cross_three_hops_exactly_once_even_during_a_repair(tmp_path):
     run = tmp_path / "run"
 
     def status(host: int) -> dict:

@@ -14,7 +14,7 @@ def paths(levels: list[str], depth: int) -> list[str]:
     return ["/".join(path) for length in range(1, depth + 1) for path in product(levels, repeat=length)]
 
 
-def test_filters_match_all_topics_of_a_pattern_and_without_plus_no_others():
+def test_filters_match_all_topics_of_a_pattern_and_are_exact_without_plus():
     topics = list(filter(is_topic, paths(["a", "ab", ""], 4)))
     for pattern in filter(is_pattern, paths(["a", "", "+", "#"], 3)):
         expression = pattern.replace("+", "[^/]*").replace("/#", "(/.*)?").replace("#", ".*")

@@ -1,6 +1,6 @@
-"""Associativity alone: tables are computed from scratch, an exchange takes one step, and messages take random times.
+"""Associativity in isolation: ideal tables, atomic exchanges and random message delays.
 
-Zones are ranges of one attribute with whole bounds, so the oracle counts sets of numbers. Real routing and radio are
+Zones are ranges of one attribute with integer bounds, so the oracle counts sets of numbers. Real routing and radio are
 in test_associativity_brokers.py.
 """
 
@@ -32,7 +32,7 @@ def between(low, high):
 
 
 class Network(World):
-    """`zones`: broker -> (low, high). `possible`: the links that can exist; all unless given."""
+    """`zones` maps a broker to (low, high). `possible` lists the links that can exist (default: all)."""
 
     def __init__(self, tree, zones, metric="intersection", drop="weakest", possible=None, seed=1, delay=0.01):
         self.brokers, self.zones = len(tree) + 1, dict(zones)
@@ -118,7 +118,7 @@ def chain(brokers):
 
 
 def converged(tree, zones, **settings):
-    """A network whose searches have ended without an exchange; its log starts anew."""
+    """Return a network whose searches have ended without an exchange, with its log cleared."""
     network = Network(tree, zones, **settings).settle()
     assert not network.steps
     network.log.clear()
@@ -130,7 +130,7 @@ def dreq(route, low=0, high=10, threshold=0.0, number=1):
 
 
 def only(network, *asking):
-    """From now on, only these brokers take the initiative."""
+    """Let only these brokers start searches from now on."""
     for member in network.members:
         if member.local.node not in asking:
             member.optimizer._send_request = lambda link: iter(())
@@ -174,16 +174,16 @@ def test_no_request_is_sent_without_a_possible_gain():
 def test_a_request_passes_brokers_that_are_no_better_and_is_not_repeated_after_a_final_refusal():
     network = converged(chain(5), {1: (0, 2), 2: (2, 4), 3: (4, 6), 4: (6, 7)})
     only(network, 0).subscribe(0, 0, 10).settle()
-    assert network.hops(wire.Dreq, 0) == [(0, 1), (1, 2), (2, 3)]  # behind 3 there is less than the threshold
+    assert network.hops(wire.Dreq, 0) == [(0, 1), (1, 2), (2, 3)]  # the associativity beyond 3 is below the threshold
     assert (1, 0, wire.Nrep(1, 0, False)) in network.log
 
 
-def test_a_broker_out_of_reach_is_passed_over_for_one_within_reach():
+def test_an_unreachable_broker_is_skipped_for_a_reachable_one():
     network = only(converged(chain(4), {2: X, 3: X}, possible=chain(4) | {(0, 3)}), 0)
     assert [step.cycle for step in network.subscribe(0, *X).settle().steps] == [(0, 1, 2, 3)]
 
 
-def test_after_missing_a_broker_out_of_reach_the_search_tries_other_branches():
+def test_the_search_tries_other_branches_after_an_unreachable_broker():
     tree = {(0, 1), (1, 2), (1, 3)}
     found = [
         only(Network(tree, {0: X, 2: X, 3: X}, possible=tree | {(0, 3)}, seed=seed), 0).settle() for seed in range(8)
@@ -191,7 +191,7 @@ def test_after_missing_a_broker_out_of_reach_the_search_tries_other_branches():
     assert sum((0, 3) in network.tree for network in found) >= 7
 
 
-def test_a_zone_that_shrinks_triggers_the_neighbor():
+def test_a_shrinking_zone_triggers_a_search_at_the_neighbor():
     network = converged(chain(3), dict.fromkeys(range(3), X))
     assert (0, 2) in network.subscribe(1, 0, 1).settle().tree
     assert 1 not in {message.route[0] for *_, message in network.of(wire.Dreq)}
@@ -210,7 +210,7 @@ def test_a_new_neighbor_triggers_a_search_on_the_other_links_too():
     assert (0, 3) in network.settle().tree
 
 
-def test_no_exchange_is_asked_for_while_another_holds_the_broker():
+def test_no_exchange_is_requested_while_another_locks_the_broker():
     network = only(converged(chain(3), {2: X}), 0)
     network.members[0].busy = True
     network.subscribe(0, *X).wait(3)
@@ -253,7 +253,7 @@ def test_a_request_blocks_its_links_until_it_times_out(sender, route):
     assert network.log[-1] == (2, 3, dreq((1, 2), number=3))
 
 
-def test_a_request_that_comes_to_a_broker_again_is_refused():
+def test_a_request_that_revisits_a_broker_is_refused():
     network = converged(chain(3), {2: X})
     network.forge(0, 1, dreq((1, 9, 0)))
     assert network.log == [(1, 0, wire.Nrep(1, 1, True))]
@@ -296,7 +296,7 @@ def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seed
             least = min(pairwise(cycle), key=lambda link: network.shared(*link))
             allowed = [cycle[:2]] if drop == "first" else [least] if metric == "intersection" else [least, cycle[:2]]
             assert removed in [edge(*link) for link in allowed], seed
-        # An exchange can bend a request's way back to a broker (seed 83), which must not pass it on again.
+        # An exchange can loop a request back to a broker (seed 83), which must not forward it again.
         visits = [(message.route[0], message.number, near) for near, _, message in network.of(wire.Dreq)]
         assert len(set(visits)) == len(visits), seed
         steps += len(network.steps)
@@ -304,7 +304,7 @@ def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seed
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_groups_of_like_interest_end_up_connected(seed):
+def test_groups_with_similar_interests_end_up_connected(seed):
     rng = random.Random(seed)
     tree = {(rng.randrange(node), node) for node in range(1, 20)}
     network = Network(tree, {node: (node % 4, node % 4 + 1) for node in range(20)}, seed=seed).settle()
@@ -345,7 +345,7 @@ def test_a_forged_message_is_counted_and_changes_nothing(sender, message, reason
 
 
 @pytest.mark.parametrize("route, zone", [((0, 1), ZONE), ((0, 1, 2), (between(*Y),)), ((0, 1, 9), ZONE)])
-def test_an_offer_of_the_neighbor_itself_of_no_gain_or_out_of_reach_leads_to_no_exchange(route, zone):
+def test_offers_of_a_current_neighbor_no_gain_or_an_unreachable_broker_cause_no_exchange(route, zone):
     network = only(converged(chain(3), {2: X}), 0)
     network.mute.add(1)
     network.subscribe(0, *X).wait(1.1)
@@ -371,7 +371,7 @@ def test_zones_too_complex_to_measure_count_as_disjoint():
     assert network.dropped == {"intricate_zone": 1} and not network.of(wire.Prep)
 
 
-def test_more_filters_than_a_message_carries_are_recorded():
+def test_exceeding_the_filter_limit_of_a_message_is_recorded():
     network = converged(chain(2), {})
     for n in range(MAX_ZONE_FILTERS + 6):
         network.members[0].table.add("client", between(n, n + 1))

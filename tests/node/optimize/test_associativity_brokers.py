@@ -35,7 +35,7 @@ def alike(edges):
 
 
 def subscribe(clients):
-    """Each to its group; what they receive, as (node, event's number) -> times."""
+    """Subscribe each broker to its group. Return the delivery counts by (node, event number)."""
     received = Counter()
     for node, client in enumerate(clients):
         client.attach("app", lambda event, node=node: received.update([(node, event.attributes["n"])]))
@@ -44,7 +44,7 @@ def subscribe(clients):
 
 
 def publish(world, clients, rng, check=lambda: None):
-    """For a minute; what should be received."""
+    """Publish for a minute, and return the expected deliveries."""
     expected = Counter()
     for number in range(300):
         group = rng.randrange(GROUPS)
@@ -72,7 +72,7 @@ def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(
 
     assert publish(world, clients, rng, check) == received
     assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS
-    assert world.drops.keys() <= {"exchanged", "late"}  # what was under way on a link that an exchange removed
+    assert world.drops.keys() <= {"exchanged", "late"}  # in flight on a link that an exchange removed
 
 
 @pytest.mark.parametrize("seed", SEEDS)

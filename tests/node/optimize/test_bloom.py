@@ -13,7 +13,7 @@ from tests.support.examples import examples
 
 
 def filled(numbers, capacity, size):
-    """(filter, sample) of a cache that holds these ids and compares all of them."""
+    """Return the (filter, sample) of a cache that holds these ids and compares all of them."""
     cache = Cache(capacity, 3, size)
     for number in numbers:
         cache.add(EventId(1, 1, number))
@@ -43,7 +43,7 @@ def test_the_cache_holds_the_newest_ids_of_its_last_periods(capacity, periods, s
 
 
 @pytest.mark.parametrize("capacity", [256, 512, 768, 4608])
-def test_no_id_is_missed_and_false_positives_are_as_rare_as_the_thesis_says(capacity):
+def test_no_false_negatives_and_the_false_positive_rate_matches_the_thesis(capacity):
     size, absent = capacity * 12 // 8, 16000
     bloom, own = filled(range(capacity), capacity, size)
     assert len(bloom) == size and own.found_in(bloom).bit_count() == capacity
@@ -51,7 +51,7 @@ def test_no_id_is_missed_and_false_positives_are_as_rare_as_the_thesis_says(capa
     assert others.found_in(bloom).bit_count() / absent == pytest.approx(0.0033, abs=0.0015)
 
 
-def test_two_lookups_together_equal_a_lookup_in_the_anded_filters():
+def test_two_lookups_together_equal_a_lookup_in_the_intersection():
     _, own = filled(range(500), 512, 768)
     one, other = filled(range(100, 600), 512, 768)[0], filled([*range(300), *range(700, 900)], 512, 768)[0]
     both = own.found_in(one) & own.found_in(other)

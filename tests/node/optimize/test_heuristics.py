@@ -1,4 +1,4 @@
-"""What ci, mst and mit decide, against the equations of jaeger-self-managing-thesis, chapter 5, and on bad input."""
+"""The decisions of ci, mst and mit, checked against jaeger-self-managing-thesis, chapter 5, and on bad input."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ HEURISTICS = "ci", "mst", "mit"
 
 
 # ---- section 5.4.3
-# B1, B2 and B3 are 0, 1 and 2. Our copy lacks the figure. These are the positive whole costs that fit 5.5 to 5.7.
+# B1, B2 and B3 are 0, 1 and 2. Our copy lacks the figure. These are the positive integer costs that fit 5.5 to 5.7.
 JOBS = [(5, (1, 2, 0)), (5, (1, 2)), (1, (0, 1))]
 EXAMPLES = [
     Problem([4, 1, 1], {(0, 1): 4, (0, 2): 2, (1, 2): 5}, JOBS),
@@ -66,9 +66,9 @@ def test_the_cheapest_cycle_wins_and_a_tie_changes_nothing(estimates, removed):
     assert edge_to_remove(estimates) == removed
 
 
-# ---- whole trees under a frozen load
+# ---- whole trees under a constant load
 def closed(heuristic, problem, tree, cycle):
-    """The heuristic's own cost of each tree that a link between the ends of this path allows."""
+    """Return the heuristic's cost of each tree that replaces one link of this path by a link between its ends."""
     return [
         problem.own_cost(heuristic, tree - {edge(*old)} | {edge(cycle[0], cycle[-1])}, cycle) for old in pairwise(cycle)
     ]
@@ -94,8 +94,10 @@ def warmed(heuristic, problem, tree, seed, **settings):
 @pytest.mark.parametrize("heuristic", HEURISTICS)
 @pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 334))])
 def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(heuristic, seed):
-    """That is the sum of the links' costs for mst, minus the sum of their common traffic for mit, and equation 5.13
-    for ci. Only the first two belong to the whole tree, so only mst and mit must come to rest."""
+    """The cost is the sum of link costs for mst, the negated common traffic for mit, and equation 5.13 for ci.
+
+    Only the first two are global, so only mst and mit must converge.
+    """
     problem, tree = random_problem(seed)
     hops = 2 + seed % 4
     world = warmed(heuristic, problem, tree, seed, optimize_hops=hops).run(10)
@@ -115,7 +117,7 @@ def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(
             assert min(closed(heuristic, problem, world.tree, path)) > cost - 1e-6, f"{path} was overlooked"
 
 
-def test_ci_can_raise_the_true_cost_because_it_does_not_see_traffic_that_only_passes_through():
+def test_ci_can_raise_the_true_cost_because_it_ignores_transit_traffic():
     """On the line 0-1-2-3, one event from 0 to 2 gets a short cut, and ten events from 1 to 3 get a detour."""
     jobs = [(1, (0, 1)), (1, (0, 2)), (10, (1, 3))]
     problem = Problem([1] * 4, {(0, 1): 1, (1, 2): 1, (2, 3): 1, (0, 2): 2}, jobs)
@@ -125,7 +127,7 @@ def test_ci_can_raise_the_true_cost_because_it_does_not_see_traffic_that_only_pa
 
 
 @pytest.mark.parametrize("heuristic", HEURISTICS)
-def test_only_links_that_can_exist_are_made(heuristic):
+def test_only_feasible_links_are_created(heuristic):
     problem, tree = random_problem(1)
     rng = random.Random(1)
     links = {link: cost for link, cost in problem.links.items() if link in tree or rng.random() < 0.4}
@@ -133,8 +135,8 @@ def test_only_links_that_can_exist_are_made(heuristic):
     assert world.steps and all(step.after <= links.keys() for step in world.steps)
 
 
-def test_where_the_ends_of_a_link_rate_it_differently_the_sum_of_both_ratings_falls():
-    """Otherwise they could swap two links back and forth."""
+def test_with_asymmetric_link_costs_each_exchange_lowers_their_sum():
+    """Otherwise the two ends could swap links back and forth."""
     rng, (problem, tree) = random.Random(1), random_problem(1)
     ratings = [[rng.uniform(0, 10) for _ in range(12)] for _ in range(12)]
     world = World("mst", problem, tree)
@@ -146,7 +148,7 @@ def test_where_the_ends_of_a_link_rate_it_differently_the_sum_of_both_ratings_fa
         assert both.own_cost("mst", after, cycle) < both.own_cost("mst", before, cycle)
 
 
-def test_a_broadcast_goes_as_far_as_it_should_and_never_back():
+def test_a_broadcast_stops_at_its_hop_limit_and_never_goes_back():
     line = set(pairwise(range(9)))
     world = World("mst", Problem([0] * 9, dict.fromkeys(line, 1), []), line, optimize_hops=3)
     world.wait(1.0)
@@ -154,7 +156,7 @@ def test_a_broadcast_goes_as_far_as_it_should_and_never_back():
 
 
 @pytest.mark.parametrize("heuristic", ["ci", "mit"])
-def test_interest_that_has_ended_moves_no_link(heuristic):
+def test_expired_interest_causes_no_exchange(heuristic):
     world = warmed(heuristic, EXAMPLES[0], TREES[129], 1)
     world.problem = Problem(EXAMPLES[0].processing, dict.fromkeys(TREES[129], 1), [])
     world.run(4).problem = EXAMPLES[0]._replace(jobs=[])
@@ -162,7 +164,7 @@ def test_interest_that_has_ended_moves_no_link(heuristic):
 
 
 # ---- bad input
-# What broker 2 of the line 0-1-2-3 may hear from broker 1. It passes the broadcast on, and decides on the request.
+# Valid messages from broker 1 to broker 2 of the line 0-1-2-3, which forwards the broadcast and evaluates the request.
 LINE = Problem([1] * 4, {(0, 1): 1, (1, 2): 1, (2, 3): 1, (0, 2): 9}, [(1, (0, 3))])
 BROADCAST = wire.CostBroadcast((0, 1), (1.0, 1.0), (1.0,), bytes(8192))
 REQUEST = wire.CostRequest((0, 1, 2), (1.0,) * 3, (1.0,) * 3, (0.0, 50.0, 50.0))
@@ -185,7 +187,7 @@ BAD = [
 
 
 def heard(heuristic, *messages, after=0.0):
-    """The world after broker 2 has heard these, and whether they had any effect."""
+    """Deliver these messages to broker 2. Return the world, and whether they had any effect."""
     world = World(heuristic, LINE, set(pairwise(range(4)))).run(2)
     world.heap.clear()
     world.wait(after)
@@ -210,7 +212,7 @@ def test_a_refused_broadcast_is_not_remembered():
     assert not world.members[2].optimizer.interests.knows(9, world.members[2].env.now())
 
 
-def test_a_broker_does_not_judge_by_stale_or_missing_filters_or_for_a_link_that_is_gone():
+def test_no_decision_is_based_on_stale_or_missing_filters_or_a_lost_link():
     assert not heard("ci", REQUEST, after=2.0)[1]
     assert not heard("ci", REQUEST._replace(cycle=(9, 1, 2)))[1]
     assert not heard("mst", REQUEST._replace(cycle=(1, 2, 0)))[1]

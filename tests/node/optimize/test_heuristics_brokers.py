@@ -91,7 +91,7 @@ class DenseLine(RadioWorld):
         self.lossy = lossy  # pairs that lose three datagrams in ten
         super().__init__(8, seed, optimize=heuristic, optimize_interval=1.0, optimize_lifetime=1.2, **more)
         self.rng, self.got, self.expected = random.Random(seed), Counter(), Counter()
-        # Broker 1 wants nothing, so that at least the link 0-2 pays.
+        # Broker 1 has no subscription, so at least the link 0-2 lowers the cost.
         self.groups = [[0, 2, 7], *(self.rng.sample([0, *range(2, 8)], 3) for _ in range(3))]
         for node, broker in self.brokers.items():
             broker.attach("c", lambda event, node=node: self.got.update([(node, EventId(*event[:3]))]))
@@ -114,7 +114,7 @@ class DenseLine(RadioWorld):
         return watched
 
     def links(self):
-        """Those that the trees at both ends have."""
+        """Return the tree links that are open at both ends."""
         ends = Counter(link for broker in self.brokers.values() for link in broker.tree.links.values())
         return {link for link, count in ends.items() if count == 2}
 
@@ -167,7 +167,7 @@ def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(h
 
 
 @pytest.mark.extended
-def test_mst_leaves_flawless_links_alone():
+def test_mst_leaves_lossless_links_alone():
     world = DenseLine("mst", 1)
     world.run(10)
     assert not world.of_kind("optimize_agreed") and not world.of_kind("link_lost")

@@ -1,4 +1,4 @@
-"""Searches in a cell where all hear all: the replies must not grow with the square of the hosts."""
+"""Searches in a fully connected cell: the number of replies must not grow quadratically with the hosts."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ REQUESTS = 60
 
 
 def share_answered(neighbors: int, apart: float, monkeypatch) -> float:
-    """Each request comes from another neighbor, so many seconds `apart`."""
+    """Return the fraction of requests answered. They come from the neighbors in turn, `apart` seconds apart."""
     world, answered = RadioWorld(1), set()
     world.run(3.0)
     intruder, names = Intruder(world, 0), range(1, neighbors + 1)
@@ -41,7 +41,7 @@ def test_sparse_cells_and_rare_requests_always_get_a_reply(neighbors, apart, mon
 
 
 def pause_after_join(neighbors: int, outcome: str, seed: int) -> float:
-    """Seconds until an orphan goes on after a join that ended so."""
+    """Return the time (s) that an orphan waits after a join with this outcome."""
     world, chosen = RadioWorld(1, seed), []
     intruder = Intruder(world, 0)
     for name in range(1, neighbors + 1):
@@ -58,7 +58,7 @@ def test_an_orphan_pauses_only_briefly_for_a_busy_root():
 
 
 def pause_before_merge(trees: int, seed: int) -> float:
-    """Seconds from the first beacons of so many lower leaders until a node tries to join one."""
+    """Return the time (s) from the first beacons of the lower leaders until a node tries to join one."""
     world, joined = RadioWorld(0, seed), []
     world.hears[299] = set()
     world.boot(299)

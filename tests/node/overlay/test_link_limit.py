@@ -60,7 +60,7 @@ def test_repeated_pointer_reversals_cannot_exceed_the_limit():
         if (parent := tree.parent) is not None:
             intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].link_token))
             links.append(len(tree.links))
-    assert links == [2, 3, 4, 5, 4] and tree.parent is None  # the extra link goes with the parent
+    assert links == [2, 3, 4, 5, 4] and tree.parent is None  # the extra link is dropped with the parent
 
 
 def test_an_orphan_is_not_offered_a_full_broker():

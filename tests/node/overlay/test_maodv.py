@@ -1,4 +1,4 @@
-"""The tree: repair and its path, merges, beacons, and the faults that REDS had."""
+"""The tree: repair and its path, merges, beacons, and the known bugs of REDS."""
 
 from __future__ import annotations
 
@@ -55,13 +55,13 @@ def test_a_merge_reports_only_gained():
 
 # ---- repair
 
-# Figure 3 of the paper: C leads; B hangs below A; D is near A, and G, deeper, below F and E
+# Figure 3 of the paper: C is the leader, B is a child of A, D is near A, and G is deeper, below F and E
 C, A, B, D, E, F, G = range(7)
 FIGURE_3 = [(C, A), (A, B), (A, D), (C, E), (E, F), (F, G)]
 
 
 def moved(contacts, parent_selection="nearest"):
-    """Figure 3 when B has moved away from A and has these contacts instead."""
+    """Return the network of figure 3 after B has left A's range and gained these contacts."""
     world = converged(FIGURE_3, parent_selection=parent_selection)
     lost = world.nodes[B].tree.links[A]
     world.connect([pair for pair in FIGURE_3 if pair != (A, B)] + contacts)
@@ -122,7 +122,7 @@ def test_a_deeper_node_forwards_the_request_upstream():
 
 
 def test_a_new_link_below_the_orphan_reverses_pointers():
-    # 1 loses its parent 0; its child 3 has a way to 4
+    # 1 loses its parent 0; its child 3 can reach 4
     world = converged([(0, 1), (1, 2), (2, 3), (0, 4)])
     lost = world.nodes[1].tree.links[0]
     world.connect([(1, 2), (2, 3), (0, 4), (3, 4)])
@@ -183,7 +183,7 @@ def test_repair_at_walking_speed_takes_less_than_two_seconds():
 
 @given(st.integers(0, 10**6))
 @settings(max_examples=examples(200), deadline=None)
-def test_the_reconfiguration_path_is_the_path_in_the_old_tree_and_over_the_new_link(seed):
+def test_the_reconfiguration_path_follows_the_old_tree_and_the_new_link(seed):
     rng = random.Random(seed)
     count = rng.randint(4, 25)
     parent = {n: rng.randrange(n) for n in range(1, count)}
@@ -207,12 +207,12 @@ def test_the_reconfiguration_path_is_the_path_in_the_old_tree_and_over_the_new_l
         assert i == crossing or parent.get(a) == b or parent.get(b) == a
 
 
-def test_without_a_common_ancestor_no_path_is_named():
+def test_without_a_common_ancestor_no_path_is_reported():
     assert reconfiguration_path((5, 4, 3), (5, 9), (9, 8, 7)) is None
     assert path_to_common_ancestor((9, 8, 7), (4, 3)) == (9, 8, 7)
 
 
-def test_roles():
+def test_roles_on_a_reconfiguration_path():
     reconfiguration_id = LinkId(1, 5, 77)
     assert roles(5, reconfiguration_id, (5, 6, 7, 8)) == ["old_near"]
     assert roles(6, reconfiguration_id, (5, 6, 7, 8)) == ["on_path"]
@@ -222,7 +222,7 @@ def test_roles():
     assert roles(1, reconfiguration_id, (5, 1)) == ["new_far", "old_far"]
 
 
-# ---- what REDS got wrong
+# ---- known bugs of REDS
 
 
 def corrupt_ring(world, size):
@@ -248,7 +248,7 @@ def test_a_leaderless_cycle_times_out(size):
 
 @pytest.mark.parametrize("ids", [(0, 1), (3, 2), (7, 8)])
 def test_symmetric_trees_merge(ids):
-    # two stars of the same size and depth, whatever the order of the names
+    # two stars of the same size and depth, in any order of ids
     world = World(10, 4)
     one, other = [n for n in range(10) if n % 2 == 0], [n for n in range(10) if n % 2]
     stars = [(one[0], n) for n in one[1:]] + [(other[0], n) for n in other[1:]]
@@ -278,7 +278,7 @@ def test_only_fresh_beacons_from_the_parent_count():
         assert core.drops.get(reason, 0) == count + 1
         assert (tree.status(), tree.root_path) == before
 
-    heard(tree.links[3], good._replace(path=(3, 0)), "not_parent")  # a leader's late beacon, the other way
+    heard(tree.links[3], good._replace(path=(3, 0)), "not_parent")  # a leader's late beacon, in the opposite direction
     heard(LinkId.between(1, 2, 4711), good, "not_parent")  # of a dead incarnation
     heard(tree.links[1], good._replace(sequence=tree.sequence - 1), "stale_beacon")
     heard(tree.links[1], good._replace(epoch=0), "stale_beacon")  # of the leader's previous incarnation
@@ -291,7 +291,7 @@ def test_only_fresh_beacons_from_the_parent_count():
     assert tree.parent == 1 and tree.sequence == good.sequence
 
 
-# ---- joins that race
+# ---- concurrent joins
 
 
 def test_mutual_joins_are_refused_as_busy():
@@ -364,7 +364,7 @@ def test_the_first_message_of_a_pending_link_opens_it():
 def test_a_half_open_link_is_closed():
     world = World(2, 1, merge_wait=1e6, delay=(0.01, 0.01))
     link = granted(world)
-    world.run(world.now + 2.0)  # the peer's beacons still arrive, so the relay is patient
+    world.run(world.now + 2.0)  # the peer's beacons still arrive, so the relay keeps retrying
     assert link not in world.nodes[1].open
     assert [(kind, f.get("reason")) for _, _, kind, f in world.records if f.get("link") == link] == [
         ("link_gained", None),
@@ -383,7 +383,7 @@ def test_an_answered_probe_changes_nothing():
     before, dropped = world.links(), drops(world)
     for node, far in ((1, 0), (1, 2)):  # its parent, its child
         probed(world, node, far)
-    probed(world, 0, 3)  # no tree neighbor: nobody to ask
+    probed(world, 0, 3)  # not a tree neighbor, so no probe is sent
     assert world.links() == before and drops(world) == dropped
 
 
@@ -547,7 +547,7 @@ def test_a_granted_join_is_evicted_last():
 
 @pytest.mark.parametrize("seed", range(4))
 def test_the_children_of_a_lost_leader_elect_early(seed):
-    """All are orphans at once. They gather below the lowest id, and do not wait for `request_attempts`."""
+    """All become orphans at once. They join the lowest id without exhausting `request_attempts`."""
     square = [(0, n) for n in range(1, 5)] + [(1, 2), (2, 3), (3, 4), (4, 1)]
     world = converged(square, seed=seed)
     leader = world.nodes[0].tree.leader

@@ -16,14 +16,14 @@ LOSSES = [0.0, 0.05, 0.2, 0.4]
 
 
 def assert_converges(world):
-    """Bring the radio to rest and see that the tree follows."""
+    """Stop changing the radio topology, and assert that the tree converges."""
     world.loss, world.delay = 0.0, (0.001, 0.01)
     world.run(world.now + 1)
     world.settle(40)
 
 
 def walk(seed):
-    """Hosts move, lose frames, crash and come back, the leader more often than others; radios go dead."""
+    """Hosts move, lose frames, crash and restart (the leader most often), and radios fail."""
     rng = random.Random(seed)
     world = World(rng.randint(3, 14), seed, loss=rng.choice(LOSSES), delay=rng.choice(DELAYS), encode=seed % 8 == 0)
     walkers = Walkers(world, rng.uniform(150, 400), 110, (1, rng.choice([2, 10, 30])), seed)
@@ -37,7 +37,7 @@ def walk(seed):
         if rng.random() < 0.3:
             host = rng.choice(sorted(world.adjacent))
             world.cut = {(host, other) for other in world.adjacent if rng.random() < 0.5}
-    world.run(world.now + 7)  # whoever crashed is back
+    world.run(world.now + 7)  # all crashed hosts have restarted
     walkers.moving, world.cut = False, set()
     assert_converges(world)
 
@@ -70,7 +70,7 @@ def fail(seed):
 
 
 def meet(seed):
-    """Leaders join whatever borders on their tree, in no order at all, while links fail."""
+    """Leaders join neighboring trees in arbitrary order while links fail."""
     rng = random.Random(seed)
     count, density = rng.randint(3, 10), rng.choice([0.4, 0.7, 1.0])
     world = World(
@@ -102,7 +102,7 @@ HISTORIES = {"walk": walk, "fail": fail, "meet": meet}
 
 @pytest.mark.parametrize("block", [0, *(pytest.param(block, marks=pytest.mark.extended) for block in range(1, 6))])
 @pytest.mark.parametrize("kind", HISTORIES)
-def test_never_a_cycle_and_one_tree_when_quiet(kind, block):
+def test_no_cycle_forms_and_the_tree_converges(kind, block):
     for seed in range(block * 12, block * 12 + 12):
         HISTORIES[kind](seed)
 

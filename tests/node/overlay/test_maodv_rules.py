@@ -48,8 +48,8 @@ def request(route, **fields):
     return wire.Rreq(None, 7, 1, 0, route[:1], route, None)._replace(**fields)
 
 
-def test_a_grant_of_a_join_that_timed_out_commits_nothing():
-    """Premise of join.py: also where the next JOIN goes the same way."""
+def test_a_grant_for_an_expired_join_commits_nothing():
+    """join.py relies on this, even if the next JOIN takes the same route."""
     world = converged([(0, 1), (1, 2)])
     core, outcomes = world.nodes[0], []
     sent = relayed(core)
@@ -208,7 +208,7 @@ def test_a_failed_link_is_closed_with_leave():
 
 
 def test_only_a_fresh_beacon_resets_the_leader_timeout():
-    """Else a beacon that goes round in a cycle would keep it alive."""
+    """Otherwise a beacon that loops in a cycle would keep the cycle alive."""
     world = converged(LINE)
     tree = world.nodes[2].tree
     heard, leader = (
@@ -259,7 +259,7 @@ def test_a_leader_change_rechecks_the_neighbors():
     core.tree.merge._statuses[other] = hello(core.tree.leader + 1, DEPTH_LIMIT, False)
     core.tree.merge.tree_changed()
     assert not found
-    core.tree.merge._leader = None  # as when it had none
+    core.tree.merge._leader = None  # as if it had no leader
     core.tree.merge.tree_changed()
     assert len(found) == 1
 
@@ -332,7 +332,7 @@ def test_an_orphan_grants_only_to_higher_ids(originator, reply):
 
 
 @pytest.mark.parametrize("had_link", [True, False])
-def test_the_far_end_closes_the_lost_link_and_is_an_old_end_only_if_it_had_it(had_link):
+def test_the_far_end_closes_the_lost_link_and_acts_as_old_end_only_if_the_link_was_open(had_link):
     core = converged(LINE).nodes[0]
     sent, lost = relayed(core), core.tree.links[1] if had_link else LinkId(0, 1, 77)
     receives(core, 2, wire.Join(5, lost, (), (1, 2, 0), ()))

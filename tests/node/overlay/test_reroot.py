@@ -1,4 +1,4 @@
-"""Planned exchanges on the MAODV tree, among repairs, merges, elections and deaths (node/overlay/maodv/reroot.py).
+"""Planned exchanges on the MAODV tree, during repairs, merges, elections and crashes (node/overlay/maodv/reroot.py).
 
 Each history is a function of its seed, which a failure prints.
 """
@@ -47,7 +47,7 @@ def fault_free(seed):
 
 
 def faulty(seed):
-    """Links fail, often at one end only; hosts die and return."""
+    """Links fail, often at one end only; hosts crash and restart."""
     rng = random.Random(-seed)
     world = meshed(seed, exchange_wait=rng.choice([0.05, 0.5, 3.0]), join_wait=rng.choice([0.5, 2.0]))
     world.loss, world.delay = rng.choice([0.0, 0.1, 0.3]), rng.choice([0.003, 0.03, 0.3])
@@ -83,7 +83,7 @@ def test_overlapping_exchanges_lose_nothing_and_need_no_repair():
     assert found["done"] > 20 and found["busy"]
 
 
-def test_never_a_cycle_and_right_tables_after_exchanges_among_faults():
+def test_exchanges_during_faults_create_no_cycle_and_leave_correct_tables():
     found = outcomes(faulty, range(8))
     assert found["done"] > 10 and found["link_lost"]
 
@@ -122,7 +122,7 @@ def lost(world):
 
 @pytest.mark.parametrize("cycle", [CYCLE, CYCLE[::-1]])
 @pytest.mark.parametrize("old", range(4))
-def test_the_pointers_below_the_old_link_turn_whoever_starts(chain, cycle, old):
+def test_pointers_below_the_old_link_reverse_for_any_initiator(chain, cycle, old):
     chain.exchange(cycle, old)
     chain.run(0.3)
     child = max(cycle[old : old + 2])
@@ -133,7 +133,7 @@ def test_the_pointers_below_the_old_link_turn_whoever_starts(chain, cycle, old):
     chain.check_at_rest()
 
 
-def test_the_pointers_of_the_upper_side_stay_even_where_they_lead_to_the_old_link(chain):
+def test_pointers_above_the_old_link_are_unchanged_even_if_they_lead_to_it(chain):
     chain.exchange(CYCLE, 2)
     chain.run(1)
     chain.exchange((2, 3, 4, 0, 1), 1)
@@ -173,7 +173,7 @@ def test_an_old_end_whose_pointer_has_moved_does_not_commit(chain, node):
     assert not tree.commit(plan(node)) and len(tree.links) == 2
 
 
-def test_a_broker_holds_one_plan_and_only_one_that_fits(chain):
+def test_a_broker_holds_at_most_one_plan_which_must_match_its_tree_state(chain):
     tree = chain.tree(2)
     assert not tree.hold(Plan(NEW, (4, 2, 1, 0), 1, 1)) and not tree.hold(Plan(NEW, (2, 1, 0), 0, 0))
     assert not tree.commit(plan(2))
@@ -190,7 +190,7 @@ def test_a_new_end_does_not_commit_once_its_neighbor_is_gone(chain):
 
 
 @pytest.mark.parametrize("held", ["never", "another plan", "released"])
-def test_a_turn_that_stops_halfway_is_repaired(chain, held):
+def test_an_interrupted_pointer_reversal_is_repaired(chain, held):
     if held != "never":
         chain.tree(3).hold(mine := plan(3) if held == "released" else plan(3)._replace(new=LinkId(0, 4, 78)))
     chain.brokers[2].links.send([chain.tree(2).links[3]], wire.Turn(NEW.link_token))
@@ -212,7 +212,7 @@ def test_a_turn_from_a_child_has_no_effect(chain):
     assert not lost(chain) and chain.of_kind("traffic", 2)[-1]["dropped"] == [{"reason": "not_parent", "datagrams": 1}]
 
 
-def test_an_old_end_that_missed_the_commit_of_the_other_gives_the_link_up(chain):
+def test_an_old_end_closes_the_link_if_it_missed_the_other_ends_commit(chain):
     tree = chain.tree(2)
     tree.hold(plan(2))
     tree.release(plan(2))

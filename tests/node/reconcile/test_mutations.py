@@ -58,7 +58,7 @@ def StrawmanThatForgetsLostLinks(routing, remove_link, link):
 
 @on_routing(Timed, "withdraw_deferred")
 def TimedThatPurgesALiveLink(routing, withdraw_deferred, lost):
-    """Figure 7 to the letter: the timer processes <n, p>, though n has come back and subscribed again."""
+    """Follows figure 7 literally: the timer processes <n, p> although n has returned and subscribed again."""
     deferred = routing.deferred_filters(lost)
     withdraw_deferred(lost)
     for link in routing.links:
@@ -108,7 +108,7 @@ def InformedThatWaitsForActivateForEver(informed, routing):
 
 @mutant(Informed)
 def InformedThatOpensTheLinkAtActivate(informed, routing):
-    """Figure 9 to the letter: the neighbor is added on ACTIVATE, and its earlier subscriptions are lost."""
+    """Follows figure 9 literally: the neighbor is added on ACTIVATE, and its earlier subscriptions are lost."""
     add_link, activate = routing.add_link, informed.new_end.activate
 
     def late(link, *args):
@@ -152,7 +152,7 @@ def PathThatStopsBeforeStepEight(path, routing):
 
 @mutant(ReconfigurationPath)
 def PathThatDropsUnexpectedRec(path, routing):
-    """REC that finds no reservation any more is dropped."""
+    """Drops a REC whose reservation no longer exists."""
 
     def received(link, message, received=path.link_handlers[wire.Rec]):
         if path.reservation.state is not None:

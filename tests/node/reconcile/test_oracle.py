@@ -38,7 +38,7 @@ PROTOCOLS = {**RECONCILERS, "deferring": Deferring}
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_tables_equal_those_from_scratch(protocol, forwarding):
+def test_tables_match_the_oracle(protocol, forwarding):
     @settings(max_examples=examples(100), deadline=None)
     @given(histories.histories)
     def check_history(history):

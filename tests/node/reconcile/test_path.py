@@ -1,4 +1,4 @@
-"""Reconfiguration path: figure 6 by the message, the race of section IV-C.2, refusals, paths that break."""
+"""Reconfiguration path: the messages of figure 6, the race of section IV-C.2, refusals and broken paths."""
 
 from __future__ import annotations
 
@@ -224,7 +224,7 @@ def test_invalid_reservations_are_refused():
 
 # ---- paths that break
 def break_at(world, at, cut):
-    """Exchange A - B for C - D, and `at` after the replacement cut another link of the path."""
+    """Replace A - B by C - D, and cut another link of the path `at` seconds later."""
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + at)
     return world.cut(*cut)
@@ -274,7 +274,7 @@ def test_new_ends_time_out_after_a_broken_path():
     world = figure_6(ReconfigurationPath)
     world.relay = lambda route, message: None  # ACTIVATE and the refusal get lost
     break_at(world, 5.5 * LINK, (E, F))  # RESERVE has passed C and D
-    world.run(world.time + world.cores[C].config.activate_wait + 0.1)  # long before the limit on all waits of a link
+    world.run(world.time + world.cores[C].config.activate_wait + 0.1)  # long before the link's overall wait limit
     assert {(node, fields["cause"]) for node, fields in world.records("link_activated")} == {
         (C, "timeout"),
         (D, "timeout"),

@@ -39,7 +39,7 @@ from tests.node.support.figure_6 import (
 from tests.node.support.timed_world import LINK, T_REP, TimedWorld
 
 
-# ---- all of them
+# ---- all protocols
 @pytest.mark.parametrize("reconciler", RECONCILERS.values())
 @pytest.mark.parametrize("flush", ["broadcast", "piggyback", "path"])
 def test_figure_6_ends_with_the_right_tables(reconciler, flush):
@@ -53,7 +53,7 @@ def test_figure_6_ends_with_the_right_tables(reconciler, flush):
 @pytest.mark.parametrize("reconciler", [Timed, Notified, Informed, ReconfigurationPath])
 @pytest.mark.extended
 def test_protocol_sends_less_than_the_strawman(reconciler):
-    """Figures 14 and 27 in small: a random tree of 60, identity; the same exchanges for all."""
+    """A small version of figures 14 and 27: 60 brokers, identity forwarding, the same exchanges for each protocol."""
     cost, involved = {}, {}
     for protocol in (Strawman, reconciler):
         world, rng = TimedWorld(60, [], protocol), random.Random(5)
@@ -161,7 +161,7 @@ def test_flush_goes_to_every_broker_once():
     world = figure_6(Notified)
     world.exchange((A, B), C, D)
     world.settle()
-    assert world.messages["FLUSH"] == 8 + 1  # one a link, two over the new one
+    assert world.messages["FLUSH"] == 8 + 1  # one per link, two over the new one
 
 
 def test_flush_along_the_path_only():
@@ -185,7 +185,7 @@ def test_piggybacked_flush():
 
 # ---- informed
 def figure_5(**config):
-    """The gray subscriber S sits beside A; B - D and C - A are the rest; A - B is replaced by C - D."""
+    """Return figure 5: links B - D and C - A, and the gray subscriber S next to A. A - B is replaced by C - D."""
     a, b, c, d, s = range(5)
     world = TimedWorld(5, [(a, b), (b, d), (a, c), (a, s)], Informed, **config)
     world.subscribe(s, GRAY)
@@ -235,7 +235,7 @@ def test_local_filters_are_announced_even_if_in_p():
 
 
 def test_local_filters_are_never_held_back():
-    """Neither for ACTIVATE, which gets lost here, nor, where others' entries are held back, for T_s."""
+    """They wait neither for ACTIVATE, which is lost here, nor for T_s, which delays other brokers' entries."""
     world, a, b, c, d = figure_5()
     world.subscribe(d, BLACK)
     world.settle()
@@ -392,7 +392,7 @@ def test_fragment_index_out_of_range_is_dropped():
 
 
 def activated(*only):
-    """D of figure 6, and its link to C, which is new and was activated with this P."""
+    """Return D of figure 6 and its new link to C, activated with this P."""
     world = figure_6(Informed)
     world.relay = lambda route, message: None
     world.exchange((A, B), C, D)

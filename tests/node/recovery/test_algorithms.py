@@ -1,4 +1,4 @@
-"""Each algorithm beside its pseudo-code (costa-epidemic-reliability, figures 2 and 3), one action at a time."""
+"""Each algorithm against its pseudocode (costa-epidemic-reliability, figures 2 and 3), one action at a time."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_push_round_announces_the_events_of_one_pattern():
     assert min(sent.values()) > 5, "any pattern of the table, local or not, that somebody else wants"
 
 
-def test_push_towards_one_or_more_subscribers():
+def test_push_gossips_to_a_random_nonempty_subset_of_subscribers():
     core = RecoveryHarness(Push).subscribe(1, "a").subscribe(2, "a").subscribe(3, "a")
     core.process(event(1), 1)
     to = Counter()
@@ -80,7 +80,7 @@ def test_push_requests_missing_events():
     request = ((LOCAL, 2, 7), wire.GossipRequest(digest(2, 3)))
     onward = ((3,), wire.PushGossip((7, 2, LOCAL), A, digest(1, 2, 3)))
     assert core.take_sent() == [onward, request]
-    # another gossiper names the same at the same time: they are being asked for
+    # another gossiper announces the same events while the request is pending
     core.receive(1, wire.PushGossip((8, 1), A, digest(2, 3, 4)))
     assert core.take_sent()[1:] == [((LOCAL, 1, 8), wire.GossipRequest(digest(4)))]
     core.time += core.config.gossip_interval  # no answer came
@@ -146,7 +146,7 @@ def test_push_evicts_the_oldest_request():
 
 
 def test_push_reaches_covered_subscribers():
-    """A subscriber of x > 5 behind one of x > 3: gossip about the wider one goes to it, and it asks."""
+    """A subscriber to x > 5 behind one to x > 3 receives gossip about the wider filter, and requests its events."""
 
     wide, narrow = parse("x > 3"), parse("x > 5")
     core = RecoveryHarness(Push, forwarding="covering").subscribe(2)
@@ -186,7 +186,7 @@ def test_recovered_event_keeps_its_age_and_hop_count():
     assert core.take_sent() == [((LOCAL, 3, 7), wire.GossipAnswer(5000, event(2)._replace(hop_count=3)))]
 
 
-# ---- section 4.2: tags, and losses noticed by them
+# ---- section 4.2: tags and loss detection
 
 
 @pytest.mark.parametrize("pull", PULLS)
@@ -195,7 +195,7 @@ def test_publisher_tags_events_for_remote_patterns(pull):
     route = (LOCAL,) if pull is not SubscriberPull else ()
     first, clients = core.process(event(1, source=LOCAL), None, ["c"])
     assert first == tagged(1, [("a", 1)], source=LOCAL, route=route) and clients == ["c"]
-    assert core.process(event(2, "b", LOCAL), None)[0].counters == ()  # nobody else wants it
+    assert core.process(event(2, "b", LOCAL), None)[0].counters == ()  # no other subscriber
     assert core.process(event(3, source=LOCAL), None)[0].counters == ((A, 2),)
 
 
@@ -206,7 +206,7 @@ def test_gap_in_a_local_pattern_is_a_loss(pull):
         core.process(tagged(sequence, [("a", number), ("b", number)]), 1, ["c"])
     assert core.recovery.lost.of_pattern(A) == [(A, 9, 1, 5), (A, 9, 1, 6)]
     assert core.recovery.lost.patterns() == [A], "b has no local subscriber"
-    core.process(tagged(4, [("a", 6)]), 1, ["c"])  # late, but by the tree
+    core.process(tagged(4, [("a", 6)]), 1, ["c"])  # late, but over the tree
     assert core.recovery.lost.of_pattern(A) == [(A, 9, 1, 5)]
 
 
@@ -269,7 +269,7 @@ def test_unsubscribing_clears_losses():
 
 
 def lose(core, *numbers, kind="a", source=9, route=()):
-    """Make the core miss these, and know a route to the source if there is one to record."""
+    """Make the core detect the loss of these sequence numbers, and learn `route` to the source if one is given."""
     seen = [n for n in range(1, max(numbers) + 2) if n not in numbers]
     for number in seen:
         core.process(tagged(100 + number, [(kind, number)], kind, source, route), 1, ["c"])
@@ -297,7 +297,7 @@ def test_subscriber_pull_without_another_subscriber_has_nobody_to_ask():
 
 
 def test_subscriber_pull_finds_an_event_by_any_tag():
-    """The paper's S:Pa-5:Pb-4: cached for its b, asked for by its a."""
+    """The paper's example S:Pa-5:Pb-4 is cached for pattern b and requested by pattern a."""
     core = RecoveryHarness(SubscriberPull).subscribe("c", "b").subscribe(3, "a")
     core.run(1.0)
     core.take_sent()
@@ -423,7 +423,7 @@ def test_combined_falls_back_to_the_other_pull():
     assert routeless.recovery.start_round() and routeless.take_sent()[0][1].name == "SUBSCRIBER_PULL"
 
 
-# ---- what they share
+# ---- common behavior
 
 
 @pytest.mark.parametrize("name", RECOVERIES)

@@ -26,7 +26,7 @@ def make_cache(size, lifetime, eviction, clock, rng):
     return Cache(store, lifetime, clock)
 
 
-# number 0 from 0 to 19 s, number 2 at 19 s, number 0 again when it has expired
+# sequence number 0 from 0 to 19 s, number 2 at 19 s, and number 0 again after it has expired
 RETURNED = [(0, True, 0, 0.0), *[(0, True, 0, 1.0)] * 19, (2, True, 0, 0.0), (0, True, 0, 2.0)]
 
 
@@ -47,7 +47,7 @@ def test_cache_respects_its_limits_and_finds_events_by_id_tag_and_pattern(additi
         if cache.get(EventId(*event[:3])) is None:
             added[sequence] = clock.time
         cache.add(event, local)
-        if sequence % 3 == 0:  # asked at any moment, the answer is right
+        if sequence % 3 == 0:  # lookups must be correct at any time
             cache.matching(pattern)
         held = [name for name in (EventId(7, 1, k) for k in range(61)) if cache.get(name) is not None]
         assert len(cache) == len(held)

@@ -35,7 +35,7 @@ def test_a_duplicate_key_is_refused():
 
 
 @pytest.mark.parametrize("number", [b"9007199254740993.0", b"1e-400"])
-def test_the_control_socket_rounds_no_number(number):
+def test_the_control_socket_does_not_round_numbers(number):
     assert protocol.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
     with pytest.raises(protocol.ProtocolError, match="more digits"):
         protocol.decode(b'{"a": %s}' % number)

@@ -26,13 +26,12 @@ WANTED = 'kind = "a"'
 
 
 def event(number: int) -> wire.Event:
-    """Of host 1, as it comes to host 0."""
+    """Return an event from host 1, as host 0 receives it."""
     return wire.Event(1, 1, number, 10.0, 1, {"kind": "a", "number": number}, b"")
 
 
 def at_the_socket(path, ask) -> object:
-    """What `ask(path)`, a program, returns in the time in which a broker has an event by the tree and one by a
-    recovery."""
+    """Return the result of the client `ask(path)`, run while the broker delivers one routed and one recovered event."""
     world = World(2, devices=0)
     world.run(5.0)
     broker = world.sim.brokers[0]
@@ -95,8 +94,10 @@ def publications(count: int) -> bytes:
 
 
 def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]:
-    """How many events a broker publishes for a program that sends these requests and ends its side, and the answers if
-    it `reads` them, which it does only once the node has come to the end of the requests."""
+    """Send the requests and half-close the connection. Return the number of published events and the replies.
+
+    The replies are read only if `reads` is set, and only after the node has consumed all requests.
+    """
     world = World(1, devices=0)
     broker, published, answers = world.sim.brokers[0], [], bytearray()
     broker.attach("counter", published.append)
@@ -133,7 +134,7 @@ def test_a_half_closed_connection_gets_all_replies(tmp_path):
 
 
 def test_a_half_closed_connection_gets_its_loss_count(tmp_path):
-    """Whether the socket is full when the count comes depends on the events' size."""
+    """The event size determines whether the socket buffer is full when the count is sent."""
     broker = World(1, devices=0).sim.brokers[0]
     broker.attach("publisher", lambda event: None)
 
@@ -196,7 +197,7 @@ def test_a_publisher_learns_of_congestion(tmp_path):
     world = World(2, devices=0, channel_queue=1 << 18)
     world.sim.brokers[1].attach("sink", lambda event: None)
     world.sim.brokers[1].subscribe("sink", WANTED)
-    world.run(5.0)  # from now on time stands still, so nothing leaves
+    world.run(5.0)  # time is frozen from here on, so nothing is sent
 
     def publish() -> list[bool]:
         with Client(tmp_path / "node.sock") as client:

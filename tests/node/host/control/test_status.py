@@ -1,4 +1,4 @@
-"""The status of simulated nodes, whose situation is known."""
+"""Status reports of simulated nodes in a known state."""
 
 import json
 
@@ -17,7 +17,7 @@ def status_of(world: World, host: int) -> dict:
     return json.loads(json.dumps(node_status(world.sim.brokers[host], totals, 0))) | {"clients": []}
 
 
-def test_the_middle_of_a_chain():
+def test_status_of_the_middle_node_of_a_chain():
     world = World(3, devices=0)
     broker = world.sim.brokers[1]
     for host in (1, 2):
@@ -38,7 +38,7 @@ def test_the_middle_of_a_chain():
     assert all(part in text for part in ("parent 0, children 2", "-61 dBm", 'kind = "temp"', "(overflow "))
 
 
-def test_the_loss_is_that_of_the_link():
+def test_reported_loss_matches_the_link_loss():
     world, losses = World(2, devices=0, loss=0.2), []
     for _ in range(20):
         world.run(16.0)
@@ -58,7 +58,7 @@ def test_a_device_names_its_broker():
     [{"strategy": "flood", "tree": "none"}, {"strategy": "colored", "tree": "colored"}, {"strategy": "wrapped"}],
     ids=str,
 )
-def test_other_protocols(config):
+def test_status_with_other_protocols(config):
     world = World(2, devices=0, diameter=2, **config)
     world.run(5.0)
     assert next(format_status(status_of(world, 1))).endswith("up 0:00:05")

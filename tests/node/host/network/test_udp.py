@@ -77,7 +77,7 @@ def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, mo
 def test_echoes_of_own_broadcasts_are_ignored():
     radio = UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))
     try:
-        for number in range(100):  # as answers to a request for lost events go, before the next turn
+        for number in range(100):  # a burst within one turn, like the replies to a recovery request
             radio.broadcast(number.to_bytes(40))
         radio._socket.sendto(b"stranger", (radio.address, radio._socket.getsockname()[1]))
         broker = SimpleNamespace(is_established=lambda _: False, datagram_received=lambda *_: False)

@@ -1,5 +1,7 @@
-"""The command plan of `roamcast radio` as data, from what `iw` really says: of the kernel's virtual radios (iw 5.19,
-mac80211_hwsim, in a Debian guest), and of a Raspberry Pi 4 as its owners published it.
+"""The commands that `roamcast radio` plans, given real `iw` output.
+
+The samples come from virtual radios (iw 5.19, mac80211_hwsim, in a Debian guest) and from published reports of a
+Raspberry Pi 4.
 """
 
 from __future__ import annotations
@@ -125,7 +127,7 @@ def test_unavailable_modes_and_channels(network, text, expected):
         wifi_setup.frequency(network, wifi_setup.parse_phy(text), "US")
 
 
-def test_a_forbidden_channel_is_not_replaced_by_its_namesake_in_another_band():
+def test_a_forbidden_channel_is_not_replaced_by_the_same_number_in_another_band():
     radio = wifi_setup.parse_phy(
         "\t* 2412 MHz [1] (20.0 dBm)\n\t* 2472 MHz [13] (disabled)\n\t* 6015 MHz [13] (12.0 dBm)\n"
     )
@@ -133,7 +135,7 @@ def test_a_forbidden_channel_is_not_replaced_by_its_namesake_in_another_band():
         wifi_setup.frequency(Network("ibss", "manet", 13), radio._replace(modes=frozenset(["IBSS"])), "US")
 
 
-def test_the_channel_is_a_frequency():
+def test_a_channel_maps_to_its_frequency():
     assert wifi_setup.frequency(MANET, wifi_setup.parse_phy(PI), "DE") == 2412
     assert wifi_setup.frequency(Network("mesh", "web", 36), wifi_setup.parse_phy(PHY), "US") == 5180
 
@@ -222,7 +224,7 @@ def test_broadcasts_use_the_closest_rate_of_the_band(megahertz, base_rate, megab
     assert join[-2:] == ("mcast-rate", megabits)
 
 
-def test_the_plan_for_a_mesh_forwards_nothing_itself():
+def test_the_mesh_plan_disables_layer_2_forwarding():
     commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, Network("mesh", "web", 6), 2437)]
     assert (
         "iw dev wlan0 set type mp" in commands
@@ -244,9 +246,9 @@ def test_the_plan_for_down(type_, leaves):
     assert commands[:-6] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
 
 
-def test_a_link_local_address_is_the_same_each_time_and_in_its_range():
+def test_a_link_local_address_is_deterministic_and_in_range():
     addresses = {wifi_setup.link_local(f"b8:27:eb:00:{k >> 8:02x}:{k & 255:02x}") for k in range(3000)}
-    assert len(addresses) > 2900  # 3,000 of 65,024 places: some 68 fall together
+    assert len(addresses) > 2900  # 3,000 draws from 65,024 addresses give about 68 collisions
     assert all(1 <= int(a.split(".")[2]) <= 254 and a.startswith("169.254.") and a.endswith("/16") for a in addresses)
     assert wifi_setup.link_local("B8:27:EB:00:00:01") == wifi_setup.link_local("b8:27:eb:00:00:01")
 
@@ -275,10 +277,10 @@ def test_a_failed_command_gets_advice(said, advice):
     assert advice in wifi_setup.explain(step, said)
 
 
-# ---- the command, with an `iw` that says what a radio here cannot ----------------------------------------
+# ---- the command, with a fake `iw`
 @pytest.fixture
 def radio_command(tmp_path):
-    """Runs `roamcast radio` where `iw` and `ip` are these scripts; what they were asked is in `asked`."""
+    """Run `roamcast radio` with these scripts as `iw` and `ip`. Their invocations are logged in `asked`."""
     (tmp_path / "phy").write_text(PHY)
     (tmp_path / "dev").write_text(HWSIM)
     iw = f"""#!/bin/sh
@@ -342,7 +344,7 @@ def test_missing_arguments_and_tools(radio_command, tmp_path):
     assert done.returncode == 2 and "iw is not installed here; `apt install iw` installs it" in done.stderr
 
 
-def test_root_is_asked_for(monkeypatch, radio_command, tmp_path):
+def test_root_is_required(monkeypatch, radio_command, tmp_path):
     from roamcast.cli.commands import radio
     from roamcast.cli.errors import UserError
 
@@ -354,7 +356,7 @@ def test_root_is_asked_for(monkeypatch, radio_command, tmp_path):
         radio.run(parser.parse_args(["up", "wlan0", "--ibss", "manet", "--channel", "1"]))
 
 
-def test_a_file_without_a_radio_leaves_the_interface(tmp_path):
+def test_a_file_without_a_radio_table_leaves_the_interface_unchanged(tmp_path):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "eth0"\n')
     done = subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "radio", "up", "--config", str(tmp_path / "node.toml")],
