@@ -19,7 +19,7 @@ def calm():
     return roamcast.Scenario(**tomllib.loads(BASE))
 
 
-def test_a_scenario_is_immutable_and_its_defaults_follow():
+def test_a_scenario_is_immutable_and_replace_recomputes_its_defaults():
     park = roamcast.Scenario("park-churn", {"mobility.speed": (1, 3)}, churn={"uptime": np.float64(5)})
     longer = park.replace(run={"duration": 500})
     assert (longer.churn.uptime, longer.churn.downtime, longer.mobility.speed) == (5, 10, (1, 3))

@@ -164,7 +164,7 @@ def private_uses(tree: ast.AST) -> Iterator[ast.Attribute]:
 
 @pytest.mark.extended
 def test_no_module_uses_the_private_names_of_others():
-    """`other._name`, where some class of the packages has that name and none of this module has it."""
+    """Flags `other._name` if a class in another module defines that name, and no class in this module does."""
     paths = [path for package in PACKAGES for path in modules(package)]
     known = set().union(*(private_names(found) for path in paths for found in classes(path)))
     known.discard("_actions")  # also argparse's only list of a parser's options
@@ -186,7 +186,7 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
     for path in [path for place in RECONCILER_VARIANTS for path in sorted(ROOT.glob(place))]:
         for found in classes(path):
             bases, inherited = [ast.unparse(base).rpartition(".")[2] for base in found.bases], set()
-            for base in bases:  # grows
+            for base in bases:  # the list grows during iteration
                 if base in known:
                     inherited |= private_names(known[base])
                     bases += [ast.unparse(one).rpartition(".")[2] for one in known[base].bases]

@@ -1,4 +1,4 @@
-"""Whole nodes over a small radio world: trees form, subscriptions spread, events arrive, faults heal."""
+"""Complete nodes on a small simulated radio: tree formation, subscriptions, delivery and recovery from faults."""
 
 from __future__ import annotations
 
@@ -160,7 +160,7 @@ def test_a_lossy_tree_link_does_not_flap():
         assert record["reason"] in ("channel", "one_way") and any(0 <= record["t"] - at < 2 for at in failures)
 
 
-def test_a_link_that_vanishes_is_given_up_by_both_ends_within_a_beacon_and_a_probe():
+def test_both_ends_close_a_dead_link_within_a_beacon_interval_and_a_probe():
     world = chain(2)
     settle(world)
     gone = world.time
@@ -305,7 +305,7 @@ class MessageFuzzer:
     def __init__(self, rng, world, sender):
         self.rng = rng
         self.numbers = [0, 1, 2, 3, 4, 7, 64, 255, 2**16 - 1, 2**32 - 1]
-        self.channels = []  # (peer end, link_token, sequence number that it waits for)
+        self.channels = []  # (peer end, link_token, expected sequence number)
         for node, broker in world.brokers.items():
             for link in broker.routing.links:
                 self.numbers += [link.link_token, broker.links.received_position(link)]
@@ -356,7 +356,7 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
             world.brokers[1].endpoint.broadcast(message)
             sent += 1
         except ValueError:
-            continue  # out of bounds: the codec would not have let it in either
+            continue  # out of bounds, so the codec would reject it too
         world.run(0.005)
     assert sent > 500
     world.run(40.0)

@@ -108,7 +108,7 @@ def forged(rng, tags, depth=0):
 
 
 @pytest.mark.parametrize("chosen", list(combinations()))
-def test_forged_messages_crash_nothing_and_leases_outlast_them(chosen):
+def test_forged_messages_crash_nothing_and_leased_routing_recovers(chosen):
     world = Ring(chosen)
     for _ in range(300):
         attacker = world.brokers[world.rng.randrange(NODES)]
@@ -131,7 +131,7 @@ def comparisons(world, link, message):
 
 
 @pytest.mark.parametrize("chosen", [{"advertisements": "on"}, {"strategy": "leased", "forwarding": "covering"}])
-def test_withdrawing_many_wide_filters_takes_no_cubic_time(chosen):
+def test_withdrawing_many_wide_filters_does_not_take_cubic_time(chosen):
     world, count = RadioWorld(3, **chosen), 20
     world.link(0, 1, 2)
     world.run(8)

@@ -97,7 +97,7 @@ def test_the_publisher_may_change_its_attributes_afterwards():
     assert core.delivered[0][1].attributes == {"x": 1}
 
 
-def test_sequences_count_the_events_of_a_node_not_of_a_client():
+def test_sequence_numbers_are_per_node_not_per_client():
     core = single_node()
     core.attach("d")
     assert [core.clients.publish(client, {}).sequence for client in "cdc"] == [1, 2, 3]

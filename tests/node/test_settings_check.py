@@ -103,7 +103,7 @@ def logged(world, capsys) -> list[str]:
         *((same, same, []) for same in ({}, COLORED, FLOOD, KEYED)),
     ],
 )
-def test_settings_that_keep_nodes_apart_are_logged_once(first, second, expected, capsys):
+def test_settings_that_prevent_a_link_are_logged_once(first, second, expected, capsys):
     world = pair(first, second)
     for broker in (world.brokers[0], world.brokers[1]):
         broker.attach("app", lambda event: None)
@@ -136,7 +136,7 @@ def test_a_flooding_node_detects_a_tree_from_beacons_alone():
         ("optimize", "ci", "ci"),
     ],
 )
-def test_different_recoveries_and_optimizers_are_distinguished_once_they_work(key, first, second):
+def test_different_recoveries_and_optimizers_are_distinguished_once_they_are_active(key, first, second):
     world = pair({key: first}, {key: second})
     for broker in (world.brokers[0], world.brokers[1]):
         broker.attach("app", lambda event: None)
@@ -170,6 +170,6 @@ def test_different_reconcilers_are_distinguished_after_a_repair(reconcile):
     assert found == {(False, "reconcile", "timed"), (True, "reconcile", reconcile)}
 
 
-def test_the_values_of_another_strategy_are_not_taken_for_other_keys():
+def test_the_values_of_another_strategy_are_not_mistaken_for_other_keys():
     world = pair(LEASED, {"recovery": "push", "reconcile": "strawman"})
     assert [one["setting"] for one in world.of_kind("settings_differ")] == ["strategy"] * 2

@@ -18,7 +18,7 @@ def numbers(store):
     return [entry.event.sequence for entry in store]
 
 
-def test_an_event_is_stored_once_for_the_longest_request():
+def test_an_event_is_stored_once_for_the_longest_requested_time():
     store = event_store(env := Env([]))
     assert store.add(event(1), keep=50) is store.add(event(1), keep=5) and store.bytes == ENTRY_OVERHEAD
     env.time = 49.0
@@ -37,7 +37,7 @@ def test_the_largest_class_loses_its_oldest_event():
     assert [record["name"] for record in env.of_kind("limit_reached")] == ["event_store"]
 
 
-def test_expired_events_go_before_older_ones():
+def test_expired_events_are_evicted_before_older_ones():
     store = event_store(env := Env([]), cache_bytes=2 * ENTRY_OVERHEAD)
     store.add(event(0), keep=99)
     store.add(event(1), keep=1)

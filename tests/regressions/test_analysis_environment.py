@@ -24,8 +24,7 @@ def known(summary: Summary) -> dict[str, float]:
 
 
 def test_case_16_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch):
-    """From the folder that it is in: to Spark and Hadoop some names are patterns, schemes, hidden, or parts of a
-    table."""
+    """Uses relative paths. Spark and Hadoop treat some names as globs, URI schemes, hidden files or partitions."""
     log = network(3, 15.0, 4, deadline=5.0)
     monkeypatch.chdir(tmp_path)
     log.write(Path("plain"))
@@ -48,7 +47,7 @@ exec "$@"
 
 
 def test_case_25_missing_localhost_is_reported_before_the_run(tmp_path):
-    """Names are looked up in a hosts file and by a resolver that say nothing."""
+    """Neither the hosts file nor the resolver knows any name."""
     (tmp_path / "nothing").touch()
     (tmp_path / "walk.toml").write_text(PARK.replace("duration = 120", "duration = 40"))
     without = own_mounts(NO_RESOLVER, tmp_path / "nothing", sys.executable, "-P", "-m", "roamcast.cli")

@@ -54,9 +54,9 @@ def test_case_02_an_isolated_host_with_a_wrong_clock_is_left_out(tmp_path, wall)
 
 
 @pytest.mark.extended
-def test_case_03_hosts_are_those_with_records(tmp_path):
+def test_case_03_only_hosts_with_records_are_counted(tmp_path):
     ids = [101, 102, 103]
-    log = field(104, 40.0, ids)  # so many the scenario of older collections counts
+    log = field(104, 40.0, ids)  # the host count in the scenario of older collections
     traffic = [{"type": "HELLO", "messages": 1, "bytes": 120}]
     for node in ids:
         log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")

@@ -44,6 +44,6 @@ def test_round2_case_10_a_network_as_a_graph(tmp_path):
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
 
 
-def test_round2_case_02_check_takes_set(tmp_path):
+def test_round2_case_02_check_accepts_the_set_option(tmp_path):
     result = here("check", ROOT / "tests/data/cases/textbook.toml", "--set", "hosts.count=37", cwd=tmp_path)
     assert (result.returncode, result.stderr) == (0, "") and "OK: 37 hosts" in result.stdout

@@ -97,7 +97,7 @@ def test_case_18_settle_waits_until_neighbors_have_the_subscription(three):
         for turn in range(20):
             one.subscribe(f'kind = "{turn}"')
             assert one.settle(protocol.MAX_SETTLE_TIME) is True
-            two.publish({"kind": f"{turn}"})  # once, and it comes
+            two.publish({"kind": f"{turn}"})  # a single publication must arrive
             assert one.receive(PATIENCE).attributes == {"kind": f"{turn}"}
         b.process.send_signal(signal.SIGSTOP)
         one.subscribe('kind = "more"')

@@ -31,13 +31,13 @@ def delivered(path, overrides=None):
     return numbers["delivered"], numbers["expected"]
 
 
-def test_round2_case_05_a_host_gets_what_it_missed_in_a_minute():
+def test_round2_case_05_a_host_gets_the_events_of_a_one_minute_outage():
     assert delivered("away.toml") == (13, 13)
 
 
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("carry", "count"), [("epidemic", 10), ("spray_and_wait", 10), ("none", 0)])
-def test_round2_case_05_a_bus_carries_the_mail(carry, count):
+def test_round2_case_05_a_bus_carries_events_between_partitions(carry, count):
     assert delivered("ferry.toml", {"node.carry": carry}) == (count, 10)
 
 
@@ -49,7 +49,7 @@ def test_the_bus_delivers_to_a_roaming_client(carry):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("overrides", [{"workload.roam": [2]}, {"node.tree": "fixed"}], ids=str)
-def test_roaming_clients_and_fixed_networks_also_bridge_a_minute(overrides):
+def test_roaming_clients_and_fixed_networks_also_bridge_a_one_minute_outage(overrides):
     assert delivered("away.toml", overrides) == (13, 13)
 
 

@@ -28,7 +28,7 @@ def scenario_for(folder: Path, text: str, duration: float, **options) -> topolog
 
 
 @pytest.mark.parametrize("blank", [" ", "\t", "   ", " \t ", "\x0b", "\xa0"])
-def test_case_04_tabs_and_other_blanks_separate_words(tmp_path, blank):
+def test_case_04_tabs_and_other_whitespace_separate_words(tmp_path, blank):
     lines = ["$node_(0) set X_ 83.4", "$node_(0) set Y_ 3", '$ns_ at 2.0 "$node_(0) setdest 83.4 13 2"']
     movement = read(tmp_path, "\n".join(line.replace(" ", blank) for line in lines))
     assert movement.positions(0.0).tolist() == [[83.4, 3.0]]
@@ -64,7 +64,7 @@ def test_case_06_two_arrays_with_different_ids_are_read(tmp_path):
     assert movement.names == ["0", "7"]
 
 
-def test_case_07_the_time_in_cores_header_counts(tmp_path):
+def test_case_07_the_duration_comes_from_the_core_header(tmp_path):
     text = f'# nodes: 1, max time: 27.000000, max x: 600.00\n{PLACED}$ns_ at 16.6 "$node_(0) setdest 5 16 1"\n'
     assert scenario_for(tmp_path, text, 27).movement().duration == 27
     with pytest.raises(topologies.ScenarioError, match=r"lasts 27 s.* x\.ns_params"):
@@ -113,7 +113,7 @@ def test_case_11_unix_times_count_from_the_first_waypoint(tmp_path):
 @pytest.mark.parametrize(
     ("text", "format"), [("1 2 100 130 1 0\n", "haggle"), ("0 -10 20\n1 -9 20.5\n2 -8 21\n", "kaist")]
 )
-def test_case_12_a_lookalike_is_refused_with_the_format_that_reads_it(tmp_path, text, format):
+def test_case_12_a_similar_format_is_refused_and_the_right_one_suggested(tmp_path, text, format):
     assert f'give format = "{format}"' in refusal(tmp_path, text, format="bonnmotion")
     assert len(read(tmp_path, text, format=format)) <= 2
 
@@ -147,6 +147,6 @@ def test_round2_case_03_one_line_states_the_assumptions(tmp_path):
         assert phrase in line
 
 
-def test_round2_case_03_given_options_get_no_warning(tmp_path):
+def test_round2_case_03_explicit_options_get_no_warning(tmp_path):
     options = {"duplicates": "first", "time_zero": "first", "absent": "down", "gaps": "line"}
     assert scenarios.codes(topologies.load(write_walk(tmp_path), {"mobility": options})) == []

@@ -1,4 +1,4 @@
-"""A medium over a few hosts that keeps all receptions and records."""
+"""A medium with a few hosts that logs all receptions and records."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDi
 
 
 def standing(*points: tuple[float, float], duration: float = 1000.0) -> Movement:
-    """Hosts that stand still."""
+    """Return stationary hosts."""
     return Movement([f"h{i}" for i in range(len(points))], [Trajectory([0.0], [point]) for point in points], duration)
 
 
@@ -61,7 +61,7 @@ class Air:
         return self
 
     def links(self) -> set[tuple[int, int]]:
-        """The directions that the records say exist now."""
+        """Return the directed links that currently exist according to the records."""
         found = set()
         for _, kind, fields in self.records:
             if kind == "radio_up":

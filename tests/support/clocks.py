@@ -8,7 +8,7 @@ from itertools import combinations
 
 from roamcast.emulation.field.clocks.alignment import REFERENCE, Observations
 
-WALL_CLOCK = 1_700_000_000.0  # unix time at which the fields here begin
+WALL_CLOCK = 1_700_000_000.0  # Unix time at which the synthetic experiments start
 
 
 class Field:
@@ -25,7 +25,7 @@ class Field:
         return (time - start) * rate
 
     def talk(self, a, b, every: float = 10.0, delay: float = 0.002, jitter: float = 0.02, span=(0, math.inf)) -> None:
-        """What `a` sends within `span` is heard by `b`, late by at least `delay`."""
+        """Let `b` receive the datagrams that `a` sends during `span`, with a latency of at least `delay`."""
         sender, receiver = self.incarnations[a], self.incarnations[b]
         time = max(self.clocks[a][0], self.clocks[b][0], span[0])
         while time < min(self.until, span[1]):
@@ -35,7 +35,7 @@ class Field:
             time += self.rng.uniform(0.5, 1.5) * every
 
     def errors(self, clocks) -> dict:
-        """How far each aligned clock is off the reference at most, at any time of its uptime."""
+        """Return each aligned clock's maximum error against the reference, over its uptime."""
         reference = next(name for name, clock in clocks.items() if clock.method == REFERENCE)
         result = {}
         for name, clock in clocks.items():
@@ -51,8 +51,10 @@ class Field:
 
 
 def random_walk(seed: int) -> tuple[dict, list]:
-    """Lives that meet and part at random, lose datagrams, and relay events; their crystals warm up. Also the events:
-    (publisher, subscriber, when it was published and when it came by their clocks, the true delay)."""
+    """Simulate incarnations with random contacts, datagram loss, relayed events and thermal clock drift.
+
+    Also returns the events as (publisher, subscriber, local publication time, local arrival time, true delay).
+    """
     rng, until = random.Random(seed), 1800
     names = [(node, 1) for node in range(rng.randint(2, 6))]
     crystals = {name: (rng.uniform(0, 60), rng.uniform(-4e-5, 4e-5), rng.uniform(-1e-6, 1e-6)) for name in names}

@@ -33,7 +33,7 @@ def roamcast(*arguments: object, cwd: Path, **options) -> subprocess.CompletedPr
 
 
 def here(*arguments: object, cwd: Path) -> subprocess.CompletedProcess:
-    """As `roamcast`, but in this process: it need not start Python again, nor Spark where one runs."""
+    """Like `roamcast`, but in this process, which avoids starting Python and Spark again."""
     from roamcast.cli.main import main
 
     out, err = (io.TextIOWrapper(io.BytesIO(), encoding="utf-8", write_through=True) for _ in range(2))
@@ -47,6 +47,6 @@ def here(*arguments: object, cwd: Path) -> subprocess.CompletedProcess:
     ):
         try:
             code = main(words)
-        except SystemExit as exit:  # as argparse ends after --help
+        except SystemExit as exit:  # argparse exits after --help
             code = exit.code
     return subprocess.CompletedProcess(words, code, *(stream.buffer.getvalue().decode() for stream in (out, err)))

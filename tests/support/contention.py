@@ -1,7 +1,7 @@
-"""Senders in one place that always have a unicast waiting: on our medium, and slot by slot as IEEE 802.11 says.
+"""Saturated unicast senders in one cell, on our medium and in a slot-level model of IEEE 802.11.
 
-The second shares no code with the medium. It follows clause 10.3.4.3 of 802.11-2020, with the times of clause 17.
-Like the medium, it lets a collision take as long as a success; the standard's EIFS is about as long.
+The slot-level model shares no code with the medium. It follows clause 10.3.4.3 of 802.11-2020, with the times of clause
+17. Like the medium, it lets a collision take as long as a success; the standard's EIFS is about as long.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ TRIES = 8
 
 
 class Carried(NamedTuple):
-    frames: float  # acknowledged in a second
+    frames: float  # acknowledged per second
     collided: float  # share of the attempts
 
 

@@ -21,7 +21,7 @@ faults = [{{ at = {crash}, host = 0, action = "crash" }}]
 
 
 class Settling(NamedTuple):
-    """Seconds until all hosts first name the same living leader; None if they never do."""
+    """Seconds until all hosts first agree on a running leader, or None if they never do."""
 
     start: float | None
     crash: float | None

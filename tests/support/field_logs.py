@@ -11,7 +11,7 @@ from roamcast.emulation.field.collect import collect
 from roamcast.node import schema
 from roamcast.node.schema import checksum
 
-WALK = 1_700_000_000.0  # unix time at which the walks here begin
+WALK = 1_700_000_000.0  # Unix time at which the synthetic walks start
 HASH = "aee9c7558fd0b442bfcbe5a90e5731f2"
 WANTED = [{"name": "kind", "op": "=", "values": [{"s": "walk"}]}]
 

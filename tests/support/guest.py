@@ -34,14 +34,17 @@ def require_mininet() -> str:
 
 
 def roamcast(folder: Path, *words: object, **options: Any) -> subprocess.CompletedProcess[str]:
-    """Run a command in `folder` to its end; `options` are those of subprocess.run."""
+    """Run a command in `folder` to completion; `options` are those of subprocess.run."""
     options = {"env": environment(), "input": "", "timeout": TIMEOUT, **options}
     return subprocess.run([*CLI, *map(str, words)], cwd=folder, capture_output=True, text=True, **options)
 
 
 def ordinary_user(folder: Path) -> dict[str, Any]:
-    """Options for `roamcast` that drop root's privileges, if we have them. That user gets `folder` and a guest.
-    Skips the test if that user cannot start this Python, as when it lies in root's home."""
+    """Return options for `roamcast` that drop root privileges, if any.
+
+    The unprivileged user gets `folder` and a copy of the guest. Skips the test if that user cannot run this Python, for
+    example because it is in root's home directory.
+    """
     if os.geteuid() != 0:
         return {}
     try:

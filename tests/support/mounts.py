@@ -1,7 +1,7 @@
-"""Runs a program with mounts of its own: python -m tests.support.mounts PROGRAM ...
+"""Runs a program in a private mount namespace: python -m tests.support.mounts PROGRAM ...
 
-What it mounts is gone with it and seen by nobody else. Root can do it in a chroot, too, whose root is no mount point;
-an ordinary user needs user namespaces, and is root among the mounts.
+The mounts are invisible to other processes and vanish on exit. For root, this also works in a chroot whose root is not
+a mount point. Other users need user namespaces, and appear as root inside.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 def own_mounts(script: str, *arguments: object) -> list[str]:
-    """The command that runs a shell script, with these arguments, where it may mount; skips the test where none may.
+    """Return the command that runs a shell script in a private mount namespace, or skip the test if unsupported.
 
-    It needs ROOT on its PYTHONPATH.
+    The command needs ROOT on its PYTHONPATH.
     """
     if (pid := os.fork()) == 0:
         failed = 0

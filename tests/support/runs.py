@@ -1,4 +1,4 @@
-"""Small scenarios and what a run left behind, for the tests of whole runs."""
+"""Small scenarios and readers of run directories, for end-to-end tests."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def scenario_file(folder: Path, text: str) -> Path:
 
 
 def run(path: Path, out: Path, **overrides) -> Path:
-    """Run in this process; overrides with __ for the dot: run__seed=3."""
+    """Run a scenario in this process. Overrides use __ in place of a dot, as in run__seed=3."""
     scenario = topologies.load(path, {key.replace("__", "."): value for key, value in overrides.items()})
     return runner.run(scenario, out)
 
@@ -45,7 +45,7 @@ def manifest(directory: Path) -> dict:
 
 
 def of_kind(directory: Path, *kinds: str) -> list[dict]:
-    """The records of these kinds of all nodes and the world, in order of time."""
+    """Return the records of these kinds from all nodes and the world, sorted by time."""
     files = [*(directory / "nodes").iterdir(), directory / "world.jsonl"]
     found = [record for file in files for record in records.read(file) if record["kind"] in kinds]
     return sorted(found, key=lambda record: (record["t"], record["node"]))
@@ -61,7 +61,7 @@ def contents(directory: Path) -> dict[str, bytes]:
 
 
 def open_files(pid: int) -> list[str]:
-    """What a process has open. Ours open and close files all the time, so one may go between listing and reading."""
+    """Return a process's open files, skipping any that are closed between listing and reading."""
     found = []
     for descriptor in Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
@@ -70,12 +70,12 @@ def open_files(pid: int) -> list[str]:
 
 
 def inner_pid(pid: int) -> int:
-    """A process's id within its run. These are in the order of the forks; the machine's own ids wrap around."""
+    """Return a process's id in its run's pid namespace. These ids follow fork order, whereas global ids wrap around."""
     return int(re.search(r"^NSpid:.*\s(\d+)$", Path(f"/proc/{pid}/status").read_text(), re.MULTILINE)[1])
 
 
 def interfaces() -> list[tuple[int, str]]:
-    """Of this machine, without the wires that test_port.py makes in the suite's other processes."""
+    """Return this machine's interfaces, except those that test_port.py creates in parallel test processes."""
     return [(index, name) for index, name in socket.if_nameindex() if not name.startswith("rc-")]
 
 

@@ -85,7 +85,7 @@ def walk_position(device: int, t: float) -> tuple[float, float]:
 
 
 class Device:
-    """One container. `root` is its card, which survives a power cut."""
+    """One container. `root` is its SD card, which survives a power cut."""
 
     def __init__(self, bed: Bed, number: int) -> None:
         self.number, self.host = number, f"roam-{number}.local"

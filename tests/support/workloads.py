@@ -10,7 +10,7 @@ def table(**keys) -> Workload:
 
 
 class Diary:
-    """A broker as the workload sees it, that writes down what its client does."""
+    """A fake broker that logs the workload's client calls."""
 
     def __init__(self, clock: Clock, host: int, lines: list) -> None:
         self.clock, self.host, self.lines = clock, host, lines
@@ -29,7 +29,7 @@ class Diary:
 
 
 def diary(plan: Workload, hosts: int = 2, seed: int = 1, end: float = 100.0, down: tuple = ()) -> list:
-    """What the clients do; `down` hosts have no broker."""
+    """Return the log of client calls. Hosts in `down` have no broker."""
     clock, lines = Clock(), []
     brokers = [None if host in down else Diary(clock, host, lines) for host in range(hosts)]
     workload = Driver(clock, plan, hosts, seed, end, brokers.__getitem__)

@@ -1,6 +1,6 @@
-"""The client library of a device: what it refuses, and the state that makes it the same device again.
+"""The device client library: input validation, and the state file that preserves a device's identity.
 
-That it works over real sockets, walking from broker to broker, is in tests/emulation/worlds/netns/test_roaming.py.
+Roaming over real sockets is tested in tests/emulation/worlds/netns/test_roaming.py.
 """
 
 from __future__ import annotations
@@ -109,7 +109,7 @@ def test_a_signal_interrupts_receive():
 
     def strike() -> None:
         time.sleep(0.3)
-        # this thread's, so that no wait of the other ends by it
+        # Signal this thread, so that the signal itself does not interrupt the other thread's wait.
         signal.pthread_kill(threading.get_ident(), signal.SIGINT)
 
     def wait() -> None:
@@ -134,7 +134,7 @@ def test_host_records_are_written(tmp_path):
             client.publish({"a": 1}, bytearray(b"taken"))
             with pytest.raises(ClientError, match="payload: found str"):
                 client.publish({"a": 2}, "refused")
-            for _ in range(SAMPLE):  # no broker is there to be asked
+            for _ in range(SAMPLE):  # no broker is in range
                 client._call(lambda: client._device.endpoint.broadcast(wire.Leave(1)))
         os.close(tap)
 

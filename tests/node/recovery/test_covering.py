@@ -57,7 +57,7 @@ def test_a_covered_subscriber_recovers_its_own_events_and_no_others(recovery):
     assert [record["node"] for record in world.of_kind("event_recovered")] == [3] * 5
 
 
-def test_events_outside_a_covered_filter_are_not_taken_for_losses():
+def test_events_outside_a_covered_filter_are_not_mistaken_for_losses():
     world = chain()
     types = watch_messages(world)
     for kind in KINDS * 5:
@@ -111,6 +111,6 @@ def test_random_histories_deliver_every_lost_event_once(recovery, histories):
     assert sum(check_history(NestedRangesWorld, recovery, seed) for seed in range(histories)) > histories
 
 
-def test_the_numbers_of_a_recovered_event_reach_the_other_subscribers():
-    """In this history, a relay recovers events by one pattern before it hears the numbers of another."""
+def test_the_sequence_numbers_of_a_recovered_event_reach_the_other_subscribers():
+    """In this history, a relay recovers events by one pattern before it learns the sequence numbers of another."""
     check_history(NestedRangesWorld, "subscriber_pull", seed=103)

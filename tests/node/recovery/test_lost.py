@@ -1,4 +1,4 @@
-"""The lost buffer."""
+"""The buffer of detected losses."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def test_loss_stays_until_resolved_or_expired():
         lost.add((A, 7, 1, number))
     clock.time = 4.0
     lost.add((B, 8, 1, 9))
-    lost.add((A, 7, 1, 3))  # known already: it does not become younger
+    lost.add((A, 7, 1, 3))  # already known, so its age is not reset
     assert lost.patterns() == [A, B] and lost.publishers() == [(7, 1), (8, 1)]
     lost.count_round([(A, 7, 1, 3)])
     lost.count_round([(A, 7, 1, 3), (B, 8, 1, 9)])

@@ -24,7 +24,7 @@ QUICK = {
     "derandomize": True,
     "database": None,
     "phases": [Phase.generate],
-}  # to shrink a history of whole brokers takes minutes
+}  # shrinking a history of complete brokers takes minutes
 
 
 def check_steps(
@@ -118,7 +118,7 @@ def test_recovery_is_limited_by_the_cache(recovery):
 
 @pytest.mark.extended
 def test_pull_needs_counters_for_withdrawn_patterns():
-    """Why the design has publishers count a withdrawn filter for one cache lifetime."""
+    """Shows why publishers keep counting a withdrawn filter for one cache lifetime."""
 
     class Forgetful(Combined):
         def link_unsubscribed(self, pattern):
@@ -165,7 +165,7 @@ def test_a_client_gets_nothing_from_before_it_subscribed():
 
 
 def broker_with(recovery):
-    """Brokers that run this recovery in place of their own."""
+    """Build brokers that use this recovery algorithm instead of the configured one."""
 
     def make(node, epoch, config, env, decode):
         kept = dict(RECOVERIES)
@@ -227,7 +227,7 @@ def test_oracle_detects_the_mutant(mutant, recovery):
 
 
 def slow_path(mutant=None) -> RecoveryWorld:
-    """The tree's copy of an event comes after it was recovered: a queue holds it up."""
+    """Delay the tree's copy of an event in a queue until after the event is recovered."""
     world = RecoveryWorld(3, "push", make=broker_with(mutant) if mutant else Broker, seed=1)
     world.link(0, 1, 2)
     for node in range(3):

@@ -36,7 +36,7 @@ class FakeDevice:
         return True
 
     def flush_records(self) -> None:
-        """It has none."""
+        """Do nothing, because a fake device has no records."""
 
     def send(self, *messages: wire.Message) -> None:
         self.counter += 1
@@ -67,11 +67,11 @@ def world_with_fake_device(near: int = 0, **config) -> tuple[World, FakeDevice]:
     return world, FakeDevice(world, 5, near)
 
 
-def test_another_token_is_refused():
+def test_a_wrong_token_is_refused():
     world = begun()
     fake = FakeDevice(world, 5, 0)
-    fake.host = DEVICE  # what it says it is
-    world.sim.sources[fake.radio] = world.sim.sources[DEVICE]  # from its own address it would not even be heard
+    fake.host = DEVICE  # spoof the device's id
+    world.sim.sources[fake.radio] = world.sim.sources[DEVICE]  # spoof its address too
     fake.counter = 100_000
     fake.attach(attach_sequence=9)
     assert world.drops()["attach_identity"] == 1
@@ -107,7 +107,7 @@ def test_the_token_takes_over_a_session():
     world.run(3.0)
     assert broker_of(world) == 0 and world.drops()["late"] >= 1
     events = published(world, 5)
-    assert len(world.sim.brokers[3].sessions.by_device[DEVICE].buffer) == 5  # the other gets them, too
+    assert len(world.sim.brokers[3].sessions.by_device[DEVICE].buffer) == 5  # the other session gets them too
     world.run(1.0)
     assert world.got(DEVICE) == events
 
@@ -123,7 +123,7 @@ def test_an_outsider_with_the_token_is_ignored():
     assert world.drops()["unauthenticated"] >= 1
 
 
-def test_alive_gets_served_or_reset():
+def test_alive_is_answered_with_served_or_reset():
     world, fake = world_with_fake_device()
     fake.attach()
     for link_token in [fake.link_token] * 20 + [5] * 20:
@@ -167,7 +167,7 @@ def test_a_device_cannot_publish_under_another_id():
 
 
 def test_a_flood_of_filters_is_bounded():
-    """More filters than a client may have: the rest is refused, once in the records."""
+    """Filters beyond a client's limit are refused, with a single record."""
     world, fake = world_with_fake_device()
     fake.attach()
     for part in range(20):
@@ -195,7 +195,7 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
     assert not world.sim.brokers[0].sessions.by_device
 
 
-def test_an_unlisted_session_is_closed():
+def test_an_unclaimed_session_is_closed():
     world, fake = world_with_fake_device()
     fake.attach(filters=['kind = "a"'])
     world.run(1.0)
@@ -265,13 +265,13 @@ def test_max_devices():
     world.run(10.0)
     assert len(world.sim.brokers[0].sessions.by_device) == 2
     assert one(world, "limit_reached", name="max_devices") and world.drops()["attach_full"] >= 1
-    world.hear(2, [])  # away: who is there needs the room more
+    world.hear(2, [])  # an absent device gives way to a present one
     world.run(70.0)
     assert 2 not in world.sim.brokers[0].sessions.by_device
 
 
 def handed(request: int, holder: int, events=(), serial: int = 0) -> wire.Handed:
-    """An answer from broker 1 to broker 0, as `holder`'s."""
+    """Return a HANDED from `holder`, as broker 1 forwards it to broker 0."""
     route = (1, 0) if holder == 1 else (holder, 1, 0)
     return wire.Handed(5, request, "events", serial, True, tuple(events), route)
 
@@ -284,14 +284,14 @@ def test_unrequested_handed_is_dropped():
     world, fake = world_with_fake_device()
     broker = world.sim.brokers[0]
     link = next(iter(broker.routing.links))
-    broker.link_message(link, handed(1, 1))  # nobody asked
+    broker.link_message(link, handed(1, 1))  # unsolicited
     fake.attach(previous_brokers=[(3, 99, 0)], filters=['kind = "a"'])
     asked = next(iter(broker.sessions.handoffs._active[5].requests))
     world.run(0.5)
     broker.link_message(link, handed(asked + 7, 3, events=[forged()]))
     broker.link_message(link, handed(asked, 1, events=[forged()]))
     assert world.drops()["unasked"] == 3
-    # broker 3 has answered that it knows nothing; the handoff is over
+    # broker 3 has answered that it has no session; the handoff is over
     assert one(world, "handoff")["outcome"] == "unknown" and one(world, "handoff_waited")["seconds"] < 0.5
     assert not len(broker.sessions.by_device[5].buffer)
 
@@ -309,7 +309,7 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
         broker.link_message(link, handed(asked, 1, events=[forged()])._replace(route=route))
     assert world.drops()["bad_route"] == 6
     assert not broker.sessions.by_device[5].buffer and broker.sessions.handoffs._active[5].pending
-    # more than a holder can have is not taken in for ever
+    # the broker stops accepting events beyond the capacity of a holder's buffer
     for serial in range(0, 3 * broker.config.client_buffer // 1000, 50):
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
         part = handed(asked, 1, events=events, serial=serial)._replace(last=False)

@@ -21,7 +21,7 @@ def test_a_device_moves_to_a_better_broker():
 
 
 def test_no_flapping_between_lossy_brokers():
-    """Ten minutes between two brokers of which three beacons in ten get lost each."""
+    """A device spends ten minutes between two brokers, each with 30 % beacon loss."""
     world = World(2, end=700.0, delay=0.0)
     world.sim.medium._lossless = False
     for broker in world.brokers:
@@ -33,7 +33,7 @@ def test_no_flapping_between_lossy_brokers():
 
 
 def test_an_unresponsive_broker_is_avoided():
-    """A one-way link: its beacons come, nothing goes back."""
+    """The link is one-way: the broker's beacons arrive, but nothing reaches the broker."""
     world = World(2, end=300.0)
     world.sim.medium._lossless = False
     world.sim.medium._link_loss[2, 0] = 1.0
@@ -79,7 +79,7 @@ def test_backoff_doubles_and_replays_are_rejected():
     assert beacons.accept(peer, 1 << 20, source) and not beacons.accept(peer, 1 << 20, source)
 
 
-def test_a_restarted_broker_is_left_at_once():
+def test_a_device_leaves_a_restarted_broker_immediately():
     world = begun()
     device = world.sim.brokers[DEVICE]
     incarnation = device._attachment.broker

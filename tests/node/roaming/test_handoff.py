@@ -17,7 +17,7 @@ from tests.node.support.roaming_world import APP, DEVICE, begun, broker_of, one,
 
 
 def test_an_announced_move(monkeypatch):
-    """moveOut: the old broker keeps what comes; moveIn: the new one fetches it and removes what came twice."""
+    """After moveOut, the old broker buffers events. After moveIn, the new broker fetches and deduplicates them."""
     world = begun()
     before = published(world, 5)
     world.sim.brokers[DEVICE].move_out()
@@ -50,7 +50,7 @@ def test_a_session_is_resumed():
 
 
 def test_a_restarted_broker_has_lost_its_buffer():
-    """It answers that it knows nothing: no wait, and only the events in its memory are gone."""
+    """The broker replies that it has no session, so there is no wait, and only its buffered events are lost."""
     world = begun()
     first = published(world, 3)
     world.hear(DEVICE, [])
@@ -70,7 +70,7 @@ def test_a_restarted_broker_has_lost_its_buffer():
 
 
 def test_events_from_a_partitioned_broker_arrive_late():
-    """The network is parted: new routes' events at once after handoff_wait, the rest when the parts meet again."""
+    """In a partition, new events are delivered after handoff_wait, and buffered events once the partition heals."""
     world = begun(handoff_wait=1.5)
     published(world, 3, host=0)
     world.hear(DEVICE, [])
@@ -117,7 +117,7 @@ def test_late_events_are_marked_recovered(options):
     assert [event[2] for event in late] == [event.sequence for event in kept] and len(usual) == 5
 
 
-def test_an_old_broker_that_is_never_reached_is_given_up():
+def test_a_handoff_gives_up_on_an_unreachable_old_broker():
     world = begun(client_age=12.0)
     world.cut((1, 2))
     world.run(6.0)
@@ -127,11 +127,11 @@ def test_an_old_broker_that_is_never_reached_is_given_up():
     assert world.sim.brokers[DEVICE]._sessions == [world.sim.brokers[DEVICE]._attachment.remote]
     assert one(world, "session_closed", reason="expired")
     asked = one(world, "handoff", holder=0)["asked"]
-    assert asked <= 6  # ever more seldom
+    assert asked <= 6  # with backoff
 
 
 def test_a_move_during_a_handoff():
-    """From 0 to 3 while the network is parted, and on to 2 and back: what 0 and 3 hold comes all the same."""
+    """The device moves from 0 to 3 during a partition, then to 2 and back. Events buffered at 0 and 3 still arrive."""
     world = begun()
     world.hear(DEVICE, [])
     world.run(2.0)
@@ -167,7 +167,7 @@ def test_publications_wait_for_a_broker_and_go_out_once():
 
 
 def test_a_publication_resent_through_another_broker_is_delivered_once():
-    """The broker had it, the device does not know, and sends it by the next one."""
+    """The device missed the first broker's acknowledgement, and resends the event through the next broker."""
     world = begun()
     for host in (0, 3):
         world.subscribe(host, 'kind = "mine"')
@@ -184,7 +184,7 @@ def test_a_publication_resent_through_another_broker_is_delivered_once():
 
 @pytest.mark.parametrize("recovery", ["push", "subscriber_pull", "publisher_pull", "combined"])
 def test_recovery_sees_no_gaps_in_events_of_a_device(recovery):
-    """Its events carry no numbers: each broker would count them with its own, and the next one anew."""
+    """A device's events have no recovery tags, because each broker would number them with its own counters."""
     world = begun(hears=(2,), recovery=recovery)
     world.subscribe(3, 'kind = "mine"')
     world.run(2.0)
@@ -206,7 +206,7 @@ def test_buffers_are_bounded_in_bytes_oldest_first():
     world = begun(client_buffer=4096)
     world.hear(DEVICE, [])
     first = published(world, 1)
-    world.run(8.0)  # what is on the air is not dropped, and nothing is any more
+    world.run(8.0)  # events in flight are never dropped, so wait until there are none
     events = first + [world.sim.brokers[3].publish(APP, {"kind": "a"}, bytes(500)) for _ in range(20)]
     world.run(2.0)
     world.hear(DEVICE, [0])
@@ -255,7 +255,7 @@ def test_a_clean_stop_ends_the_session():
 
 @pytest.mark.parametrize("place", [0, 3])
 def test_a_restarted_device_gets_a_new_session(place):
-    """At the same broker or at another one: what waited for its earlier life is dropped, and nothing comes twice."""
+    """At any broker, events buffered for the previous incarnation are dropped, and none is delivered twice."""
     world = begun()
     first = published(world, 3)
     world.hear(DEVICE, [])
@@ -302,7 +302,7 @@ def test_a_stopping_device_records_unsent_events():
 
 
 def test_a_stopping_broker_records_buffered_events():
-    """For one that is out of reach, and for one that is elsewhere and has not fetched it."""
+    """Covers a device that is out of range, and one that has moved but not fetched its events."""
     world = begun()
     world.hear(DEVICE, [])
     away = published(world, 3)
@@ -317,7 +317,7 @@ def test_a_stopping_broker_records_unfetched_events():
     world.run(6.0)
     events = published(world, 3)
     handoffs = world.sim.brokers[0].sessions.handoffs
-    handoffs._send_batch = lambda *arguments: None  # its answer does not come through
+    handoffs._send_batch = lambda *arguments: None  # drop the reply
     world.hear(DEVICE, [2])
     world.run(4.0)
     assert DEVICE in handoffs._stopped
@@ -355,7 +355,7 @@ def test_a_merge_refreshes_the_duplicate_history():
     ],
 )
 def test_reattachment_during_a_handoff(back, phases, monkeypatch):
-    """It is served once, whatever of its two attachments the end of the wait falls into."""
+    """The session enters SERVED once, whichever of the two attachments is current when the wait ends."""
     world, seen = begun(), []
     enter = Session.enter
 
@@ -393,7 +393,7 @@ def test_a_late_attached_is_ignored():
 
 @pytest.mark.parametrize("then", ["moves on", "comes back", "leaves"])
 def test_fetched_events_are_kept_while_another_broker_is_awaited(then):
-    """That one has discarded it, and the device no longer names it."""
+    """The broker that handed the events over has discarded them, and the device no longer lists that broker."""
     world = begun(handoff_wait=20.0)
     world.crash(0)
     world.hear(DEVICE, [1])

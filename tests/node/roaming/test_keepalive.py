@@ -9,7 +9,7 @@ from tests.node.support.roaming_world import DEVICE, World, begun, broker_of, on
 
 
 def sent_by(world: World, host: int, kind: str) -> int:
-    """Messages of this kind that the host has sent."""
+    """Return the number of messages of this type that the host has sent."""
     world.sim.brokers[host].flush_records()
     return sum(
         row["messages"]
@@ -24,13 +24,13 @@ def test_the_broker_answers_each_alive():
     world = begun(delay=0.0)
     world.run(60.0)
     asked, answered = sent_by(world, DEVICE, "ALIVE"), sent_by(world, 0, "SERVED")
-    assert asked == answered and 28 <= asked <= 34  # every 2 s since it is attached
+    assert asked == answered and 28 <= asked <= 34  # every 2 s since it attached
     assert not world.kinds("moved_out")
 
 
 @pytest.mark.parametrize("beacons", [1, 2, 4, 12, 60])
-def test_a_broker_out_of_range_is_given_up_at_once(beacons):
-    """However few beacons were heard: the fewer, the more answers are waited for. There is another to go to."""
+def test_a_device_promptly_leaves_a_broker_that_is_out_of_range(beacons):
+    """Another broker is in range. With fewer beacons heard, the device tolerates more missed replies."""
     world = begun(hears=())
     world.hear(DEVICE, [0])
     world.run(0.5 * (2 + beacons))
@@ -45,8 +45,8 @@ def test_a_broker_out_of_range_is_given_up_at_once(beacons):
     assert left[3]["reason"] == "unanswered" and left[0] - gone < 0.5 * 1.35 + 0.25 + 1.0
 
 
-def test_a_one_way_link_is_left():
-    """A link that has become one-way: its beacons and its events come, and nothing goes back."""
+def test_a_device_leaves_a_broker_with_a_one_way_link():
+    """The link becomes one-way: the broker's beacons and events arrive, but nothing reaches the broker."""
     world = begun(hears=(0, 1), delay=0.0)
     at = broker_of(world)
     world.run(10.0)
@@ -59,11 +59,11 @@ def test_a_one_way_link_is_left():
     assert left["reason"] == "unanswered"
     assert next(t for t, _, kind, _ in world.records if kind == "moved_out") - cut < 1.1 * ALIVE_BEACONS * 0.5 + 1.4
     world.run(60.0)
-    assert broker_of(world) == 1 - at  # it does not come back to who does not hear it
+    assert broker_of(world) == 1 - at  # the device does not return to a broker that cannot hear it
 
 
 def test_retries_are_bounded(monkeypatch):
-    """Where nearly everything gets lost no number of lost answers is rare: it ends all the same."""
+    """At nearly total loss, any number of missed replies is plausible, but the retries must still end."""
     world = begun(delay=0.0)
     monkeypatch.setattr(world.sim.brokers[DEVICE]._selector, "silence_probability", lambda *_: 1.0)
     before = sent_by(world, DEVICE, "ALIVE")
@@ -75,8 +75,8 @@ def test_retries_are_bounded(monkeypatch):
 
 
 @pytest.mark.parametrize("loss", [0.1, 0.3, 0.5])
-def test_lost_answers_are_no_reason_to_leave(loss):
-    """Ten minutes with one broker, which is there all the time."""
+def test_a_device_stays_despite_lost_replies(loss):
+    """A device spends ten minutes in range of a single broker."""
     world = World(1, end=700.0, delay=0.0)
     world.sim.medium._lossless = False
     world.sim.medium._link_loss[0, 1] = world.sim.medium._link_loss[1, 0] = loss

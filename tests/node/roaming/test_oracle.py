@@ -1,8 +1,7 @@
-"""Devices that move, vanish and come back against jaeger-self-managing-thesis, definition 5, in the simulator.
+"""Roaming devices, checked against jaeger-self-managing-thesis, definition 5, in the simulator.
 
-A history is drawn: which brokers the device hears and when, moves that it announces, filters that it takes back,
-brokers that crash and return, links between brokers that break. After it the network is whole, quiet for a while,
-and then everything is judged:
+A random history consists of changes in radio range, announced moves, unsubscriptions, broker crashes and restarts, and
+link failures. The network is then reconnected and left to settle, and these properties are checked:
 
     safety      nothing is delivered twice, nothing that was not published, nothing that is not wanted
     custody     what a broker took into a device's session came to the device, or its memory died with a broker
@@ -52,7 +51,7 @@ histories = st.lists(st.tuples(pauses, changes), min_size=2, max_size=14)
 
 
 def play(history, seed: int = 1, **config) -> World:
-    """The history, then all whole again and QUIET, then one more event of each kind everywhere."""
+    """Run the history, reconnect the network, wait for QUIET, and publish one more event of each kind everywhere."""
     world = World(BROKERS, seed=seed, end=400.0, **config)
     for host in (0, BROKERS - 1):
         world.subscribe(host, 'kind = "mine"')
@@ -105,7 +104,7 @@ def safety(world: World):
         got = world.got(host)
         incarnations = 1 if host == DEVICE else max(1, sum(r[3]["host"] == host for r in world.kinds("host_up")))
         for event in set(got):
-            if got.count(event) > incarnations:  # a broker that crashed has forgotten what its own client had
+            if got.count(event) > incarnations:  # a crashed broker forgets which events it has delivered
                 yield f"{event} came {got.count(event)} times to {host}"
         for t, event in world.delivered[host]:
             if event not in world.published or world.published[event][0] > t:
@@ -162,7 +161,7 @@ def no_loss(world: World):
             yield f"what the device published came as {len(world.got(host))} of {len(mine)} to {host}, or not in order"
 
 
-# A history takes a third of a second; to shrink one that fails takes minutes, and it is short as it is.
+# Each history takes a third of a second. Shrinking would take minutes, and histories are already short.
 SETTINGS = settings(
     max_examples=examples(15),
     deadline=None,
@@ -212,7 +211,7 @@ def test_random_histories_with_other_routing(config, walk, history, seed):
 
 # ---- seeded bugs that the oracle must find
 def stop_before_the_subscriptions(monkeypatch):
-    """The STOP does not travel behind the subscriptions that it fences."""
+    """STOP overtakes the subscriptions that it should follow."""
     opened = sessions.Sessions._open
 
     def early(self, session, *rest):
@@ -228,7 +227,7 @@ def stop_before_the_subscriptions(monkeypatch):
 
 
 def forgets_what_it_has_handed(monkeypatch):
-    """A former broker forgets its events with the first part, before the new one says that it has them."""
+    """The old broker discards its events after the first batch, before the new broker acknowledges them."""
     part = handoff.Handoffs._send_batch
 
     def once(self, stopped, *rest):
@@ -240,7 +239,7 @@ def forgets_what_it_has_handed(monkeypatch):
 
 
 def remembers_no_event(monkeypatch):
-    """The device does not know what it has had."""
+    """The device does not filter duplicates."""
     monkeypatch.setattr(SeenEvents, "add_if_new", lambda *_: True)
     monkeypatch.setattr(
         Buffer, "put_before", lambda self, earlier, now: [self.add(event.buffered, now) for event in earlier] and 0
@@ -248,7 +247,7 @@ def remembers_no_event(monkeypatch):
 
 
 def appends_what_it_fetched(monkeypatch):
-    """The new broker hands out what it fetched behind what the new routes brought."""
+    """The new broker delivers the fetched events after the newly routed ones."""
 
     def put_behind(self, earlier, now):
         for event in earlier:
@@ -273,7 +272,7 @@ TO_AND_FRO = [
 @pytest.mark.parametrize("mutate", MUTANTS)
 @pytest.mark.extended_after(1)
 def test_the_oracle_finds_a_seeded_bug(mutate, monkeypatch):
-    """By one of a dozen walks that differ in their pauses; none of them finds anything without the mistake."""
+    """One of a dozen walks with different pauses must detect the bug. All of them pass without the bug."""
 
     def found(k: int) -> bool:
         return bool(violations(play([(1.0 + 0.137 * k, move) for move in TO_AND_FRO]), whole_tree=True))

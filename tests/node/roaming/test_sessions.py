@@ -14,7 +14,7 @@ from tests.node.support.roaming_world import DEVICE, begun, published
 EVENT = wire.Event(3, 1, 977, 0.0, 0, {"kind": "a"}, b"")
 
 
-def test_filters_that_a_device_withdrew_while_away_leave_its_broker():
+def test_filters_that_a_device_withdrew_while_away_are_removed_at_its_broker():
     world = begun()
     world.subscribe(DEVICE, 'kind = "b"')
     world.run(1.0)
@@ -57,7 +57,7 @@ def test_a_resumed_session_skips_received_events():
     assert numbers(session.buffer) == [2]
 
 
-def test_publications_are_taken_once_the_handoff_is_over():
+def test_publications_are_accepted_only_after_the_handoff():
     world = begun()
     world.subscribe(0, 'kind = "x"')
     sessions = world.sim.brokers[0].sessions
@@ -156,7 +156,7 @@ def test_a_stopped_buffer_is_kept_until_the_last_fetch():
     (link,) = broker.routing.links
     events = [Entry(held(number)) for number in range(BATCH_EVENTS + 1)]
     handoffs._stopped.put(DEVICE, StoppedBuffer(session.token, 1, 2, events, 99.0))
-    handoffs.link_handlers[wire.Fetch](link, wire.Fetch(DEVICE, 1, 1, len(events), (1, 0)))  # of an earlier turn
+    handoffs.link_handlers[wire.Fetch](link, wire.Fetch(DEVICE, 1, 1, len(events), (1, 0)))  # from an earlier round
     for serial in (BATCH_EVENTS, BATCH_EVENTS + 1):
         assert DEVICE in handoffs._stopped
         handoffs.link_handlers[wire.Fetch](link, wire.Fetch(DEVICE, 2, 1, serial, (1, 0)))

@@ -10,7 +10,7 @@ from tests.node.support.roaming_world import World, one, published
 
 
 def moved(count: int, links=None, start=0, goal=2, meanwhile=lambda world, device: None):
-    """A device moves from one broker to another of a tree. World, device, and how many STOPs went over a link."""
+    """Move a device between two brokers. Return the world, the device and the number of STOP transmissions."""
     world = World(count, delay=0.002)
     device = count
     for link in world.links - set(links or world.links):
@@ -63,7 +63,7 @@ def test_stop_is_flooded_without_a_path():
 
 
 def rewired(world, device):
-    """Host 5 hangs by 0 now, not by 4, and the device does not know."""
+    """Move host 5 from parent 4 to parent 0, without the device's knowledge."""
     world.cut((4, 5))
     world.run(4.0)
     world.restore((0, 5))

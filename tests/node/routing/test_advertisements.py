@@ -45,7 +45,7 @@ def sent(world, name):
 
 
 def chain(nodes, **config):
-    """Whole brokers in a row. The last one subscribes to `x > 0`; returns the world and the x of what it receives."""
+    """Return a chain of brokers whose last one subscribes to `x > 0`, and the values of x that it receives."""
     world, received = RadioWorld(nodes, advertisements="on", replay_window=WINDOW, **config), []
     world.link(*range(nodes))
     for broker in world.brokers.values():
@@ -75,7 +75,7 @@ def test_a_subscription_travels_only_towards_overlapping_advertisements():
     assert sent(world, "Sub") == [(0, 1), (1, 2)]
 
 
-def test_a_later_advertisement_pulls_a_subscription_and_the_last_to_go_withdraws_it():
+def test_a_late_advertisement_pulls_a_subscription_and_removing_the_last_one_withdraws_it():
     world, clients = tree((0, 1), (1, 2), (1, 3))
     clients[0].subscribe("c", "x > 3")
     clients[2].advertise("c", "x < 0")
@@ -158,7 +158,7 @@ def test_the_digest_repairs_both_tables():
     assert received == [1]
 
 
-def test_the_digests_of_a_broker_with_many_links_take_turns():
+def test_the_digests_of_a_broker_with_many_links_rotate():
     world, _ = tree(*((0, leaf) for leaf in range(1, 21)))
     beacons = [world.cores[0].routing.digests()[:MAX_DIGESTS] for _ in range(4)]
     assert len({digest[:2] for beacon in beacons for digest in beacon}) == 2 * 20
@@ -234,7 +234,7 @@ def test_lingering_advertisements_count_towards_the_limit():
     clients.advertise("c", "*")
 
 
-def test_a_neighbor_that_advertises_without_end_is_limited(monkeypatch):
+def test_a_neighbors_advertisements_are_bounded(monkeypatch):
     monkeypatch.setattr(capacity, "TABLE_ENTRIES", 2 * 50)  # for two tables
     world, _ = tree((0, 1))
     core, (link,) = world.cores[0], world.links.values()

@@ -39,5 +39,5 @@ def check(forwarding, count, events):
 
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
 @history_counts(8, 40)
-def test_both_tables_equal_those_from_scratch(forwarding, count):
+def test_both_tables_match_the_oracle(forwarding, count):
     check(forwarding, count, events=count < 1000)

@@ -119,7 +119,7 @@ def test_a_request_stops_at_a_broker_that_has_the_events():
     assert not world.cores[3].take_sent() and not world.cores[4].take_sent()
 
 
-def test_a_repair_asks_for_less_than_a_merge():
+def test_a_repair_requests_less_backfill_than_a_merge():
     world = TreeWorld(3, edges=[(0, 1)], replay_window=60)
     routing = world.cores[0].routing
     routing.note_repair(LINK)
@@ -230,7 +230,7 @@ def test_a_closed_links_events_are_recorded_and_use_the_next_link():
     assert sorted(event.sequence for _, event in world.cores[1].delivered) == list(range(1, 101))
 
 
-def test_hundreds_of_events_of_a_long_break_all_come_over_radio():
+def test_hundreds_of_events_arrive_over_radio_after_a_long_outage():
     world, received = RadioWorld(2), []
     world.link(0, 1)
     world.brokers[0].attach("p", lambda event: None)

@@ -12,7 +12,7 @@ from tests.node.support import memory
 
 
 @pytest.mark.parametrize("ahead", [WINDOW, 5000, 3 * WINDOW, 2**31, 2**32 - 1 - 200])
-def test_a_forged_sequence_number_silences_nobody(ahead):
+def test_a_forged_sequence_number_does_not_block_its_source(ahead):
     seen = SeenEvents()
     assert all(seen.add_if_new(7, 1, sequence, 0.0) for sequence in range(1, 201))
     new = [seen.add_if_new(7, 1, 200 + ahead, 0.0)]
@@ -25,7 +25,7 @@ def test_a_forged_sequence_number_silences_nobody(ahead):
 
 
 @given(st.integers(0, 2**32 - 1), st.lists(st.one_of(st.integers(-5000, WINDOW - 1), st.just(1)), max_size=60))
-def test_nothing_is_new_twice_after_one_jump(jump, steps):
+def test_no_duplicate_passes_after_a_single_jump(jump, steps):
     """A step of WINDOW or more would be a second jump, after which duplicates may pass."""
     seen, accepted, at = SeenEvents(), set(), 10_000
     for number, step in enumerate(steps):
@@ -54,7 +54,7 @@ def test_delivery_recovers_from_any_forgery(forged, step):
         assert seen.has(7, 1, sequence, time) and not seen.add_if_new(7, 1, sequence, time)
 
 
-def test_a_late_event_that_is_too_old_stays_too_old():
+def test_an_event_older_than_the_window_stays_rejected():
     time = 0.0
     seen = SeenEvents(lambda: time)
     assert all(seen.add_if_new(7, 1, sequence, sequence / 8) for sequence in range(1, 2 * WINDOW))
@@ -69,7 +69,7 @@ def test_conflicting_events_are_each_accepted_once():
     assert [seen.add_if_new(7, 1, 1, published) for published in (1.0, 2.0, 1.0, 2.0)] == [True, True, False, False]
 
 
-def test_gaps_take_no_checksums():
+def test_sequence_gaps_allocate_no_checksums():
     seen, before = SeenEvents(), memory.in_use()
     for source in range(capacity.SEEN_SOURCES):
         for sequence in (1, 4000, 10**6, 10**6 + 4000):
@@ -108,7 +108,7 @@ def test_seen_events_remember_a_window_of_each_source():
     assert seen.add_if_new(1, 1, 2**32 - 1, 0.0) and not seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
 
 
-def test_seen_events_forget_the_source_heard_of_least_recently():
+def test_seen_events_evict_the_least_recently_heard_source():
     seen = SeenEvents()
     for source in range(capacity.SEEN_SOURCES):
         seen.add_if_new(source, 1, 1, 0.0)
@@ -118,7 +118,7 @@ def test_seen_events_forget_the_source_heard_of_least_recently():
     assert seen.add_if_new(1, 1, 1, 0.0), "evicted"
 
 
-def test_an_event_that_slid_out_of_the_window_of_a_jump_is_not_new_again():
+def test_an_event_that_left_the_window_after_a_jump_is_not_accepted_again():
     seen = SeenEvents()
     jump = 10 + WINDOW
     assert seen.add_if_new(1, 1, 10, 0.0) and seen.add_if_new(1, 1, jump, 0.0) and seen.add_if_new(1, 1, 100, 0.0)

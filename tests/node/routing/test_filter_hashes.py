@@ -15,7 +15,7 @@ from tests.node.support.radio_world import send_on_link, tree_of
 
 @pytest.fixture(params=[0, 1], ids=["first half", "second half"])
 def half_broken(request, monkeypatch):
-    """All filters agree in one half of their hash. A real pair that does takes only about 2^32 tries."""
+    """Make all filters collide in one half of their hash. Finding a real pair takes only about 2^32 tries."""
 
     def weak(key: bytes, **options):
         return blake2s(b"" if ("person" in options) == request.param else key, **options)
@@ -39,7 +39,7 @@ def test_filters_that_share_half_a_hash_stay_distinct(half_broken, forwarding, s
 
 
 def cancelling(target: Filter) -> list[Filter]:
-    """Other filters whose hashes have the target's hash as their exclusive or, by Gaussian elimination."""
+    """Return other filters whose hashes XOR to the target's hash, found by Gaussian elimination."""
     basis: dict[int, tuple[int, set[Filter]]] = {}
     for one in [*(parse(f"junk = {n}") for n in range(160)), target]:
         number, used = int.from_bytes(one.hash), {one}
@@ -70,7 +70,7 @@ def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
 @pytest.mark.parametrize("count", [2048, MAX_FILTERS_PER_LINK - 1])
 @pytest.mark.extended
 def test_the_hashes_of_a_full_link_cross_the_new_link_of_an_exchange(count, monkeypatch):
-    """They do not fit one message."""
+    """The hashes do not fit in one message."""
     world = ExchangeWorld(3, [(0, 1), (1, 2)], paces=(0.001,))
     world.cores[0].routing.refresh(("program", parse(f"n = {n}")) for n in range(count))
     world.settle()

@@ -63,7 +63,7 @@ def test_beacons_are_sent_where_they_are_needed(reason):
         ("mpr_flood", {}, 1),
     ],
 )
-def test_transmissions_in_one_room(strategy, settings, per_event):
+def test_transmission_counts_in_a_single_cell(strategy, settings, per_event):
     delivered, sent = run(strategy, ROOM, **settings)
     assert delivered == [EVENTS] * 8
     assert sent["FLOOD"].total() / EVENTS == pytest.approx(per_event, abs=0.45)

@@ -1,4 +1,4 @@
-"""Honest workloads near the limits of a link cause no link failure."""
+"""Legitimate workloads near the limits of a link cause no link failure."""
 
 from itertools import combinations
 

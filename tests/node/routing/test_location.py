@@ -1,4 +1,4 @@
-"""What location tables save, and how they follow the brokers. tests/node/location/test_oracle.py checks deliveries."""
+"""Location tables reduce traffic and follow moving brokers. tests/node/location/test_oracle.py checks deliveries."""
 
 import pytest
 
@@ -102,7 +102,7 @@ def test_a_publisher_may_leave_the_area_while_it_is_out_of_range():
 
 
 @pytest.mark.extended
-def test_areas_are_backfilled_after_a_minute_apart():
+def test_events_with_areas_are_backfilled_after_a_minute_of_partition():
     world = row()
     world.brokers[3].subscribe("app", restrict(parse("a = 1"), WEST))
     for broker in world.brokers.values():

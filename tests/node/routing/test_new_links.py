@@ -56,7 +56,7 @@ def test_a_confirmation_leaves_other_reconfigurations_alone():
     assert overrides.assumed_of(NEW) == {B.hash}
 
 
-def test_a_digest_that_crosses_rec_asks_for_nothing():
+def test_a_digest_that_crosses_rec_requests_no_snapshot():
     core, link = core_of_two()
     core.routing.assume_subscribed(link, [B], RECONFIGURATION)
     beacon = [(0, link.link_token, core.received_position(link), digest_of(()))]
@@ -95,7 +95,7 @@ def test_a_request_is_passed_on_for_a_filter_that_is_already_announced(forwardin
     assert 500 <= sub.since <= 501
 
 
-def test_the_first_subscribers_link_is_asked_too():
+def test_backfill_is_also_requested_on_the_first_subscribers_link():
     core, link = core_of_two()
     core.routing.add_link(NEW)
     core.routing.handle_sub(NEW, [A], None)
@@ -139,7 +139,7 @@ def test_a_cancelled_withdrawal_requests_backfill_from_the_earliest_time():
     assert announced.take_subscriptions() == ({A.hash: A, B.hash: B}, 3.0)
 
 
-def test_a_filter_announced_beside_held_ones_requests_backfill():
+def test_a_filter_announced_alongside_held_ones_requests_backfill():
     core, link = core_of_two()
     core.routing.handle_sub(link, [A], None)
     core.routing.add_link(NEW, [A.hash])

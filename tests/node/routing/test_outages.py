@@ -1,4 +1,4 @@
-"""By default, hosts that were apart for a minute get what they missed."""
+"""By default, hosts that were disconnected for a minute receive the events that they missed."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def test_either_end_may_leave_and_return_anywhere(publisher, subscriber, away, r
     ],
     ids=str,
 )
-def test_other_settings(config, publisher, subscriber):
+def test_outages_with_other_settings(config, publisher, subscriber):
     world = settled(4, range(4), subscribers=[subscriber], **config)
     world.brokers[publisher].advertise("c", "*")
     world.run(1.0)
@@ -91,7 +91,7 @@ def test_on_a_busy_channel_recent_events_come_first(monkeypatch):
 
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize("bridge", [1, 2])
-def test_a_subscriber_may_return_by_way_of_another_partition(bridge):
+def test_a_subscriber_may_return_through_another_partition(bridge):
     world = settled(3, (0, 1), subscribers=[1])
     world.unlink(0, 1)
     publish_for_a_minute(world, 0)

@@ -1,4 +1,4 @@
-"""Events that a node hears on their way to others."""
+"""Overheard events, which are addressed to other nodes."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_one_copy_is_delivered_and_the_tree_still_forwards_its_own(tree_delay, l
     [{"overhearing": False}, {"order": "fifo"}, {"recovery": "push"}, {"signatures": True, "secret": "emulated"}],
     ids=["off", "ordered", "recovery", "unsigned"],
 )
-def test_nothing_is_delivered(config):
+def test_some_settings_disable_delivery_of_overheard_events(config):
     world = overheard(**config)
     world.run(3.0)
     assert not world.of_kind("delivered")

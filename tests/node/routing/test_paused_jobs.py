@@ -51,7 +51,7 @@ class History:
             self.routing.add_link(LinkId(0, far, next(self.link_tokens)))
 
     def sub(self, link: LinkId, one: Filter) -> None:
-        """This move and the next two withdraw a filter that is there already."""
+        """This move and the next two toggle: they withdraw a filter that is already present."""
         there = one.hash in self.routing.table.filters_of(link)
         self.core.receive(link, wire.Unsub((one.hash,)) if there else wire.Sub((one,), None))
 
@@ -163,7 +163,7 @@ def full_link(monkeypatch, held=()) -> tuple[History, LinkId, LinkId]:
 
 
 @pytest.mark.parametrize("slices", range(12))
-def test_a_rec_that_names_a_leaving_cover_hides_no_filter(slices, monkeypatch):
+def test_a_rec_that_lists_a_cover_being_withdrawn_hides_no_filter(slices, monkeypatch):
     history, full, other = full_link(monkeypatch)
     history.sub(other, WIDE)
     history.wait(slices)

@@ -13,7 +13,7 @@ GRAY = parse('kind = "gray"')
 
 
 def damaged_pair():
-    """Two nodes whose tables disagree: 1 holds a filter too many and lacks one."""
+    """Return two nodes whose tables disagree: node 1 has one extra filter and lacks another."""
     world = TreeWorld(2, edges=[(0, 1)])
     world.cores[0].attach("c")
     for i in range(100):
@@ -30,7 +30,7 @@ def hello(world, sender, receiver):
     world.cores[receiver].routing.digests_received(sender, world.cores[sender].routing.digests())
 
 
-def test_a_digest_that_disagrees_is_healed_by_a_snapshot():
+def test_a_digest_mismatch_is_repaired_by_a_snapshot():
     world, link = damaged_pair()
     hello(world, 0, 1)
     world.settle()
@@ -44,14 +44,14 @@ def test_a_digest_that_disagrees_is_healed_by_a_snapshot():
     assert world.cores[0].take_sent() == []
 
 
-def test_equal_digests_ask_for_nothing():
+def test_equal_digests_request_no_snapshot():
     world = TreeWorld(2, edges=[(0, 1)])
     hello(world, 0, 1)
     hello(world, 1, 0)
     assert not any(core.sent for core in world.cores)
 
 
-def test_a_digest_of_another_position_is_not_compared():
+def test_a_digest_for_another_channel_position_is_not_compared():
     world, _ = damaged_pair()
     world.cores[0].clients.subscribe("c", parse("z = 1"))  # still on its way
     hello(world, 0, 1)
@@ -66,7 +66,7 @@ def test_a_digest_of_another_position_is_not_compared():
     assert [name for _, name, _ in world.cores[1].take_sent()] == ["Resync"]
 
 
-def test_requests_and_answers_are_bounded_in_rate():
+def test_requests_and_answers_are_rate_limited():
     world, link = damaged_pair()
     asked, began = [], world.cores[1].env.time
     for _ in range(200):
@@ -89,7 +89,7 @@ def test_requests_and_answers_are_bounded_in_rate():
     assert len(ask()) == len(snapshots)
 
 
-def test_nothing_is_kept_of_a_link_that_is_gone():
+def test_a_closed_link_leaves_no_state():
     world, link = damaged_pair()
     routing = world.cores[1].routing
     routing.assume_subscribed(link, [GRAY], link)

@@ -22,7 +22,7 @@ from tests.node.support.tree_world import TreeWorld
 from tests.support.examples import examples
 
 BLACK, GRAY = parse('kind = "black"'), parse('kind = "gray"')
-# Figure 1 of the mobile environment paper in small: root 0; 1 and 2 below it, 3 and 4 below 1, 5 below 2
+# Figure 1 of the mobile environment paper, reduced: root 0; 1 and 2 below it, 3 and 4 below 1, 5 below 2
 FIGURE_1 = [(0, 1), (0, 2), (1, 3), (1, 4), (2, 5)]
 
 
@@ -72,7 +72,7 @@ def test_hierarchical_subscriptions_go_up_and_events_up_and_down():
     }
     assert announcing == {(3, 1), (4, 1), (1, 0), (5, 2), (2, 0)}
     assert path_of(world, 4, {"kind": "black"}) == ([(0, 2), (1, 0), (1, 3), (2, 5), (4, 1)], [3, 5])
-    # up to the root for nothing
+    # the event travels to the root although no subscriber is there
     assert path_of(world, 3, {"kind": "gray"}) == ([(1, 0), (1, 4), (3, 1)], [4])
     assert path_of(world, 0, {"kind": "none"}) == ([], [])
 
@@ -99,7 +99,7 @@ def test_hierarchical_subscriptions_follow_a_new_root():
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "simple", "merging"])
 @settings(max_examples=examples(60), deadline=None)
 @given(histories.wide)
-def test_hierarchical_tables_equal_those_from_scratch(forwarding, history):
+def test_hierarchical_tables_match_the_oracle(forwarding, history):
     class Subtrees(histories.History):
         """A node announces its subtree's filters, and only to its parent."""
 
@@ -178,7 +178,7 @@ def test_flooding_takes_one_broadcast_per_node():
     }
 
 
-def test_messages_off_the_tree_travel_where_there_is_no_tree():
+def test_source_routed_messages_work_without_a_tree():
     world = RadioWorld(3, loss=0.1, tree="none", strategy="flood")
     world.link(0, 1, 2)
     world.run(12.0)
@@ -216,7 +216,7 @@ def test_a_new_parent_gets_backfill():
     world.brokers[1].attach("c", lambda event: None)
     world.run(12.0)
     world.brokers[1].publish("c", {"x": 6})
-    world.link(0, 2)  # 1 led, and now hangs below its former child
+    world.link(0, 2)  # 1 was the leader, and is now below its former child
     world.run(5.0)
     assert len(received) == 1
 
@@ -253,7 +253,7 @@ def test_incompatible_components_are_rejected(config, key):
 def test_compatible_components_are_accepted():
     for reconcile in RECONCILERS:
         assert not list(NodeConfig(reconcile=reconcile).conflicts())
-    # the default is one of them: who chooses a strategy need not choose a protocol
+    # The default reconciler is compatible, so choosing a strategy does not require choosing a reconciler.
     for reconcile in ("strawman", "timed"):
         assert not list(NodeConfig(strategy="flood", tree="none", reconcile=reconcile).conflicts())
         for strategy in ("event", "hierarchical"):

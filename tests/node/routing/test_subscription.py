@@ -42,7 +42,7 @@ def test_the_first_subscription_goes_to_all_others_and_the_second_to_the_first()
     assert texts(core) == []
 
 
-def test_last_but_one_unsubscription_goes_to_the_one_left_and_the_last_to_all_others():
+def test_the_second_last_unsubscription_goes_to_the_remaining_subscriber_and_the_last_to_all():
     core, links = star()
     for link in links.values():
         core.receive(link, wire.Sub((GRAY,), None))
@@ -58,13 +58,13 @@ def test_last_but_one_unsubscription_goes_to_the_one_left_and_the_last_to_all_ot
     assert len(core.routing.table) == 0
 
 
-def test_one_message_to_several_links_so_that_the_radio_can_broadcast_it():
+def test_a_message_for_several_links_is_sent_once_to_allow_a_broadcast():
     core, links = star()
     core.clients.subscribe("c", GRAY)
     assert [(sorted(to), type(message)) for to, message in core.sent] == [(sorted(links.values()), wire.Sub)]
 
 
-def test_two_clients_of_one_filter_are_one_hop_to_the_others():
+def test_two_clients_with_the_same_filter_appear_as_one_subscriber():
     core, _ = star()
     core.attach("d")
     core.clients.subscribe("c", GRAY)
@@ -153,7 +153,7 @@ def test_messages_of_an_unknown_link_change_nothing():
     assert core.drops == ["dead_link"] * 4
 
 
-def test_long_unsubscriptions_are_cut():
+def test_long_unsubscriptions_are_split():
     core, links = star()
     filters = [parse(f"x = {i}") for i in range(300)]
     core.receive(links[1], wire.Sub(tuple(filters), None))

@@ -18,7 +18,7 @@ def test_batches_fit_a_datagram_and_a_long_filter_goes_alone():
     assert list(batches([])) == []
 
 
-def test_table_digest_is_that_of_the_set():
+def test_the_table_digest_equals_the_digest_of_its_filter_set():
     table = SubscriptionTable()
     filters = [parse(f"x = {i}") for i in range(5)]
     for f in filters:

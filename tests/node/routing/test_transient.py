@@ -100,7 +100,7 @@ class Publications:
             node.clients.subscribe("later", FILTERS[kind])
 
     def in_transit(self):
-        """Whether an event is on its way. Then the clock stands still, for an event's age lacks the time on the way."""
+        """Return whether an event is in flight. The clock then stops, because an event's age excludes transit time."""
         return any(
             type(message) in (wire.Event, wire.Late) for queue in self.world.queues.values() for message in queue
         )
@@ -184,7 +184,7 @@ def test_events_published_during_a_repair_arrive(protocol, forwarding, count):
         exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3], publish=True)
 
 
-# ---- faults that it has to notice
+# ---- injected bugs that the oracle must detect
 def withdraws_needed_filters(ctx):
     """Timed, but withdraws a lost link's filters even if they have other subscribers."""
     original = ctx.routing.withdraw_deferred

@@ -1,4 +1,4 @@
-"""Warnings about a node's configuration are true, and the same in a scenario and in the field."""
+"""Warnings about a node's configuration are accurate, and the same in a scenario and in the field."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ from tests.node.support.radio_world import RadioWorld
 PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
 FLOOD = {"tree": "none", "strategy": "flood"}
 LEASES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": 3}
-BESIDE = ({}, FLOOD, {"tree": "colored", "strategy": "colored"}, {"strategy": "leased"})  # what some choices need
+# Prerequisites of some choices.
+BESIDE = ({}, FLOOD, {"tree": "colored", "strategy": "colored"}, {"strategy": "leased"})
 
 
 @pytest.fixture
@@ -35,7 +36,7 @@ def under(table, values):
 
 
 def choices():
-    """Each choice of each key that decides on other keys, in a configuration that accepts it."""
+    """Yield a valid configuration for each value of each key that enables other keys."""
     found = {}
     for name in ("tree", "reconcile", "strategy", "forwarding", "recovery", "optimize", "make_before_break"):
         for choice in config.keys()[name].choices:
@@ -54,7 +55,7 @@ def another(key, value):
 
 
 def records(values):
-    """Of three brokers that publish while one link replaces another."""
+    """Return the records of three brokers that publish while one link replaces another."""
     world = RadioWorld(3, **values)
     world.link(0, 1, 2)
     for node, broker in world.brokers.items():
@@ -66,7 +67,7 @@ def records(values):
         if second == 3:
             world.link(0, 2)
             world.unlink(0, 1)
-    # neighbors compare `hierarchical` as a word, whose length counts as traffic
+    # Neighbors exchange the value of `hierarchical` as a string, so its length affects the traffic.
     return [record for record in world.records if record["kind"] != "traffic" or values["forwarding"] != "flooding"]
 
 
@@ -111,11 +112,11 @@ def test_device_settings_on_a_broker_get_a_warning():
     assert dict(NodeConfig(roam_margin=0.5, roam_dwell=9.0).warnings()).keys() == {"roam_margin", "roam_dwell"}
 
 
-def test_the_longest_request_that_is_allowed_is_accepted_by_its_receivers():
+def test_receivers_accept_the_longest_allowed_request():
     assert config.keys()["request_hops"].range[1] + 1 == MAX_REQUEST_ROUTE - 1
 
 
-def test_a_beacon_interval_beyond_what_a_beacon_can_state_keeps_its_neighbors():
+def test_neighbors_stay_up_if_the_beacon_interval_exceeds_its_wire_field():
     world = RadioWorld(2, **FLOOD, hello_interval=600.0, hello_losses=1, traffic_interval=3600.0)
     world.link(0, 1)
     world.run(60_000)
@@ -146,7 +147,7 @@ def test_a_secret_that_looks_like_a_reference(text, warned):
 
 
 def test_reconcile_is_unused_without_tables():
-    """Whatever the strategy, a reconciliation is the broker's, or else said to have no effect."""
+    """For every strategy, `reconcile` either takes effect or is reported as unused."""
     keys = config.keys()
     for strategy, tree in itertools.product(keys["strategy"].choices, keys["tree"].choices):
         values = asdict(NodeConfig(strategy=strategy, tree=tree))

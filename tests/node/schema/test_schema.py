@@ -1,4 +1,4 @@
-"""The schema files are right, their notation is read as it says, and mistakes in them are named."""
+"""The schema files are valid, their notation is parsed as documented, and errors in them are reported."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ GOOD = {
 }
 
 
-def test_the_files_are_read_whole():
+def test_the_schema_files_load_completely():
     assert list(schema.messages())[:5] == ["HELLO", "DATA", "FRAGMENT", "ACK", "RESET"]
     assert {"published", "delivered", "traffic", "radio_up"} <= set(schema.records())
     head = schema.header()
@@ -29,7 +29,7 @@ def test_the_files_are_read_whole():
     assert [name for name, _, _ in head.fields] == ["magic", "version", "flags", "sender", "epoch", "counter"]
 
 
-def test_every_message_and_field_is_explained():
+def test_every_message_and_field_is_documented():
     for message in schema.messages().values():
         assert message.doc and message.family and all(field.doc for field in message.fields)
 
@@ -129,14 +129,14 @@ def test_types_of_records():
         ),
     ],
 )
-def test_mistakes_in_messages_are_named(change, error):
+def test_errors_in_message_definitions_are_reported(change, error):
     tables = copy.deepcopy(GOOD)
     tables["PING"] = {key: value for key, value in (tables["PING"] | change).items() if value is not None}
     with pytest.raises(SchemaError, match=error):
         schema.messages_from(tables)
 
 
-def test_two_messages_with_one_code():
+def test_duplicate_message_codes_are_refused():
     with pytest.raises(SchemaError, match=r"messages.toml: \[PONG\] code: 1 is PING's; 2 is free"):
         schema.messages_from(GOOD | {"PONG": GOOD["PING"]})
     assert list(schema.messages_from(GOOD)) == ["PING"]

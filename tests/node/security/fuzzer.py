@@ -40,10 +40,10 @@ BROKERS, DEVICES = 5, 2
 COMPROMISED_SHARE = 0.7  # of a round
 BURST = 5  # datagrams at one instant
 DWELL_TIME = 8.0  # s that a device stays in range of one broker
-MAX_GROWTH = 32e6  # bytes that all hosts of a round may gain together
+MAX_GROWTH = 32e6  # bytes of memory growth allowed per round, over all hosts
 TIMERS = {"lease": 4.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": BROKERS, "optimize_interval": 2.0}
 TIMERS["flood_probability"] = TIMERS["link_fraction"] = 1.0  # every event must arrive
-TIMERS["tree"] = "maodv"  # so that settings name any other tree
+TIMERS["tree"] = "maodv"  # so that any other tree appears in the reported settings
 # Settings that make another one valid.
 COMPANIONS = ({}, {"strategy": "colored"}, {"strategy": "flood"}, {"strategy": "leased"}, {"tree": "none"})
 FILTERS = [parse(text) for text in ("*", "x = 1", "x < 2", "x >= 0", 'x = "a"', "x in [2, 3]", "x != 2 and y > 1e300")]
@@ -233,7 +233,7 @@ class Fuzzer(Attacker):
 class Result(NamedTuple):
     datagrams: int
     accepted: int  # passed the checks of header, MAC, address and packet counter
-    growth: int  # bytes that the process gained, at the end of the attack or of the recovery
+    growth: int  # bytes of memory growth, at the end of the attack or of the recovery
     violations: list[str]  # of the threat model
 
 

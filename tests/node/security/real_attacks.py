@@ -22,7 +22,7 @@ ABSENCE = 11.0  # s; a peer's verified state expires after 20 beacon intervals o
 
 
 def link_token_of(chain: Chain) -> int:
-    """Return the token of the link between the middle and the subscriber."""
+    """Return the token of the link between the middle node and the subscriber."""
     messages = (message for packet in reversed(chain.capture) for message in packet.messages)
     segments = (message for message in messages if type(message) is wire.Data)
     return next(link_token for segment in segments for node, link_token, _ in segment.recipients if node == SUBSCRIBER)
@@ -63,7 +63,7 @@ def replay_of_absent_node(chain: Chain) -> dict[str, int]:
 
 
 def unresolved_addresses(chain: Chain) -> None:
-    """Query the middle from unused addresses, so that its replies wait for ARP in the socket's send buffer."""
+    """Query the middle node from unused addresses, so that its replies wait for ARP in the socket's send buffer."""
     chain.start_all()
 
     def query(i: int) -> None:

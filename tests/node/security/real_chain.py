@@ -75,7 +75,7 @@ class Packet(NamedTuple):
 
     at: float
     source: int
-    to: int  # 255: to all
+    to: int  # 255 means broadcast
     datagram: bytes
     sender: Peer
     counter: int
@@ -91,15 +91,16 @@ class Chain:
         self.injected = 0  # datagrams that the attacker has sent
         self.published: dict[str, float] = {}  # when each event of the stream was published
         self.arrived: dict[str, float] = {}
-        self.harness_delay = 0.0  # s that this process has overslept at worst
+        self.harness_delay = 0.0  # s, the worst wake-up delay of this process
         self.timer_delays = FORK.Array("d", max(NODES) + 1, lock=False)  # s, the worst of each node
         self.clients: dict[int, Client] = {}
         self._zero = time.monotonic()
-        self._began = self._zero + max(time.time() - time.monotonic() for _ in range(5))  # a stall may part one pair
+        # A stall can separate the two clock readings, so take the best of five.
+        self._began = self._zero + max(time.time() - time.monotonic() for _ in range(5))
         self._due: list[tuple[float, int, Callable[[], object]]] = []
         self._order = itertools.count()
         self._namespaces: dict[int, int] = {}
-        self.stopped = math.inf  # when the nodes were told to end
+        self.stopped = math.inf  # when the nodes were told to stop
         self._processes: dict[int, multiprocessing.Process] = {}
         if self.keys:
             keyfile.add(self.keys)
@@ -115,7 +116,10 @@ class Chain:
 
     # ---- hosts ----------------------------------------------------------------------------------
     def _add_host(self, host: int) -> None:
-        """A bridge that learns nothing lets the attacker overhear unicasts. Isolated hosts hear only the middle."""
+        """Add a host. MAC learning is off, so the attacker overhears unicasts.
+
+        Isolated hosts hear only the middle node.
+        """
         self._namespaces[host] = _new_namespace()
         try:
             _ip(
@@ -141,7 +145,7 @@ class Chain:
             kernel.setns(self._bridge_namespace, kernel.CLONE_NEWNET)
 
     def spawn(self, host: int, program: Callable[[], object]) -> None:
-        """Run the program on this host, which is made if it is new."""
+        """Run the program on this host, creating the host if necessary."""
         if host not in self._namespaces:
             self._add_host(host)
 
@@ -155,7 +159,7 @@ class Chain:
         self._processes[host].start()
 
     def start(self, node: int, settings: str = "") -> None:
-        """Start a node and connect to it. `settings`: the end of its node.toml."""
+        """Start a node and connect to it. `settings` is appended to its node.toml."""
         paths = {name: self.path(node, name) for name in ("records", "state", "control")}
         paths |= {"keys": self.keys} if self.keys else {}
         file = self.path(node, "toml")
@@ -201,7 +205,7 @@ class Chain:
         process.join()
 
     def stop(self) -> None:
-        """End the nodes in order, so that their records are complete."""
+        """Stop the nodes gracefully, so that their records are complete."""
         self.stopped = min(self.stopped, self.now())
         nodes = {node: self._processes[node] for node in NODES if node in self._processes}
         for process in nodes.values():
@@ -237,7 +241,7 @@ class Chain:
 
     # ---- time -----------------------------------------------------------------------------------
     def now(self) -> float:
-        """Seconds, on the clock of the nodes' records."""
+        """Return the time (s) on the clock of the nodes' records."""
         return time.monotonic() - self._zero
 
     def every(self, pause: float, seconds: float, action: Callable[[int], object]) -> None:
@@ -299,6 +303,6 @@ class Chain:
         self.injected += 1
 
     def forge(self, to: int, sender: Peer, counter: int, *messages: wire.Message, source: int = ATTACKER) -> None:
-        """Against nodes with a key, the datagram has a MAC by a wrong key with the right number."""
+        """Forge a datagram. If the nodes have a key, the MAC uses a wrong key with the right key number."""
         context = wire.MacContext(Key(0, bytes(KEY_BYTES)), udp.source(address(source), wire.PORT, wire.PORT))
         self.send(to, wire.encode(sender, counter, messages, context if self.keyed else None), source)

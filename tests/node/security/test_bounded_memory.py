@@ -1,4 +1,4 @@
-"""Threat model, row 2: under a flood of ever new values, a broker's memory stops growing."""
+"""Threat model, row 2: under a flood of distinct values, a broker's memory stops growing."""
 
 from functools import partial
 
@@ -41,7 +41,7 @@ def assert_plateau_and_recovery(network, send):
 
 @pytest.mark.parametrize("secret", ["", SECRET], ids=["no key", "key holder"])
 @pytest.mark.parametrize("sender", [lambda n: Peer(100 + n, 1), partial(Peer, 99)], ids=["ids", "epochs"])
-def test_invented_senders(sender, secret):
+def test_flood_from_fake_senders(sender, secret):
     network, attacker = warmed_up(2, secret=secret)
     assert_plateau_and_recovery(network, lambda n: attacker.send(sender(n), 1, 0, hello(1, 0)))
     assert attacker.accepted

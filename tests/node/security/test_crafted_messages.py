@@ -21,7 +21,7 @@ def drops(world: RadioWorld, reason: str) -> int:
 
 
 def largest_message(make) -> wire.Message:
-    """`make(filters)` with as many bytes as a channel carries. The filters are two, one of them many times."""
+    """Return `make(filters)`, padded to a channel's maximum message size with two filters, one of them repeated."""
     long = parse(" and ".join(f'{name} = "{"x" * 1000}"' for name in "ab"))
 
     def padded(length: int) -> wire.Message:
@@ -31,7 +31,7 @@ def largest_message(make) -> wire.Message:
 
 
 def event_of(size: int) -> wire.Event:
-    """An event of so many encoded bytes, whose count of hops takes one byte more on the next link."""
+    """Return an event of this encoded size, whose hop count needs one more byte on the next link."""
     event = wire.Event(9, 1, 1, 0.0, 23, {f"a{n}": "x" * 1024 for n in range(48)}, bytes(70000))
     return event._replace(payload=bytes(70000 + size - len(wire.encode_message(event))))
 
@@ -46,12 +46,12 @@ def tree_with_subscriber(*edges, **config) -> tuple[RadioWorld, list]:
 
 
 def unicast(world: RadioWorld, sender: int, to: int, *messages: wire.Message) -> None:
-    """One datagram of a host that runs a broker, too."""
+    """Inject one datagram from a host that also runs a broker."""
     world.brokers[sender].endpoint.unicast(to, *messages)
 
 
 def datagram_filling(make) -> wire.Message:
-    """`make(padding)` with as many bytes as a datagram holds."""
+    """Return `make(padding)`, padded to the maximum datagram size."""
     return make(bytes(300 + wire.MAX_DATAGRAM - wire.overhead() - wire.encoded_size(make(bytes(300)))))
 
 
@@ -110,7 +110,7 @@ def test_largest_discovery_request():
 
 
 def test_parent_lost_while_a_new_parent_is_activated():
-    """The new link to 2 supersedes one of a locked cycle. That aborts the exchange, which gives up the turned link."""
+    """The new link to 2 supersedes a link of a locked cycle. The exchange aborts, and closes the reversed link."""
     world = tree_of((0, 1), make_before_break="on")
     victim, intruder = world.brokers[1], Intruder(world, 1)
     intruder.meet(2)
@@ -176,7 +176,7 @@ def test_stop_with_a_long_route(invented):
 
 
 def test_fragment_nested_too_deeply_to_forward():
-    """In a FRAGMENT it may be nested deeper than in the DATA that carries it on."""
+    """A FRAGMENT allows deeper nesting than the DATA that forwards its content."""
     world = tree_of((0, 1), (1, 2))
     deep = event()
     for _ in range(4):

@@ -16,7 +16,7 @@ FORGERIES = {  # from a genuine event of publisher 0, and one that the attacker 
 
 @pytest.mark.parametrize("signatures", [True, False], ids=["signed", "control"])
 @pytest.mark.parametrize("forgery", FORGERIES)
-def test_event_in_another_name_is_delivered_only_without_signatures(forgery, signatures):
+def test_an_impersonated_event_is_delivered_only_without_signatures(forgery, signatures):
     network, attacker = warmed_up(3, secret=SECRET, signatures=signatures)
     received = []
     network.brokers[1].attach("victim", received.append)

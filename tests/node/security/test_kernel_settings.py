@@ -25,7 +25,7 @@ MAC, OWN, ETH_P_IPV6 = "b8:27:eb:01:02:03", "10.77.0.1", 0x86DD
 
 
 def in_namespace(work):
-    """What it returns in a process with a network of its own, whose interface `radio` leads to `air`."""
+    """Return the function's result from a new network namespace, whose interface `radio` is connected to `air`."""
     if subprocess.run(["unshare", "--net", "true"], check=False, capture_output=True).returncode:
         pytest.skip("this system has no network namespaces to give")
     with FORK.Pool(1, _create_network) as pool:
@@ -39,7 +39,7 @@ def _create_network() -> None:
 
 
 def with_checksum(data: bytes, at: int) -> bytes:
-    """With the checksum of RFC 1071 in its place."""
+    """Return the packet with its RFC 1071 checksum filled in."""
     return data[:at] + struct.pack("!H", -int.from_bytes(data, "big") % 0xFFFF) + data[at + 2 :]
 
 
@@ -63,7 +63,7 @@ def test_radio_up_disables_duplicate_address_detection():
 
 
 def _changes_after_an_advertisement() -> set[str]:
-    """What an attacker who poses as a router adds to the host's routes and timers (RFC 4861, section 4.2)."""
+    """Return the changes that a rogue router makes to the host's routes and timers (RFC 4861, section 4.2)."""
 
     def send(protocol: int, body: bytes, at: int) -> None:
         ends = b"".join(socket.inet_pton(socket.AF_INET6, one) for one in ("fe80::66", "ff02::1"))

@@ -33,7 +33,7 @@ def subscribe_to_all(world: RadioWorld, node: int) -> list[wire.Event]:
 
 
 def test_cycle_from_forged_exchanges_is_removed():
-    """3 and 4 each pretend to have dropped the old link, so 1 and 2 take each other for a child."""
+    """3 and 4 each pretend to have dropped the old link, so 1 and 2 each treat the other as a child."""
     world = tree_of((0, 1), (0, 2), (1, 3), (2, 4), make_before_break="on")
     world.link(1, 2)
     world.run(4)
@@ -75,7 +75,7 @@ def by_a_session(intruder: Intruder) -> None:
 
 
 def by_an_exchange(intruder: Intruder) -> None:
-    """The channel is that of an exchange that has fallen back, and runs out."""
+    """The channel belongs to an exchange that has fallen back, and then expires."""
     intruder.meet(0)
     intruder.meet(9)
     own, link = intruder.join(9), intruder.ask(0)
@@ -86,7 +86,7 @@ def by_an_exchange(intruder: Intruder) -> None:
 
 @pytest.mark.parametrize(("attack", "config"), [(by_a_session, {}), (by_an_exchange, {"make_before_break": "on"})])
 def test_tree_link_does_not_outlive_its_channel(attack, config):
-    """Nothing else would end it, and its broker would never merge with the host whose id it has."""
+    """Nothing else would close the link, and its broker would never merge with the real host of that id."""
     world = RadioWorld(2, **config)
     attack(Intruder(world, 1))
     assert 0 in world.brokers[1].tree.links
@@ -95,7 +95,7 @@ def test_tree_link_does_not_outlive_its_channel(attack, config):
 
 
 def test_refused_join_opens_no_link():
-    """Until it is, its link_token is 0."""
+    """A join has the link token 0 until it is granted."""
     world = RadioWorld(2)
     world.link(0, 1)
     world.run(5)
@@ -116,7 +116,7 @@ def test_refused_join_opens_no_link():
         ("counters", {"recovery": "combined"}),
     ],
 )
-def test_forged_numbers_do_not_hide_later_backfill_or_recovery(forged, config, keyed):
+def test_forged_sequence_numbers_do_not_block_later_backfill_or_recovery(forged, config, keyed):
     world = RadioWorld(4, 3, **config, secret="emulated" * keyed)
     world.link(0, 1, 2, 3)
     world.run(10)
@@ -147,8 +147,8 @@ def test_forged_numbers_do_not_hide_later_backfill_or_recovery(forged, config, k
     assert sorted(event.attributes["n"] for event in got) == [0, 1, 2]
 
 
-def test_forged_window_does_not_hide_a_publisher_later():
-    """The true numbers go on in the window from before the jump, until they reach its end."""
+def test_forged_window_does_not_block_a_publisher_later():
+    """Genuine sequence numbers continue in the window from before the jump, until they reach its end."""
     now = 0.0
     seen = SeenEvents(lambda: now)
     for sequence in (1, 100 + WINDOW, 99 + 2 * WINDOW):
@@ -202,7 +202,7 @@ KEY = parse("t = 1").hash
 
 
 def plant_events(recovery: str, **config: object) -> tuple[RadioWorld, Counter]:
-    """A chain whose last host has offered the events and gone; and how often each was delivered at each host."""
+    """Return a chain whose last host has offered the events and left, and the delivery counts by event and host."""
     world = RadioWorld(5, secret="emulated", recovery=recovery, cache_lifetime=LIFETIME, **config)
     world.link(*range(5))
     got: Counter = Counter()
@@ -214,7 +214,7 @@ def plant_events(recovery: str, **config: object) -> tuple[RadioWorld, Counter]:
     member.recovery.cache.store.max_bytes = 1 << 20
     for k in range(EVENTS):
         event = wire.Event(INVENTED_ID, 1, 1 + k * SPACING, 1.0, 0, {"t": 1}, b"")
-        if recovery != "push":  # a low number is a new baseline, and a high one makes all lost again
+        if recovery != "push":  # a low number resets the baseline, and a high one marks all events as lost again
             counters = (KEY, 1001 + k), (KEY, 5), (KEY, 1000), (KEY, 1001 + EVENTS)
             event = wire.TaggedEvent(*event[:7], counters, ())
         member.recovery.cache.add(event, True)
@@ -246,7 +246,7 @@ def test_cached_forgeries_expire(recovery):
 
 
 def test_repeated_proposals_do_not_accumulate_links():
-    """It proposes the same exchange in each period, and this broker is the upper end of the new link."""
+    """The attacker proposes the same exchange in each period, and this broker is the upper end of the new link."""
     world = RadioWorld(2, tree="colored", strategy="colored", diameter=4, lease=20.0, refresh=1.0)
     world.link(0, 1)
     world.run(5.0)

@@ -20,7 +20,7 @@ from tests.node.support.radio_world import RadioWorld
 
 
 def chain(brokers, **others):
-    """0 - 1 - 2 and so on, with the longest delay on every hop, just after a RECOLOR has reached all."""
+    """Return the chain 0 - 1 - 2 - ... with maximum hop delays, just after a RECOLOR has reached every broker."""
     world = Overlay(brokers, config(brokers, **{"max_children": 1, "hop_delay_min": LONGEST} | others), 1)
     world.run(4 * world.config.lease + brokers * LONGEST)
     assert world.path(0, brokers - 1) == tuple(range(brokers)) and world.flaw() is None
@@ -33,7 +33,7 @@ def up(world, node):
 
 
 # ---- healing
-def test_the_bound_is_that_of_the_thesis():
+def test_the_bound_matches_the_thesis():
     assert bound(config(11, lease=5.0)) == pytest.approx(4 * 5 + 10 * (2 * LONGEST - SHORTEST))
 
 
@@ -43,8 +43,10 @@ def test_a_wrong_entry_in_the_new_table_lasts_three_periods():
     assert 2.8 <= layered.healing_time(world) / world.config.lease <= 3
 
 
-def test_a_recolor_does_not_circle_forever():
-    """As printed, it would keep the timers of a cycle from running out, and the brokers would never come back."""
+def test_a_recolor_does_not_loop_forever():
+    """In the published algorithm, it would keep resetting the timers in a cycle, so those brokers would never
+    rejoin.
+    """
     world = chain(4)
     one, three, ring = world.brokers[1].tree, world.brokers[3].tree, LinkId(1, 3, 7)
     for own, below in zip(one.layers, three.layers):
@@ -77,7 +79,7 @@ def test_a_child_that_does_not_answer_is_dropped_at_the_next_recolor():
     assert LinkId(0, 2, 7) not in world.root.routing.links
 
 
-def test_a_child_that_does_not_answer_blocks_no_place():
+def test_an_unresponsive_child_does_not_occupy_a_slot():
     world = with_a_silent_child()
     world.brokers[1].tree.set_timer(0.0)
     world.run(1.5 * LONGEST)
@@ -86,14 +88,14 @@ def test_a_child_that_does_not_answer_blocks_no_place():
 
 # ---- joining
 @pytest.mark.parametrize("max_children", [1, 2, 4])
-def test_joins_keep_the_degree_and_no_timer_runs_out(max_children):
+def test_joins_respect_the_degree_limit_and_no_timer_expires(max_children):
     world = settled(12, config(12, max_children=max_children), max_children)
     world.run(3 * world.config.lease)
     assert world.flaw() is None and not world.lost and not world.dropped
     assert max(len(broker.tree.new.children) for broker in world.brokers) == max_children
 
 
-def test_no_broker_joins_below_the_stated_height():
+def test_no_broker_joins_beyond_the_configured_height():
     world = settled(5, config(3, max_children=1), 1)
     assert sorted(broker.tree.depth for broker in world.brokers if broker.tree.new.parent) == [1, 2]
     world.send_directly(4, next(one.local.node for one in world.brokers if one.tree.depth == 2), wire.AskPlace(7))
@@ -112,14 +114,14 @@ def test_a_broker_that_joins_again_is_served_before_the_next_recolor():
     assert world.flaw() is None and world.sent["RECOLOR"] == recolors
 
 
-def test_the_brokers_below_one_that_leaves_join_again_without_waiting_for_their_timers():
+def test_descendants_of_a_departing_broker_rejoin_without_a_timeout():
     world = chain(3, lease=10.0)
     world.brokers[1].tree.set_timer(0.0)
     world.run(15 * LONGEST)
     assert world.flaw() is None
 
 
-def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
+def test_cyclic_pointers_are_not_followed_forever():
     world = chain(4)
     world.brokers[3].tree.set_timer(0.0)
     world.run(0.001)
@@ -144,7 +146,7 @@ def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
 
 
 @pytest.mark.parametrize("printed", [False, True])
-def test_the_printed_timeout_runs_out_when_an_exchange_moves_a_broker_down(printed):
+def test_the_published_timeout_expires_when_an_exchange_moves_a_broker_down(printed):
     world = chain(3)
     for broker in world.brokers if printed else ():
         broker.tree.recolor_timeout = world.config.lease + 2 * (LONGEST - LONGEST) + 0.001  # (4.1)
@@ -156,7 +158,7 @@ def test_the_printed_timeout_runs_out_when_an_exchange_moves_a_broker_down(print
 def test_a_subscription_may_cross_the_new_link_before_the_far_end_is_recolored():
     world = chain(5)
     world.root.tree.exchange((0, 1, 2, 3, 4), 3)
-    world.run(2 * world.config.lease)  # 4 hangs from 0; now back to 3, with RECOLOR reaching 4 well before 3
+    world.run(2 * world.config.lease)  # Move 4 from parent 0 back to 3. RECOLOR reaches 4 well before 3.
     world.brokers[4].tree.exchange((4, 0, 1, 2, 3), 0)
     while world.brokers[4].tree.new.parent.other_end(4) == 0:
         world.run(0.001)
@@ -198,7 +200,7 @@ def test_the_wait_at_a_new_link_allows_for_publishers_that_are_recolored_much_la
     assert got[-150:] == list(range(got[-1] - 149, got[-1] + 1)) and world.lost == {"recolored": 2}
 
 
-def test_a_subscription_takes_effect_at_once_and_the_old_table_starts_nothing():
+def test_a_subscription_takes_effect_at_once_and_the_old_table_originates_no_message():
     world = chain(2)
     world.root.subscribe(FILTERS[0])
     world.run(1.5 * LONGEST)
@@ -210,7 +212,7 @@ def test_a_subscription_takes_effect_at_once_and_the_old_table_starts_nothing():
     assert world.sent == {"FOR_TABLE": 2}
 
 
-def test_a_subscription_that_meets_recolor_goes_on_in_its_color():
+def test_a_subscription_that_crosses_recolor_keeps_its_color():
     """Brokers that RECOLOR has not reached yet still publish in that color."""
     world = chain(3)
     world.run(world.config.lease - 2.5 * LONGEST)  # RECOLOR is on its way to broker 1
@@ -243,7 +245,7 @@ def test_an_invalid_cycle_changes_nothing(cycle, old, outcome):
 
 
 EVENT = wire.Event(3, 1, 1, 0.0, 0, {"x": 0}, b"")
-FORGED = {  # at broker 1 of a chain: the sender, the message by the new color, why it is dropped
+FORGED = {  # at broker 1 of a chain: sender, message as a function of the new color, drop reason
     "RECOLOR from the child": (2, lambda color: wire.Recolor(0, 1, ()), "bad_recolor"),
     "a fourth color": (0, lambda color: wire.Recolor(3, 1, ()), "bad_recolor"),
     "too deep": (0, lambda color: wire.Recolor(0, 4, ()), "bad_recolor"),
@@ -295,7 +297,7 @@ def test_early_messages_are_limited(monkeypatch):
     assert 0 < len(world.root.routing._early) < 30 and world.records["limit_reached"] == 1
 
 
-def test_an_event_is_delivered_once_however_often_it_comes():
+def test_an_event_is_delivered_once_however_often_it_arrives():
     world, got = chain(2), []
     world.delivered = lambda node, event: got.append(node)
     world.root.subscribe(FILTERS[0])
@@ -368,7 +370,7 @@ class Ring(RadioWorld):
         return (node,) if parent is None else (node, *self.root_path(parent.other_end(node)))
 
     def gap(self):
-        """The two neighbors that the tree does not link, as the path between them."""
+        """Return the tree path between the two radio neighbors that have no tree link."""
         paths = (tree_path(self.root_path(a), self.root_path(b)) for a, b in pairwise((*range(6), 0)))
         return max(paths, key=len)
 

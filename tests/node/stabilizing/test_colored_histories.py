@@ -26,7 +26,7 @@ KEPT = {"none": (), "fifo": ("fifo", "causal"), "causal": ("fifo", "causal")}
 
 
 def random_overlay(seed, **others):
-    """Half of them have only the shortest and the longest delay, where the timers are tight."""
+    """Return a random overlay. Half of the overlays use only the extreme delays, which stress the timers."""
     draw = random.Random(seed)
     brokers = draw.choice((2, 3, 4, 5, 6, 8, 12))
     shortest = draw.choice((0.0, SHORTEST, LONGEST))
@@ -43,7 +43,7 @@ def flaws(load, order="none"):
 
 
 def heal(seed):
-    """Returns the share of the bound that healing took."""
+    """Return the healing time as a fraction of the bound."""
     world = random_overlay(seed)
     corrupt(world, KINDS, world.draw.choice((0.1, 0.3, 1.0)))
     share = layered.healing_time(world, 6) / bound(world.config)
@@ -56,7 +56,7 @@ def heal(seed):
 
 
 @history_counts(6, 50)
-def test_any_state_is_legal_within_the_bound(count):
+def test_any_state_becomes_legal_within_the_bound(count):
     slowest = max(map(heal, range(count)))
     assert count < 50 or slowest > 0.6, "the histories should come close to the bound"
 

@@ -1,4 +1,4 @@
-"""Leased routing against jaeger-self-managing-thesis, sections 3.2 and 3.3: each equation, rule and promise."""
+"""Leased routing against jaeger-self-managing-thesis, sections 3.2 and 3.3: each equation, rule and guarantee."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def lost_events(world, publisher, seconds):
 
 
 # ---- the equations
-def test_the_equations_give_what_was_computed_by_hand():
+def test_the_equations_match_hand_computed_values():
     assert stabilization.general_bound(TIMES) == (238, "3.1")
     assert stabilization.renewal_gap(TIMES) == (36, "3.3")
     assert [stabilization.leased_bound(TIMES, *algorithm) for algorithm in ALGORITHMS] == [
@@ -67,7 +67,7 @@ def test_table_3_1(refresh, lease, stated):
     assert not list(NodeConfig(strategy="leased", **times._asdict()).conflicts())
 
 
-def test_a_short_lease_is_refused_with_the_least_that_would_do():
+def test_a_short_lease_is_refused_and_the_error_gives_the_minimum():
     def remedies(lease, **more):
         config = NodeConfig(strategy="leased", **TIMES._replace(lease=lease)._asdict(), **more)
         return [remedy for _, _, remedy in config.conflicts()]
@@ -77,8 +77,8 @@ def test_a_short_lease_is_refused_with_the_least_that_would_do():
 
 
 @pytest.mark.parametrize("margin", [0.002, -0.002])
-def test_equation_3_3_is_exact(margin):
-    """Figure 3.1: the subscription travels at top speed, its renewal as slowly as it may."""
+def test_equation_3_3_is_tight(margin):
+    """Figure 3.1: the subscription has the minimum delay, and its renewal the maximum."""
     lease = REFRESH + 3 * (SLOW - FAST) + margin
     world = chain(4, lease=lease)
     world.cores[3].routing.clock.set(1 - (3 * FAST + 0.001) / lease)
@@ -89,10 +89,10 @@ def test_equation_3_3_is_exact(margin):
 
 
 @each_algorithm
-def test_no_bound_below_two_leases_and_a_crossing_would_hold(forwarding, variant):
+def test_healing_can_take_two_leases_plus_one_network_traversal(forwarding, variant):
     world = chain(4, forwarding=forwarding, variant=variant)
     world.delay = lambda: SLOW
-    for core in world.cores:  # each clock overruns just before the wrong entry arrives
+    for core in world.cores:  # each clock wraps just before the wrong entry arrives
         core.routing.clock.set(-(core.node * SLOW - EPSILON) / world.config.lease)
     world.cores[0].routing.subscribe("crashed", ONE)
     world.run(2 * world.config.lease + (0 if forwarding == "flooding" else 3 * SLOW) - 0.001)
@@ -114,7 +114,7 @@ def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
 
 # ---- the rules
 @pytest.mark.parametrize("value", [0, 0.999, -7.5, 1e12])
-def test_whatever_the_clock_shows_an_entry_lasts_one_to_two_leases(value):
+def test_an_entry_lasts_one_to_two_leases_for_any_clock_value(value):
     world = chain(1)
     routing = world.cores[0].routing
     routing.clock.set(value)
@@ -125,7 +125,7 @@ def test_whatever_the_clock_shows_an_entry_lasts_one_to_two_leases(value):
     assert len(routing.table) == 0
 
 
-def test_damage_reaches_flags_and_clocks():
+def test_corruption_affects_flags_and_clocks():
     world = chain(1)
     routing = world.cores[0].routing
     routing.clock.set(0)
@@ -156,7 +156,7 @@ def test_renewals_per_refresh_period(forwarding, per_period):
     assert subscriptions_sent(world, 1)[ONE] == 20 * per_period
 
 
-def test_the_rule_as_printed_loses_events_without_any_fault():
+def test_the_published_rule_loses_events_without_any_fault():
     class AsPrinted(Renewals):
         def renewed(self, subscription, since):
             if sum((hop, key) not in self._leases.stale for hop, key in self._leases.entries()) == 1:  # i = 0
@@ -285,7 +285,7 @@ def test_an_untouched_subscription_misses_nothing(forwarding, variant, count):
 
 @each_algorithm
 @history_counts(4, 20)
-def test_without_faults_no_change_waits_for_a_lease(forwarding, variant, count):
+def test_without_faults_changes_do_not_wait_for_lease_expiry(forwarding, variant, count):
     for seed in range(count):
         world = lease_oracle.drawn(seed, forwarding=forwarding, variant=variant)
         for _ in range(8):
@@ -302,7 +302,7 @@ def test_any_damage_heals_within_the_bound(forwarding, variant, count):
 
 
 @pytest.mark.parametrize(("field", "factor"), [("lease", 0.5), ("diameter", 0)])
-def test_the_oracle_notices_a_bound_that_lacks_a_term(field, factor):
+def test_the_oracle_detects_a_bound_that_lacks_a_term(field, factor):
     class ShortBound(World):
         def __init__(self, parents, rng, **config):
             super().__init__(parents, rng, **config)

@@ -74,7 +74,7 @@ def test_many_subscriptions_are_renewed_in_few_messages():
     assert sum(one["messages"] for one in sent) <= 4 * 3
 
 
-def test_old_frames_do_not_bring_a_lease_back():
+def test_old_frames_do_not_revive_a_lease():
     world, _ = row()
     frames, transmit = [], world.transmit
     world.transmit = lambda *frame: frames.append(frame) or transmit(*frame)

@@ -47,7 +47,7 @@ def arrives(world, node):
 
 # ---- the bounds
 @pytest.mark.parametrize(("advertisements", "bound", "least"), [("off", (61, "3.10"), 12), ("on", (122, "3.11"), 13)])
-def test_the_bound_and_the_least_lease(advertisements, bound, least):
+def test_the_bound_and_the_minimum_lease(advertisements, bound, least):
     values = config.defaults() | {"strategy": "wrapped", "advertisements": advertisements, "diameter": 4}
     assert stabilization.bound(values, 5) == bound
     ((key, found, remedy),) = NodeConfig(**values | {"lease": least}).conflicts()
@@ -71,7 +71,7 @@ def test_a_wrong_entry_can_last_until_the_bound_and_no_longer():
 
 
 @pytest.mark.parametrize("shorter", [0, 3 * MS])
-def test_theorem_1_is_exact(shorter):
+def test_theorem_1_is_tight(shorter):
     """The farthest client renews just before SWITCH reaches it."""
     world = chain(lease=chain().config.lease - shorter)
     lease = world.config.lease
@@ -200,7 +200,8 @@ def test_bad_messages_are_counted_and_change_nothing(sender, message, reason):
 
 
 # ---- any broker as the root
-TREES = [[0], [0, 1], [0, 1, 2], [0, 0, 0], [0, 1, 2, 3], [0, 0, 0, 0], [0, 0, 0, 1]]  # all of two to five brokers
+# All trees of two to five brokers.
+TREES = [[0], [0, 1], [0, 1, 2], [0, 0, 0], [0, 1, 2, 3], [0, 0, 0, 0], [0, 0, 0, 1]]
 
 
 @pytest.mark.parametrize("shape", SHAPES, ids=str)
@@ -308,7 +309,7 @@ def test_events_published_during_a_repair_are_backfilled():
     assert world.delivers_all(4) and world.of_kind("replayed")
 
 
-def test_the_damage_of_a_flood_of_switches_heals():
+def test_tables_heal_after_a_flood_of_switches():
     world = Radio()
     root = world.brokers[0]
     for tag in range(2, 150):

@@ -49,6 +49,6 @@ def test_a_receiver_gets_the_declared_types_or_nothing(index, value):
         assert type(decoded.number) is int and codec.decode(Everything, codec.encode(decoded)) == decoded
 
 
-def test_an_unsupported_type_is_named():
+def test_an_unsupported_type_is_reported():
     with pytest.raises(TypeError, match=r"set\[int\]; use int, float"):
         codec.check(NamedTuple("Bad", [("nodes", set[int])]))

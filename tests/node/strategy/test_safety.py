@@ -94,7 +94,7 @@ def test_many_random_histories(strategy):
 
 
 def control(routing, number):
-    """Return a well-formed message about an invented subscriber, and its sender."""
+    """Return a well-formed message about a fake subscriber, and its sender."""
     filters = [parse(f"y = {number}")]
     if isinstance(routing, structureless.Structureless):
         return structureless.Filters(filters), number

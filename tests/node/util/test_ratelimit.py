@@ -50,7 +50,7 @@ def test_records_are_throttled_per_name_unless_they_name_an_event():
     assert "".join(record["name"] for record in env.records) == "abccabc"
 
 
-def test_invented_ids_take_bounded_memory():
+def test_fake_ids_use_bounded_memory():
     limiter = RateLimiter(Runtime())
     for node in range(2 * MAX_TRACKED):
         assert limiter.allow("route_requests", node) and limiter.should_log(node)

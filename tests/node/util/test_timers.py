@@ -35,7 +35,7 @@ def firing_times(env: LateClock, first: float, interval: float, until: float) ->
     return found
 
 
-def test_lateness_does_not_add_up():
+def test_timer_delays_do_not_accumulate():
     draw = random.Random(1)
     found = firing_times(LateClock(lambda: draw.uniform(0.0, 0.02)), 0.3, 0.5, 1000.0)
     assert len(found) == 2001
@@ -43,7 +43,7 @@ def test_lateness_does_not_add_up():
 
 
 @given(st.floats(0.0, 2.0), st.lists(st.floats(1e-3, 10.0), min_size=1, max_size=50), st.floats(0.0, 1e6))
-def test_without_lateness_the_delays_are_the_intervals(first, intervals, begins):
+def test_punctual_timers_use_the_exact_interval(first, intervals, begins):
     env = LateClock(lambda: 0.0)
     env.time = begins
     schedule = DriftFreeSchedule(env)

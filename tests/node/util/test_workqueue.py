@@ -44,7 +44,7 @@ def test_an_unlimited_queue_runs_jobs_at_once_without_timers_or_records():
     assert len(log) == HOST_BUDGET and not env.timers and not env.records
 
 
-def test_lanes_keep_their_order_and_take_turns_at_the_budget():
+def test_lanes_keep_their_order_and_share_the_budget_round_robin():
     (env, queue), log = queue_with(20), []
     letters, digits = Lane(queue), Lane(queue)
     for lane, steps in (letters, "abc"), (digits, "1234"), (letters, "def"):
@@ -140,11 +140,11 @@ class ComputingWorld(RadioWorld):
 )
 @pytest.mark.parametrize("timed", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["instant", "timed"])
 def test_the_largest_documented_workload_causes_no_link_timeout(config, timed, request):
-    """A broker with all the filters that its programs may have joins a tree, receives an event, and leaves.
+    """A broker with the maximum number of client filters joins a tree, receives an event, and leaves.
 
     The timed variant charges each input its CPU time, so the result depends on the machine and its load.
     """
-    gc.freeze()  # or a full collection charges the nodes for the objects of earlier tests
+    gc.freeze()  # otherwise a full collection charges the nodes for the objects of earlier tests
     request.addfinalizer(gc.unfreeze)
     world, received = ComputingWorld(3, timed, **config), []
     subscriber, publisher, count = world.brokers[2], world.brokers[0], capacity.CLIENT_FILTERS.entries

@@ -22,7 +22,7 @@ BOUNDARIES = [0, 23, 24, 251, 255, 256, 65535, 65536, 2**32 - 1]
 
 
 def outcome(decode, datagram: bytes, authenticated: bool = False) -> str:
-    """Return the result as text, in which True is not 1 and no list is a tuple, or the reason for rejection."""
+    """Return the reason for rejection, or the result as a string, which tells True from 1 and lists from tuples."""
     try:
         return repr(decode(datagram, authenticated))
     except wire.Malformed as error:
@@ -43,12 +43,12 @@ def check(message: wire.Message) -> str:
 
 
 @given(hop_messages().filter(wire.fits))
-def test_datagrams(message):
+def test_datagram_encoding_matches_cbor2(message):
     check(message)
 
 
 @given(inside_messages())
-def test_messages_for_fragments(message):
+def test_message_encoding_matches_cbor2(message):
     assert wire.encode_message(message) == wire.encode_message(message) == cbor2.dumps(as_cbor(message))
 
 

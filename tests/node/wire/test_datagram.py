@@ -78,7 +78,7 @@ def test_every_message_has_its_class_and_its_names():
         assert COMPILED or cls.__doc__ == table.doc  # mypyc drops docstrings
 
 
-def test_messages_are_values():
+def test_messages_have_value_semantics():
     assert wire.Ack(1, 2, 3, 4, 0) == wire.Ack(1, 2, 3, 4, 0) and hash(wire.Ack(1, 2, 3, 4, 0)) == hash(
         wire.Ack(1, 2, 3, 4, 0)
     )
@@ -94,7 +94,7 @@ def test_messages_are_values():
 
 
 def test_decoded_attributes_are_read_only():
-    """The simulator decodes a datagram once for all who hear it."""
+    """The simulator decodes a datagram once for all receivers."""
     event = wire.decode(wire.encode(LOCAL, 1, [DATA])).messages[0].message
     with pytest.raises((TypeError, AttributeError)):
         event.attributes["kind"] = "x"
@@ -146,7 +146,7 @@ def test_filter_round_trip(f):
         (datagram([5, 1]) + bytes(1200), "oversize"),
     ],
 )
-def test_headers_refused(data, expected):
+def test_invalid_headers_are_refused(data, expected):
     assert reason(data) == expected
 
 
@@ -219,7 +219,7 @@ def test_authentication():
         ([[2, [], [21, [bytes(17)]]]], "field"),
     ],
 )
-def test_bodies_refused(items, expected):
+def test_invalid_bodies_are_refused(items, expected):
     assert reason(datagram(*items)) == expected
 
 
@@ -272,7 +272,7 @@ def event_item(**changes: object) -> list:
         {"attributes": {"x": cbor2.CBORSimpleValue(99)}},
     ],
 )
-def test_events_refused(changes):
+def test_invalid_events_are_refused(changes):
     with pytest.raises(wire.Malformed) as found:
         wire.decode_message(cbor2.dumps(event_item(**changes)))
     assert found.value.reason == "field"
@@ -293,7 +293,7 @@ RESET = struct.pack("!2sBBIII", b"Rc", VERSION, 0, 17, 3, 1)
 @pytest.mark.parametrize(
     ("body", "expected"),
     [
-        ("81820500" + "00", "noncanonical"),  # a leftover
+        ("81820500" + "00", "noncanonical"),  # trailing byte
         ("8182051800", "noncanonical"),  # 0 in two bytes
         ("818205c24105", "cbor"),  # tag 2: a big integer
         ("818205c249010000000000000000", "cbor"),
@@ -318,10 +318,10 @@ RESET = struct.pack("!2sBBIII", b"Rc", VERSION, 0, 17, 3, 1)
         ("818205f90000", "noncanonical"),
         ("818205fa00000000", "noncanonical"),
         ("818205f97e00", "field"),
-        ("818205a2616100616101", "cbor"),  # a key twice
-        ("818205a10000", "cbor"),  # a key that is no text
+        ("818205a2616100616101", "cbor"),  # duplicate key
+        ("818205a10000", "cbor"),  # non-string key
         ("81820561ff", "cbor"),
-        ("81820563eda080", "cbor"),  # no UTF-8, half a surrogate pair
+        ("81820563eda080", "cbor"),  # invalid UTF-8: half a surrogate pair
         ("81" * 8 + "00", "message"),
         ("81" * 9 + "00", "cbor"),
         ("81" * 1100 + "00", "cbor"),  # deeper than allowed
@@ -339,7 +339,7 @@ RESET = struct.pack("!2sBBIII", b"Rc", VERSION, 0, 17, 3, 1)
         ("ba00ffffff61619a00ffffff" * 4, "cbor"),
     ],
 )
-def test_cbor_refused(body, expected):
+def test_unsupported_cbor_is_refused(body, expected):
     assert reason(RESET + bytes.fromhex(body)) == expected
 
 
@@ -386,7 +386,7 @@ def test_invalid_messages_are_not_encoded(messages, error):
     assert found.type is TypeError or found.match(error)
 
 
-def test_lists_named_tuples_and_whole_seconds_can_be_sent():
+def test_lists_named_tuples_and_integer_seconds_can_be_sent():
     link = LinkId(3, 17, 99)
     assert wire.decode(wire.encode(LOCAL, 1, [wire.Data((link, list(link)), EVENT)])).messages == (
         wire.Data(((3, 17, 99),) * 2, EVENT),

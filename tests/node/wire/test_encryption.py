@@ -64,7 +64,7 @@ def test_a_missing_library_names_the_extra(monkeypatch):
         encryption.require_library()
 
 
-def test_nodes_that_disagree_about_encryption_say_so():
+def test_an_encryption_mismatch_is_reported():
     world = RadioWorld(2, secret="emulated", encryption=True)
     world.crash(1)
     world.config = replace(world.config, encryption=False)

@@ -40,7 +40,7 @@ def sample_message(table: schema.MessageSchema, inner: wire.Message | None = Non
 
 
 def nested(twice: bool) -> Iterator[bytes]:
-    """Encoded, and only those that are not too deep for the wire."""
+    """Encode the nested messages, skipping those that exceed the wire's depth limit."""
     plain = [sample_message(table) for table in TYPES if table not in ENVELOPES]
     once = [sample_message(table, inner) for table in ENVELOPES for inner in plain]
     for message in plain + once + [sample_message(table, inner) for table in ENVELOPES for inner in once if twice]:
@@ -50,7 +50,7 @@ def nested(twice: bool) -> Iterator[bytes]:
 
 
 def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twice: bool) -> bool:
-    """Whether the broker takes them all over this link."""
+    """Return whether the broker survives all the messages on this link."""
     for sequence, encoded in enumerate(nested(twice)):
         alive()
         intruder.acknowledge(link)
@@ -61,13 +61,13 @@ def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twic
 
 @pytest.mark.parametrize("config", CONFIGS, ids=lambda config: " ".join(map(str, config.values())) or "default")
 @pytest.mark.extended
-def test_no_message_in_any_envelope_stops_a_broker(config):
-    """FOR_TABLE with a MOVE_IN did, whatever the settings: its `filters` is a number."""
+def test_no_message_in_any_envelope_crashes_a_broker(config):
+    """A MOVE_IN inside FOR_TABLE once crashed any broker, because its field `filters` is a number."""
     intruder = Intruder(RadioWorld(1, **config), 0)
     intruder.meet(ATTACKER)
     assert survives(intruder, intruder.join(ATTACKER), lambda: intruder.beacon(ATTACKER), twice=not config)
 
 
-def test_no_message_from_a_device_stops_a_broker():
+def test_no_message_from_a_device_crashes_a_broker():
     intruder = Intruder(RadioWorld(1), 0)
     assert survives(intruder, intruder.attach(ATTACKER, 1), lambda: intruder.say(ATTACKER, wire.Alive(1)), twice=False)

@@ -53,7 +53,7 @@ SAMPLES = [
 
 
 def survives(data: bytes, mac: wire.MacContext | None = None) -> bool:
-    """Whether decode took it; if so, the same bytes must come out again."""
+    """Return whether the input decodes. If so, assert that it encodes to the same bytes."""
     try:
         found = verify_and_decode(data, mac)
     except wire.Malformed as error:
@@ -86,7 +86,7 @@ def test_random_bodies(body):
     survives(HEADER + body)
 
 
-# CBOR values of all kinds, mostly not ours: tags, simple values, odd keys, numbers of all sizes, deep nests.
+# Arbitrary, mostly unsupported CBOR: tags, simple values, unusual keys, numbers of all sizes, deep nesting.
 leaves = st.one_of(
     st.none(),
     st.booleans(),
@@ -155,7 +155,7 @@ def test_mutated_messages(message, data):
     message_survives(bytes(encoded))
 
 
-def test_cut_at_every_byte():
+def test_truncation_at_every_byte():
     for valid in SAMPLES:
         assert survives(valid)
         assert not any(survives(valid[:size]) for size in range(len(valid)))
@@ -170,11 +170,11 @@ def test_every_byte_changed_to_every_value():
         for place in range(len(valid)):
             for byte in range(256):
                 taken += survives(valid[:place] + bytes([byte]) + valid[place + 1 :])
-    assert taken > 100  # numbers and letters may change, of course
+    assert taken > 100  # changed numbers and letters are still valid
 
 
 def hostile() -> list[bytes]:
-    """Datagrams of full length that are as costly as we could think of."""
+    """Build maximum-size datagrams that are as expensive as possible to decode."""
     room = wire.MAX_DATAGRAM - len(HEADER)
     deepest = [20, [[["x", "in", *range(20)]] * 8] * 3]
     bodies = [
@@ -205,7 +205,7 @@ ORDINARY = wire.encode(
 
 
 def cost(action) -> float:
-    """The processor's time for an action over that for an ordinary datagram: how fast the machine is does not count."""
+    """Return an action's CPU time relative to that of an ordinary datagram, which cancels out the machine's speed."""
     ratios = []
     for _ in range(3):
         begins = time.process_time()
@@ -235,7 +235,7 @@ def test_hostile_datagrams_cost_little_time_and_memory():
     kept, peak = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert kept < 100_000 and peak < 2_000_000
-    assert cost(all_of_them) / len(datagrams) < 1000  # typical is 10; this fails for what is not in proportion
+    assert cost(all_of_them) / len(datagrams) < 1000  # typically 10; catches only disproportionate costs
 
 
 @pytest.mark.extended
@@ -261,4 +261,4 @@ def test_hostile_messages_of_full_length_cost_little_time():
         for data in bad:
             assert not message_survives(data)
 
-    assert cost(all_of_them) < 80_000  # typical is 6,500
+    assert cost(all_of_them) < 80_000  # typically 6,500

@@ -71,7 +71,7 @@ def history(seed, forwarding, ads, limit, snapshots=False):
             check()
             if core.timers and rng.random() < 0.3:
                 one_slice()
-        if rng.random() < 0.8:  # else whatever comes next voids it
+        if rng.random() < 0.8:  # otherwise the next message invalidates the snapshot
             core.receive(link, kind(len(some), True, ()))
             assert set(table.filters_of(link).values()) == set(some), seed
             assert table.digest(link) == digest_of(one.hash for one in some), seed
@@ -118,7 +118,7 @@ def restrict(monkeypatch, budget=None, **entries):
 @pytest.mark.parametrize("ads", [False, True])
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
 @pytest.mark.parametrize("seeds", [(0, 9), pytest.param(range(12), marks=pytest.mark.extended)], ids=["few", "all"])
-def test_deferred_work_loses_no_event_and_ends_at_the_oracle(forwarding, ads, limit, seeds, monkeypatch):
+def test_deferred_work_loses_no_event_and_converges_to_the_oracle(forwarding, ads, limit, seeds, monkeypatch):
     for seed in seeds:
         restrict(monkeypatch, (15, 60, 300, None)[seed % 4], LINK_FILTERS=limit)
         monkeypatch.setattr(capacity, "PENDING_CHANGES", (2, 256, 256)[seed % 3])
@@ -127,7 +127,7 @@ def test_deferred_work_loses_no_event_and_ends_at_the_oracle(forwarding, ads, li
 
 @pytest.mark.parametrize("reconcile", ["timed", "informed", "path"])
 @pytest.mark.extended_after(1)
-def test_reconcilers_end_at_the_oracle_with_a_small_budget(reconcile, monkeypatch):
+def test_reconcilers_converge_to_the_oracle_with_a_small_budget(reconcile, monkeypatch):
     restrict(monkeypatch, 20)
     for seed in range(30):
         histories.run(histories.drawn(Random(seed)), RECONCILERS[reconcile], "covering")

@@ -59,7 +59,7 @@ def test_long_overlapping_choices_merge_without_exceeding_the_limits_of_a_filter
     assert len(mergers(parse(f'x = "{letter * 1000}"') for letter in "abcdef")) == 2
 
 
-def test_one_more_among_many_filters_changes_and_recomputes_only_its_own_merger():
+def test_adding_a_filter_recomputes_only_its_own_merger():
     filters = [parse(f"x = {x}") for x in range(700)]
     known = {}
     before = mergers(filters[1:], known)
@@ -72,7 +72,7 @@ def test_one_more_among_many_filters_changes_and_recomputes_only_its_own_merger(
 @BOTH
 @PROTOCOLS
 @history_counts(4, 20)
-def test_tables_equal_those_from_scratch(protocol, forwarding, count, monkeypatch):
+def test_tables_match_the_oracle(protocol, forwarding, count, monkeypatch):
     pools = histories.FILTERS, SIMILAR
     for seed in range(count):
         monkeypatch.setattr(histories, "FILTERS", pools[seed % 2])
@@ -121,13 +121,13 @@ def test_equal_subscriptions_keep_their_route_until_the_last_one_goes():
 
 
 @pytest.mark.parametrize("inner", [wire.Sub((), None), wire.Unsub((b"12345678",))])
-def test_owners_that_do_not_fit_their_message_are_a_counted_drop(inner):
+def test_owners_that_do_not_match_their_message_are_dropped_and_counted(inner):
     core = TreeWorld(2, "simple", edges=[(0, 1)]).cores[0]
     core.receive(*core.routing.links, wire.Owned((b"somebody",), inner))
     assert core.drops == ["misplaced"] and not len(core.routing.table)
 
 
-def test_the_digest_follows_mergers_that_leave_after_a_beacon():
+def test_the_digest_follows_mergers_that_are_sent_after_a_beacon():
     world = RadioWorld(2, forwarding="merging")
     world.link(0, 1)
     world.run(5)
