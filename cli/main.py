@@ -24,22 +24,10 @@ from roamcast.errors import RoamcastError
 
 DESCRIPTION = "Emulate publish-subscribe on mobile ad hoc networks, from simulation to real radios."
 GROUPS = {  # the sections of the help
-    "Run and compare": (
-        "run",
-        "check",
-        "sweep",
-        "ingest",
-        "analyse",
-        "compare",
-        "plot",
-        "sql",
-        "notebook",
-        "serve",
-        "runs",
-    ),
+    "Run and compare": ("run", "check", "sweep", "analyse", "compare", "plot", "sql", "serve"),
     "Prepare movement": ("trace",),
-    "Inspect and debug": ("replay", "dissect", "frames", "capture", "exec"),
-    "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt", "collect"),
+    "Inspect and debug": ("capture", "journal", "exec"),
+    "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt"),
     "Repeat the papers' evaluation": ("reproduce",),
     "Set up and develop": ("doctor", "compile", "guest", "test", "completion"),
 }

@@ -3,7 +3,7 @@
 Nodes with leases, advertisements, hierarchical routing or simple forwarding send SETTINGS on each new link. Other nodes
 send it only in reply to SETTINGS or to a message without a handler, so a default network has no overhead. The link
 stays open, so that nodes can be reconfigured one at a time. Protocols that use the same messages are not distinguished
-here; `roamcast collect` compares all shared settings.
+here; `roamcast fleet collect` compares all shared settings.
 
 Nodes with different trees or roots form no link. Their beacons and unhandled messages reveal the difference.
 """

@@ -8,7 +8,7 @@ An empty cell is a missing attribute. A column's type (number, boolean or text) 
 as `NAME:number`, `NAME:truth` or `NAME:text`. An undeclared column that mixes numbers and text is refused, because a
 numeric filter never matches text.
 
-A file named *.jsonl has a JSON object per line instead, with the keys of `_JsonRow`. `roamcast collect` writes these.
+A file named *.jsonl has a JSON object per line instead, with the keys of `_JsonRow`. `fleet collect` writes these.
 """
 
 from __future__ import annotations

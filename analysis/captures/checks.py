@@ -79,7 +79,7 @@ def check_disagreements(table: pa.Table) -> Iterator[Diagnostic]:
         if not what.endswith(("messages sent", "bytes sent")):
             records, frames = _sum(rows, "records"), _sum(rows, "frames")
             message = f"frames and records disagree about {what} (nodes {_nodes(rows, 'node')})"
-            yield problem("", f"{message}: {records:,} recorded, {frames:,} captured", "see `roamcast frames`")
+            yield problem("", f"{message}: {records:,} recorded, {frames:,} captured", "see `roamcast capture frames`")
 
 
 def _check_frames(capture: Capture, profile: list[Row]) -> Iterator[Diagnostic]:

@@ -1,4 +1,4 @@
-"""The work of `roamcast frames` and `roamcast ingest`. Both check all paths first, and raise AnalysisError."""
+"""The work of `roamcast capture frames` and `ingest`. Both check all paths first, and raise AnalysisError."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ def _ingest_frames(spark: Any, sets: Sequence[CaptureSet]) -> None:
         diagnostics = list(checks.check_skipped(captures))
         if malformed:
             message = f"{malformed:,} of {total:,} frames are malformed"
-            diagnostics.append(checks.problem("captures", message, "see `roamcast frames`"))
+            diagnostics.append(checks.problem("captures", message, "see `roamcast capture frames`"))
         if captures.run_id in disagreements:
             diagnostics += checks.check_disagreements(disagreements[captures.run_id])
         store.commit(captures, fingerprint, frames=total, warnings=[item.to_dict() for item in diagnostics])

@@ -1,6 +1,6 @@
 """The table `signals`: the strength of each frame that a host received, and its deviation from the path loss model.
 
-Signals come from radiotap headers, as written by the worlds hwsim and mininet and by `roamcast capture --monitor`.
+Signals come from radiotap headers, as written by the worlds hwsim and mininet and by `capture record --monitor`.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def read_signals(run: Run) -> SignalResult:
     for capture in captures.captures:
         key = f"captures/{capture.path.name}"
         if capture.host is None or capture.host not in run.hosts:
-            message = "not named after a host of the run, so only `roamcast frames` reads it"
+            message = "not named after a host of the run, so only `roamcast capture frames` reads it"
             warnings.append(Diagnostic("capture-info", key, message))
             continue
         reader = _SignalReader(capture.host, run.epoch or 0.0)
@@ -86,7 +86,7 @@ class _SignalReader:
     def check(self, key: str, signals: pa.Table, run: Run) -> Iterator[Diagnostic]:
         if self._defects:
             message = f"damaged, cut or missing packets in {self._defects:,} places; the readable parts are used"
-            yield problem(key, message, "`roamcast frames` lists the defects")
+            yield problem(key, message, "`roamcast capture frames` lists the defects")
         if self._own_ids and self._host not in self._own_ids:
             owners = enumerate_briefly(sorted(self._own_ids))
             yield problem(key, f"captured by the radio of node {owners}", "name the file after that node")

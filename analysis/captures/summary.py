@@ -40,7 +40,7 @@ class CaptureSummary:
 
     @cached_property
     def tables(self) -> dict[str, pa.Table]:
-        """The tables that `roamcast frames` prints and writes. `disagreements` is absent if nothing was compared."""
+        """The tables that `capture frames` prints and writes. `disagreements` is absent if nothing was compared."""
         links = self.aggregates["links"]
         tables = {
             "hearing": links.filter(pc.field("frames").is_valid() | pc.field("said").is_valid()).select(_HEARING),

@@ -1,4 +1,4 @@
-"""The text output of `roamcast frames`."""
+"""The text output of `roamcast capture frames`."""
 
 from __future__ import annotations
 

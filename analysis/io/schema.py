@@ -177,7 +177,7 @@ TABLES = {
     "signals": Table(
         "one row per frame that a radio received from a known sender other than its own host; "
         "only where captures have radiotap headers (worlds `hwsim` and `mininet`; "
-        "`roamcast capture --monitor`, whose file goes to "
+        "`roamcast capture record --monitor`, whose file goes to "
         "`captures/N.pcap`; also `N.pcapng`, `N.cap`, each also with `.gz`)",
         (
             Column("receiver", "int64", "", "the receiving host"),

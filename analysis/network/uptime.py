@@ -114,5 +114,5 @@ def traffic_interval(run: Run) -> float:
 
 
 def max_report_gap(run: Run) -> float:
-    """Return the longest normal time (s) between traffic records. `roamcast collect` has checked field runs already."""
+    """Return the longest normal time (s) between traffic records. `fleet collect` has checked field runs already."""
     return math.inf if run.world == "field" else MAX_GAP * traffic_interval(run) + 1.0

@@ -11,7 +11,19 @@ from roamcast.cli.main import build_parser, commands
 HELP = "print the completion script for a shell"
 SHELLS = ("bash", "zsh", "tcsh")
 # Metavars and names of the arguments that complete as paths.
-FILES = {"FILE", "OUTPUT", "SCENARIO", "STUDY", "RECORDS", "CAPTURE|RUN", "PATH", "capture", "journal", "source"}
+FILES = {
+    "FILE",
+    "OUTPUT",
+    "SCENARIO",
+    "STUDY",
+    "RECORDS",
+    "CAPTURE|RUN",
+    "PATH",
+    "capture",
+    "journal",
+    "source",
+    "fleet",
+}
 FOLDERS = {"DIR", "RUN"}
 
 

@@ -83,7 +83,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--records", type=Path, metavar="FILE", help="append the node's records to FILE, as JSON Lines")
     parser.add_argument(
-        "--journal", type=Path, metavar="FILE", help="append the node's inputs to FILE, for roamcast replay"
+        "--journal", type=Path, metavar="FILE", help="append the node's inputs to FILE, for roamcast journal"
     )
     parser.add_argument(
         "--disk",

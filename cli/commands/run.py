@@ -110,7 +110,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="with --seeds or --batch: number of parallel runs, in sim (default: one per processor)",
     )
     scenarios.add_set(parser)
-    parser.add_argument("--journal", action="store_true", help="keep the inputs of every broker, for `roamcast replay`")
+    parser.add_argument(
+        "--journal", action="store_true", help="keep the inputs of every broker, for `roamcast journal`"
+    )
     parser.add_argument(
         "--no-capture",
         action="store_true",

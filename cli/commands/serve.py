@@ -1,39 +1,52 @@
-"""`roamcast serve`: serve a folder of runs, or the live map of a run or a fleet, on localhost."""
+"""`roamcast serve`: serve a folder of runs, a live map or the tutorial notebook on localhost."""
 
 from __future__ import annotations
 
 import argparse
+import os
+import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
 from roamcast.cli import signals
 from roamcast.cli.arguments import integer
+from roamcast.cli.bootstrap import extras
+from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
     from roamcast.analysis.live.snapshot import LiveMap
 
-HELP = "show runs, or a live map of a run or a fleet, in a local browser"
+HELP = "show runs, a live map of a run or a fleet, or the tutorial notebook in a local browser"
 PORT = 8470
+TUTORIAL = Path(__file__).parents[2] / "analysis" / "tutorial.ipynb"
+COPY = Path("roamcast-tutorial.ipynb")
 
 
 class Arguments(argparse.Namespace):
     folder: Path
     port: int
+    notebook: list[str] | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = "exit codes: 0 ended by Ctrl-C; 2 no such folder or fleet, or the port is taken"
-    parser.add_argument(
+    content = parser.add_mutually_exclusive_group()
+    content.add_argument(
         "folder",
         type=Path,
         nargs="?",
         default=Path("runs"),
         metavar="PATH",
         help="a folder of runs, a run in progress, or a fleet file (default: runs)",
+    )
+    content.add_argument(
+        "--notebook",
+        nargs=argparse.REMAINDER,
+        help=f"copy the tutorial to {COPY} unless that exists, and open it; the remaining arguments go to JupyterLab",
     )
     parser.add_argument(
         "--port",
@@ -45,6 +58,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    if args.notebook is not None:
+        _open_notebook(args.notebook if args.port == PORT else [f"--port={args.port}", *args.notebook])
     from roamcast.analysis import AnalysisError
     from roamcast.analysis.report.server import HOST, ReportServer, find_runs
 
@@ -64,6 +79,15 @@ def run(args: Arguments) -> int:
         except OSError as error:
             raise UserError(f"{args.folder}: cannot be read: {error.strerror}") from None
     return 0
+
+
+def _open_notebook(options: list[str]) -> NoReturn:
+    extras.require("notebook")
+    if not COPY.exists():
+        shutil.copyfile(TUTORIAL, COPY)
+        info(f"copied the tutorial to {COPY}")
+    # Containers and Mininet's virtual machines often have only root.
+    os.execv(sys.executable, [sys.executable, "-P", "-m", "jupyterlab", "--allow-root", str(COPY), *options])
 
 
 @contextmanager

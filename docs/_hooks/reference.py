@@ -143,7 +143,7 @@ def _columns(rows: Iterable[tuple[str, object, str, str]]) -> str:
 def _tables() -> Iterator[str]:
     for name, table in columns.TABLES.items():
         yield from (f"## {name}", _sentence(table.description), _columns(table.columns))
-    yield from ("## frames", "One row per captured packet, written by `roamcast ingest`.", _columns(frames.COLUMNS))
+    yield from ("## frames", "One row per packet, written by `roamcast capture ingest`.", _columns(frames.COLUMNS))
     yield from ("## Views", "`roamcast sql` and the Python API offer these besides the tables.")
     for name, definition in VIEWS.items():
         description, _, query = definition.partition("\n")

@@ -111,7 +111,7 @@ def _read_track(file: Path, start: float | None, duration: float) -> np.ndarray:
     if start is None or times.max() < start or start + duration < times.min():
         walk = "is unknown" if start is None else f"seems to be {_period(start, start + duration)}"
         problem = f"covers {_period(times.min(), times.max())}, but the time of the walk {walk}"
-        hint = "leave this track out, or correct the walk's time with `roamcast collect --start`"
+        hint = "leave this track out, or correct the walk's time with `roamcast fleet collect --start`"
         raise TraceError(file, None, f"{problem}; {hint}")
     points = np.concatenate([path.points for path in movement.trajectories])
     return np.column_stack((times - start, movement.origin.to_degrees(points)))

@@ -1,4 +1,4 @@
-"""Records which nodes a real host hears. `roamcast collect` builds a walk's radio links from these records.
+"""Records which nodes a real host hears. `roamcast fleet collect` builds a walk's radio links from these records.
 
 The neighbor table would not do: it reports a link seconds late, and omits brief and one-way links.
 """

@@ -74,7 +74,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "nothing-expected": "No event in the measured window matched a subscription on another host.",
     "order-unchecked": "The delivery order could not be checked.",
     "order-violation": "Deliveries violated the order that node.order asks for.",
-    "recording-problem": "The world or `roamcast collect` reported a problem in the manifest.",
+    "recording-problem": "The world or `roamcast fleet collect` reported a problem in the manifest.",
     "rejected-datagrams": "Nodes dropped datagrams with another group key or protocol version.",
     "rejected-events": "Nodes dropped events without a valid signature.",
     "safety-violation": "An event was delivered twice, unpublished, or without a subscription.",
@@ -95,7 +95,7 @@ INFO_CODES: dict[str, str] = {
     "hosts-without-node": "Hosts that run no node are left out of the bound and of the tree's metrics.",
     "observed-bound": "The bound comes from the contacts that real nodes observed, which may miss brief links.",
     "no-bound": "This world does not record radio links, so there is no physical bound.",
-    "node-version": "The field nodes ran another version than `roamcast collect`.",
+    "node-version": "The field nodes ran another version than `roamcast fleet collect`.",
     "not-measured": "`run --measure` skips a check that the full analysis makes.",
     "shutdown-losses": "Tree links were lost because field nodes were switched off one by one.",
 }
@@ -149,11 +149,6 @@ class Diagnostic:
 def warnings(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
     """Return the diagnostics on which the user probably has to act."""
     return [diagnostic for diagnostic in diagnostics if diagnostic.level == "warning"]
-
-
-def format_stored(entries: object) -> list[str]:
-    """Return one line for each entry of a manifest's "warnings", whose codes may be those of another version."""
-    return [_format(entry) for entry in entries if isinstance(entry, dict)] if isinstance(entries, list) else []
 
 
 def _format(fields: dict[str, object]) -> str:

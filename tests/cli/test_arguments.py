@@ -18,7 +18,7 @@ VALIDATED_BY_COMMAND = [
     "key sign x.key --roster x.roster --id",
     "node --interface lo --id",
     *(f"node --interface lo --id 1 --{name}" for name in ("port", "disk", "began")),
-    "replay x.journal --until",
+    "journal x.journal --until",
     "reproduce epidemic --seeds",
     *(f"trace inspect x.movements --{name}" for name in ("dimensions", "step", "max-gap", "max-speed")),
 ]
@@ -76,7 +76,14 @@ def test_a_negative_value_is_refused_by_the_command(tmp_path, arguments):
 
 
 @pytest.mark.parametrize(
-    "arguments", ["run --batch x --out y --seed 0", "runs --keep 0", "node --config n --unit --id 0"]
+    "arguments",
+    [
+        "run --batch x --out y --seed 0",
+        "fleet collect f.toml --config n",
+        "fleet collect f.toml cards",
+        "fleet collect cards --run 1",
+        "node --config n --unit --id 0",
+    ],
 )
 def test_an_option_that_cannot_be_honored_is_refused(tmp_path, arguments):
     (tmp_path / "n").write_text("id = 1")

@@ -59,11 +59,11 @@ def test_problems_and_notes_of_a_scenario(tmp_path):
         assert r"\u001b" in result.stderr
 
 
-@pytest.mark.parametrize("command", ["run", "check", "analyse", "compare", "replay", "dissect", "exec"])
+@pytest.mark.parametrize("command", ["run", "check", "analyse", "compare", "journal", "capture dissect", "exec"])
 def test_names_of_files(tmp_path, command):
     name = EVIL.replace("\x00", "") + ".toml"
     for more in [["x"]] if command == "exec" else [[], ["--measure"]] if command == "run" else [[]]:
-        result = here(command, name, *more, cwd=tmp_path)
+        result = here(*command.split(), name, *more, cwd=tmp_path)
         assert result.returncode == 2 and harmless(result.stdout + result.stderr) and r"\u001b[2J" in result.stderr
 
 
@@ -80,7 +80,7 @@ def test_a_capture(tmp_path):
     wrpcap(
         str(tmp_path / "air.pcap"), [frame(wire.encode(Peer(1, 1), 1, [wire.Data((), event)])), frame(EVIL.encode())]
     )
-    result = here("dissect", "air.pcap", cwd=tmp_path)
+    result = here("capture", "dissect", "air.pcap", cwd=tmp_path)
     assert result.returncode == 0 and harmless(result.stdout) and result.stdout.count("\n") == 2
 
 

@@ -44,15 +44,15 @@ COMMANDS = {
         "Analysing (Spark) ...",
         {"start Spark", "analyse small runs"},
     ),
-    "ingest": (["ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "captures: stored frames"}),
+    "ingest": (["capture", "ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "captures: stored frames"}),
     "frames": (
-        ["frames", "kept/captures/1.pcap"],
+        ["capture", "frames", "kept/captures/1.pcap"],
         "Reading frames (Spark) ...",
         {"start Spark", "captures: links"},
     ),
     "sweep": (["sweep", "study.toml"], "2 of 2 runs", {"runs up to 2 seeds", "write the table"}),
     "collect": (
-        ["collect", "kept/nodes"],
+        ["fleet", "collect", "--no-analysis", "kept/nodes"],
         "",
         {"scan the records", "align the clocks", "write the records in the run's time"},
     ),

@@ -27,7 +27,7 @@ from tests.support.checkout import PACKAGES, ROOT, copy_checkout, lose_symlinks,
 
 pytestmark = pytest.mark.extended
 
-BASE_COMMANDS = {"node", "pub", "sub", "radio", "replay", "exec"}  # need nothing that a host in the field lacks
+BASE_COMMANDS = {"node", "pub", "sub", "radio", "journal", "exec"}  # need nothing that a host in the field lacks
 TIMEOUT = 300.0  # s; so long only where the machine is busy
 
 
@@ -202,8 +202,8 @@ def test_what_needs_more_names_the_extra_in_one_sentence(installed):
         "check": ["chain-5"],
         "analyse": ["walk"],
         "compare": ["walk", "walk"],
-        "dissect": ["walk/1.pcap"],
-        "collect": ["walk", "--out", "run"],
+        "capture": ["dissect", "walk/1.pcap"],
+        "fleet": ["collect", "walk", "--out", "run"],
         "reproduce": ["dynamic-topology", "--out", "run"],
     }
     for command, words in arguments.items():

@@ -99,7 +99,7 @@ def test_while_tasks_read_frames(tmp_path):
     capture = tmp_path / "run" / "captures" / "0.pcap"
     data = capture.read_bytes()
     capture.write_bytes(data[:24] + 200 * data[24:])  # enough to be reading for a while
-    process = start(tmp_path, "ingest", "run")
+    process = start(tmp_path, "capture", "ingest", "run")
     deadline = time.monotonic() + 600
     reading = tmp_path / "run" / "tables" / "frames"
     while not reading.exists():

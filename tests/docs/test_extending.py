@@ -137,14 +137,14 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
         and "the run's parts folder" in message
     )
     assert "had the SHA-256" in refused(
-        roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl")
+        roamcast(folder, "journal", "one/journals/3.journal", "--check", "one/nodes/3.jsonl")
     )
     copies = "one/parts/near.py:one/parts/hasty.py"
     done = roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two", parts=copies)
     assert done.returncode == 0 and records(folder / "two") == records(run), done.stderr
-    done = roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl", parts=copies)
+    done = roamcast(folder, "journal", "one/journals/3.journal", "--check", "one/nodes/3.jsonl", parts=copies)
     assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
-    assert "is a plugin that is not loaded" in refused(roamcast(folder, "replay", "one/journals/3.journal", parts=""))
+    assert "is a plugin that is not loaded" in refused(roamcast(folder, "journal", "one/journals/3.journal", parts=""))
     done = roamcast(folder, "run", "one/scenario.toml", parts="")
     assert done.returncode == 2 and 'node.strategy: found "near"; expected "subscription"' in done.stderr
     assert "parts.near: found a plug-in that is not installed" in done.stderr
@@ -260,7 +260,7 @@ def test_a_field_node_checks_and_loads_plugins(folder):
     header = json.loads((folder / "1.journal").read_text().splitlines()[0])
     digest = hashlib.sha256(text.encode()).hexdigest()
     assert header["parts"] == {"strategy": {"name": "near", "sha256": digest, "code": digest}}
-    done = roamcast(folder, "replay", "1.journal")
+    done = roamcast(folder, "journal", "1.journal")
     assert done.returncode == 0 and "node_started" in done.stdout
 
 

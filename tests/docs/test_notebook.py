@@ -1,4 +1,4 @@
-"""The tutorial notebook runs in a real kernel, and `roamcast notebook` serves it."""
+"""The tutorial notebook runs in a real kernel, and `roamcast serve --notebook` serves it."""
 
 import json
 import socket
@@ -7,7 +7,7 @@ from http.client import HTTPConnection
 
 import pytest
 
-from roamcast.cli.commands.notebook import COPY, TUTORIAL
+from roamcast.cli.commands.serve import COPY, TUTORIAL
 from tests.support.command import ENVIRONMENT, start
 
 pytestmark = pytest.mark.extended
@@ -32,7 +32,9 @@ def test_every_cell_displays_a_table_or_a_figure(tmp_path):
 def test_the_command_serves_a_copy(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
-    server = start("notebook", "--no-browser", f"--port={port}", "--IdentityProvider.token=test", cwd=tmp_path)
+    server = start(
+        "serve", f"--port={port}", "--notebook", "--no-browser", "--IdentityProvider.token=test", cwd=tmp_path
+    )
     try:
         connection, deadline = HTTPConnection("127.0.0.1", port, timeout=60), time.monotonic() + 600
         while connection.sock is None:

@@ -116,5 +116,5 @@ def test_the_installed_package_runs_on_real_nodes_and_replays(installed):
     assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which is irrelevant here
     records = map(json.loads, (folder / "run/nodes/2.jsonl").read_text().splitlines())
     assert {record["hops"] for record in records if record["kind"] == "delivered"} == {2}
-    done = roamcast("replay", "run/journals/1.journal", "--check", "run/nodes/1.jsonl")
+    done = roamcast("journal", "run/journals/1.journal", "--check", "run/nodes/1.jsonl")
     assert done.returncode == 0, done.stdout + done.stderr

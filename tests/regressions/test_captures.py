@@ -35,5 +35,5 @@ def test_round2_case_09_a_capture_of_all_interfaces_is_read(tmp_path):
     path.write_bytes(re.sub(rb"(?s)\x85\x04(.)\x1a(..)..(\x18.|.)\x00", b"\x86\x04\\1\x19\\2\\3\x00\x18\x32", data))
     frames = Counter((row["sender"], row["link"]) for row in build.decode_file(path).to_pylist())
     assert frames == {(0, "cooked"): 13, (2, "cooked"): 12, (1, "cooked outgoing"): 15}
-    result = here("dissect", path, cwd=tmp_path)
+    result = here("capture", "dissect", path, cwd=tmp_path)
     assert result.returncode == 0 and result.stdout.count(" Roamcast ") == 40 and "malformed" not in result.stdout

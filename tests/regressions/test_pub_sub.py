@@ -49,7 +49,7 @@ def test_case_14_a_slow_reader_learns_how_many_events_it_missed(node):
     node.end()
     assert len(node.kinds("delivered")) == len(got) and len(node.kinds("undelivered")) == 3000 - len(got)
     assert all(one["published"] > 0 for one in node.kinds("undelivered"))
-    done = roamcast("replay", journal, "--check", node.records)
+    done = roamcast("journal", journal, "--check", node.records)
     assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
 
 

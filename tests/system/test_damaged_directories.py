@@ -22,7 +22,7 @@ CHAIN = Path(__file__).resolve().parents[2] / "topologies" / "chain-5.toml"
 def analysed(tmp_path_factory):
     scenario = topologies.load(CHAIN, {"run.duration": 30})
     path = runner.run(scenario, tmp_path_factory.mktemp("analysed") / "run", lambda *_: None)
-    assert main(["ingest", str(path)]) == main(["analyse", str(path)]) == 0
+    assert main(["capture", "ingest", str(path)]) == main(["analyse", str(path)]) == 0
     return path
 
 
@@ -59,12 +59,12 @@ def write_table(*rows):
 
 
 @pytest.mark.extended
-def test_one_damaged_run_does_not_break_a_list(run, cli):
+def test_one_damaged_run_does_not_break_a_list(run):
     [marker] = run.glob("tables/_commits/*.json")
     marker.write_text(marker.read_text()[:100])
     assert server.list_runs(run.parent)[0].ratio is None
     change(run / "manifest.json", started="0001-01-01T00:00:00+10:00")
-    cli(0, "runs --folder .")
+    assert len(server.list_runs(run.parent)) == 1
 
 
 @pytest.mark.extended
@@ -81,18 +81,6 @@ def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
 def test_no_output_replaces_a_file_of_a_run_or_study(run, cli, out):
     write_table(("a", 1), ("b", 1))
     assert "belongs to" in cli(2, f"compare . --out {out}")
-
-
-@pytest.mark.extended
-def test_a_run_given_by_two_paths_counts_once_for_keep(run, cli):
-    cli(0, f"runs remove run {run} --keep 1 --yes")
-    assert run.exists()
-
-
-@pytest.mark.extended
-def test_a_run_inside_another_is_not_removed_with_it(analysed, run, cli):
-    inner = shutil.copytree(analysed, run / "inner")
-    assert "contains another run" in cli(2, "runs remove run --yes") and inner.exists()
 
 
 @pytest.mark.parametrize("name", ["runs.csv", "study"])
@@ -122,6 +110,6 @@ def test_a_figure_is_written_in_all_formats_or_none(cli):
     assert not Path("figure-ratio.svg").exists()
 
 
-@pytest.mark.parametrize("command", ["frames", "plot", "serve", "runs show"])
+@pytest.mark.parametrize("command", ["capture frames", "plot", "serve"])
 def test_an_overlong_name_gives_a_one_line_error(cli, command):
     assert cli(2, f"{command} {'x' * 300}").count("\n") == 1

@@ -73,14 +73,14 @@ def test_captures_contain_no_attribute_or_payload(folder):
     ],
 )
 def test_dissect(folder, name, keys, shown):
-    result = here("dissect", f"{name}/captures/1.pcap", *(["--keys", keys] if keys else []), cwd=folder)
+    result = here("capture", "dissect", f"{name}/captures/1.pcap", *(["--keys", keys] if keys else []), cwd=folder)
     assert shown in result.stdout and "malformed" not in result.stdout, result.stderr
 
 
 @pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_wireshark_shows_the_header(folder):
-    here("dissect", "--out", "roamcast.lua", cwd=folder)
+    here("capture", "dissect", "--out", "roamcast.lua", cwd=folder)
     command = ["tshark", "-X", "lua_script:roamcast.lua", "-r", "private/captures/1.pcap"]
     shown = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=True).stdout
     assert "#1 ENCRYPTED" in shown and "malformed" not in shown
@@ -88,10 +88,10 @@ def test_wireshark_shows_the_header(folder):
 
 @pytest.mark.extended
 def test_the_analysis_decrypts_only_with_the_key(spark, folder):
-    result = here("frames", "private", cwd=folder)
+    result = here("capture", "frames", "private", cwd=folder)
     assert "ENCRYPTED" in result.stdout and "--keys" in result.stderr, result.stderr
     assert "EVENT" not in result.stdout and "Frames against records: none" in result.stdout
-    result = here("ingest", "private", "--keys", "right.keys", cwd=folder)
+    result = here("capture", "ingest", "private", "--keys", "right.keys", cwd=folder)
     assert result.returncode == 0 and "disagree" not in result.stderr, result.stderr
     rows = pq.read_table(folder / "private/tables/frames", columns=["messages"])["messages"].to_pylist()
     assert any("alice" in message["fields"] for row in rows for message in row)

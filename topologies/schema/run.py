@@ -51,7 +51,7 @@ class Run(Section):
     world: Literal["sim", "netns", "hwsim", "mininet"] = Field(
         "sim", description="the simulator, or the real-time world in which the nodes run"
     )
-    journal: bool = Field(False, description="keep every broker's inputs, for `roamcast replay`")
+    journal: bool = Field(False, description="keep every broker's inputs, for `roamcast journal`")
     capture: bool = Field(True, description="write each radio's frames to a pcap file")
     capture_limit: Annotated[int, Field(ge=1024)] | None = Field(
         None, description="bytes: size limit of each pcap file; by default unlimited"

@@ -1,4 +1,4 @@
-"""`roamcast frames`, `roamcast ingest` and the SQL views, on simulated runs."""
+"""`roamcast capture frames`, `roamcast capture ingest` and the SQL views, on simulated runs."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def folder(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def ingested(spark, folder):
-    result = here("ingest", "plain", "damaged", cwd=folder)
+    result = here("capture", "ingest", "plain", "damaged", cwd=folder)
     assert result.returncode == 0, result.stderr
     return result
 
@@ -50,7 +50,7 @@ def ingested(spark, folder):
 @pytest.fixture(scope="module")
 def output(ingested, folder):
     """Run `frames` once on stored frames, captures of runs and a file. Return a reader of its tables."""
-    result = here("frames", *RUNS, "1.pcap", "--out", "out", cwd=folder)
+    result = here("capture", "frames", *RUNS, "1.pcap", "--out", "out", cwd=folder)
     assert result.returncode == 0, result.stderr
     assert result.stdout.endswith("All rows: out\n") and result.stdout.count(" of Roamcast, ") == len(RUNS) + 1
     assert result.stdout.count("Frames against records: not compared") == 1  # the run with the size limit
@@ -132,15 +132,15 @@ def test_the_number_of_jobs_does_not_grow_with_the_runs(spark, folder):
 @pytest.mark.parametrize(
     ("command", "error"),
     [
-        ("ingest nothing", "no such folder"),
-        ("ingest run run", "given twice"),
-        ("frames run", "has no captures"),
-        ("frames empty", "not a run directory"),
-        ("frames gone.pcap", "gone.pcap: no such file; give a capture"),
-        ("frames text.pcap", "not a capture"),
-        ("frames walk.pcap walk.cap", "have the same name"),
-        ("frames walk.pcap --out empty", "exists already"),
-        ("frames walk.pcap --out no/folder", "there is no folder"),
+        ("capture ingest nothing", "no such folder"),
+        ("capture ingest run run", "given twice"),
+        ("capture frames run", "has no captures"),
+        ("capture frames empty", "not a run directory"),
+        ("capture frames gone.pcap", "gone.pcap: no such file; give a capture"),
+        ("capture frames text.pcap", "not a capture"),
+        ("capture frames walk.pcap walk.cap", "have the same name"),
+        ("capture frames walk.pcap --out empty", "exists already"),
+        ("capture frames walk.pcap --out no/folder", "there is no folder"),
     ],
 )
 def test_bad_arguments_give_a_one_line_error_before_any_work(tmp_path, command, error):

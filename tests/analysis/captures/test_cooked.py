@@ -7,7 +7,7 @@ from scapy.layers.inet import ICMP, IP, TCP, UDP, fragment
 from scapy.layers.inet6 import ICMPv6ND_NS, IPv6, IPv6ExtHdrFragment, fragment6
 from scapy.layers.l2 import ARP, CookedLinux, CookedLinuxV2, Dot1Q
 
-from roamcast.cli.commands import dissect
+from roamcast.cli.commands.capture import dissect
 from tests.analysis.support import captures as build
 from tests.analysis.support.captures import (
     HEADER,

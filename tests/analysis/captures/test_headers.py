@@ -14,7 +14,7 @@ from scapy.utils import checksum
 
 from roamcast.analysis.captures import headers
 from roamcast.analysis.captures.headers import EXTENDED, RADIOTAP_NAMESPACE, VENDOR_NAMESPACE
-from roamcast.cli.commands import dissect
+from roamcast.cli.commands.capture import dissect
 from roamcast.emulation.capture import radiotap
 from roamcast.emulation.capture.pcap import ethernet_frame
 from tests.analysis.support import captures as build

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.analysis.captures import headers
 from roamcast.analysis.captures.pcapng import FILTERED, SECTION
-from roamcast.cli.commands import dissect
+from roamcast.cli.commands.capture import dissect
 from tests.analysis.support.captures import (
     block,
     decode_file,

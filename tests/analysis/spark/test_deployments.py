@@ -135,7 +135,10 @@ def test_the_commands_over_spark_connect_need_no_java(expected, remote, tmp_path
     succeed("sweep", "mine.toml", "--out", "study", "--remote", remote, cwd=tmp_path)
     assert outcomes(tmp_path / "again/tables") == outcomes(tmp_path / "study/tables") == expected
     assert_one_error(roamcast("sql", "study", "SELECT nope FROM runs", "--remote", remote, cwd=tmp_path), "`nope`")
-    assert succeed("frames", "run", "--remote", remote, cwd=tmp_path) == here("frames", "run", cwd=tmp_path).stdout
+    assert (
+        succeed("capture", "frames", "run", "--remote", remote, cwd=tmp_path)
+        == here("capture", "frames", "run", cwd=tmp_path).stdout
+    )
 
 
 def test_runs_and_a_warehouse_on_s3(expected, bucket, remote, tmp_path):
@@ -146,7 +149,7 @@ def test_runs_and_a_warehouse_on_s3(expected, bucket, remote, tmp_path):
     assert outcomes(f"{bucket}/small") == outcomes(f"{bucket}/large") == expected
     warehouse = f"{bucket}/warehouse"
     succeed("analyse", f"{bucket}/runs/*", "--warehouse", warehouse, cwd=tmp_path)
-    succeed("ingest", f"{bucket}/runs/run", "--remote", remote, cwd=tmp_path)
+    succeed("capture", "ingest", f"{bucket}/runs/run", "--remote", remote, cwd=tmp_path)
     assert outcomes(warehouse) == outcomes(f"{bucket}/runs/run/tables") == expected
     assert Warehouse(warehouse).read("warnings")["code"] == Warehouse(tmp_path / "expected").read("warnings")["code"]
     query = f"SELECT ({COUNT}) AS pairs, sum(bytes) AS bytes FROM airtime"

@@ -8,7 +8,7 @@ WANTED = ([("kind", "=", ["walk"])], "aee9c7558fd0b442bfcbe5a90e5731f2")
 
 
 def field(hosts: int, duration: float, ids: list[int] | None = None) -> Log:
-    """Return an empty run as `roamcast collect` writes it: without a world, and with aligned clocks."""
+    """Return an empty run as `roamcast fleet collect` writes it: without a world, and with aligned clocks."""
     log = Log(hosts, duration, grace=5.0, world="field")
     log.manifest |= {
         "clocks": [{"node": node, "epoch": 100, "method": "datagrams", "error": 0.001} for node in ids or range(hosts)],

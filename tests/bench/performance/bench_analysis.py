@@ -50,8 +50,8 @@ def costs(folder: Path, millions: list[float]) -> str:
     for size in millions:
         run = shutil.copytree(one, folder / "long")
         records, frames = long_run.lengthen(run, round(size * 1e6), round(size * 1e5))
-        for command in ("ingest", "analyse", "frames"):
-            usage = measure([ROOT / "roamcast", command, run])
+        for command in ("capture ingest", "analyse", "capture frames"):
+            usage = measure([ROOT / "roamcast", *command.split(), run])
             wall, spent, most = usage.elapsed, usage.cpu["total"], usage.memory["total"]
             text += f"| {records:,} | {frames:,} | `{command}` | {wall:.0f} | {spent:.0f} | {most:,.0f} |\n"
             print(text.splitlines()[-1], file=sys.stderr)

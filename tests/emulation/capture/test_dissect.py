@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from scapy.all import ARP, IP, UDP, Ether, rdpcap, wrpcap, wrpcapng
 
-from roamcast.cli.commands.dissect import lines as dissect_lines
+from roamcast.cli.commands.capture.dissect import lines as dissect_lines
 from roamcast.emulation.capture import dissect
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.node import filters, schema, wire

@@ -147,7 +147,7 @@ def test_an_unusable_interface_is_refused(tmp_path):
 def test_the_command(tmp_path):
     def command(*words: str) -> subprocess.CompletedProcess:
         return subprocess.run(
-            [sys.executable, "-P", "-m", "roamcast.cli", "capture", *words],
+            [sys.executable, "-P", "-m", "roamcast.cli", "capture", "record", *words],
             capture_output=True,
             text=True,
             timeout=PATIENCE,

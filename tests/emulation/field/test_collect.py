@@ -49,7 +49,7 @@ START = '{"t":0.0,"node":%d,"kind":"node_started","epoch":%d,"version":"1"}\n'
 def test_unusable_input_is_refused_in_one_line(tmp_path, make, says):
     (tmp_path / "in").mkdir()
     make(tmp_path / "in")
-    done = here("collect", tmp_path / "in", "--out", tmp_path / "run", cwd=tmp_path)
+    done = here("fleet", "collect", "--no-analysis", tmp_path / "in", "--out", tmp_path / "run", cwd=tmp_path)
     assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
     assert not (tmp_path / "run").exists()
     with pytest.raises(CollectError, match="such"):
@@ -63,7 +63,7 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
     )
     (tmp_path / "0.jsonl").write_text(good + damage + '{"t":4.0,"node":0,"kind":"tra')
     shutil.copy(tmp_path / "0.jsonl", tmp_path / "0.jsonl.bak")  # no segment
-    done = here("collect", tmp_path / "0.jsonl", "--out", tmp_path / "run", cwd=tmp_path)
+    done = here("fleet", "collect", "--no-analysis", tmp_path / "0.jsonl", "--out", tmp_path / "run", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     assert "node 0: 5 lines left out: not a valid record" in done.stdout
     assert "node 0: 1 line left out: truncated" in done.stdout
@@ -246,7 +246,18 @@ def test_a_full_disk_leaves_no_directory(tmp_path):
         while file.tell() < 4 * longest:
             file.write(b'{"t":1e4,"node":0,"kind":"clock","wall":%d}\n' % (1.7e9 - file.tell()))
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "roamcast.cli", "collect", cards, "--out", tmp_path / "run"],
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "roamcast.cli",
+            "fleet",
+            "collect",
+            "--no-analysis",
+            cards,
+            "--out",
+            tmp_path / "run",
+        ],
         env=environment(),
         capture_output=True,
         text=True,
@@ -309,7 +320,7 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
             CollectError, match=rf"--walk {number}: no such walk; choose from 1 \(2023-11-14 .*, 2 \(2023-11-15 "
         ):
             collect([cards], tmp_path / "none", NodeConfig(), number)
-    done = here("collect", cards, "--out", tmp_path / "run", "--walk", "2", cwd=tmp_path)
+    done = here("fleet", "collect", "--no-analysis", cards, "--out", tmp_path / "run", "--walk", "2", cwd=tmp_path)
     assert done.returncode == 0 and "75.0 s; 2023-11-15 22:13:20 to 22:14:35 UTC" in done.stdout.splitlines()[0]
 
 

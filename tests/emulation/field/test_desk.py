@@ -67,7 +67,7 @@ def test_collect_reports_the_skew_and_keeps_only_the_scenarios_time(tmp_path, ca
         return with_records(node_records(node, 1 - node), *([loaded] if start else []))
 
     logs, out = write(tmp_path / "logs", n0=log(0, 10.0), n1=log(1, start)), tmp_path / "desk"
-    assert main(["collect", str(logs), "--out", str(out)]) == code
+    assert main(["fleet", "collect", "--no-analysis", str(logs), "--out", str(out)]) == code
     assert message in capsys.readouterr().out and bool(read(out).invalid_because) == bool(code)
     records = written(out)[0]
     assert records[-1] == record(40, 0, "node_stopped", epoch=100)

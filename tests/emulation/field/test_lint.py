@@ -203,7 +203,7 @@ def test_a_roaming_device_or_its_broker_without_a_file_is_reported(tmp_path, kin
 def test_the_run_says_whether_the_nodes_had_a_group_key(tmp_path, text, secret):
     (config := tmp_path / "node.toml").write_text(text)
     cards = write(tmp_path / "in", n0=with_traffic(node_records(0, 1)), n1=with_traffic(node_records(1, 0)))
-    here("collect", cards, "--out", "run", "--config", config, cwd=tmp_path)
+    here("fleet", "collect", "--no-analysis", cards, "--out", "run", "--config", config, cwd=tmp_path)
     assert tomllib.loads((tmp_path / "run" / "scenario.toml").read_text())["node"]["secret"] == secret
 
 

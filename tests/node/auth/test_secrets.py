@@ -116,7 +116,7 @@ def test_a_run_does_not_store_the_secret_but_replays_when_given_it(tmp_path):
     key = Keyring.from_passphrase(PASSPHRASE).sending_key.secret
     stored = b"".join(file.read_bytes() for file in run.rglob("*") if file.is_file())
     assert not any(secret in stored for secret in (PASSPHRASE.encode(), key, key.hex().encode()))
-    replay = "replay", "run/journals/0.journal", "--check", "run/nodes/0.jsonl"
+    replay = "journal", "run/journals/0.journal", "--check", "run/nodes/0.jsonl"
     assert "give it with --keys" in here(*replay, cwd=tmp_path).stderr
     assert "all the same" in here(*replay, "--keys", "s.toml", cwd=tmp_path).stdout
     again = runner.run(topologies.load(run / "scenario.toml"), tmp_path / "again")
@@ -164,7 +164,7 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
     three[0].end()
     assert keyfile.read(path).sending_key.secret.hex() not in (tmp_path / "1.journal").read_text()
     path.write_text(both)
-    done = here("replay", "1.journal", "--check", "1.jsonl", "--keys", "keys", cwd=tmp_path)
+    done = here("journal", "1.journal", "--check", "1.jsonl", "--keys", "keys", cwd=tmp_path)
     assert "all the same" in done.stdout, done.stdout + done.stderr
 
 

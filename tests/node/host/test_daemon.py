@@ -237,7 +237,7 @@ def test_the_journal_of_a_real_node_replays(three):
     a.end()
     keys = "--keys", a.folder / "quick.toml"
     replayed = subprocess.run(
-        [sys.executable, "-P", "-m", "roamcast.cli", "replay", a.folder / "1.journal", "--check", a.records, *keys],
+        [sys.executable, "-P", "-m", "roamcast.cli", "journal", a.folder / "1.journal", "--check", a.records, *keys],
         env=environment(),
         capture_output=True,
         text=True,

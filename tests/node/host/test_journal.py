@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from roamcast.cli.commands import replay as command
+from roamcast.cli.commands import journal as command
 from roamcast.cli.errors import UserError
 from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.broker import Broker
@@ -164,7 +164,7 @@ def test_errors_of_the_node_propagate(run, monkeypatch):
         list(replay(run[1] / "1.journal"))
 
 
-# ---- roamcast replay ---------------------------------------------------------------------------------
+# ---- roamcast journal ---------------------------------------------------------------------------------
 def roamcast(*words):
     parser = argparse.ArgumentParser()
     command.add_arguments(parser)

@@ -149,7 +149,7 @@ def test_a_run_with_signatures_needs_a_group_key_and_then_repeats_and_replays(tm
     records = [json.loads(line) for line in (run / "nodes/0.jsonl").read_text().splitlines()]
     assert any(one["kind"] == "delivered" and one["hops"] for one in records)
     assert (
-        "all the same" in here("replay", "run/journals/0.journal", "--check", "run/nodes/0.jsonl", cwd=tmp_path).stdout
+        "all the same" in here("journal", "run/journals/0.journal", "--check", "run/nodes/0.jsonl", cwd=tmp_path).stdout
     )
 
 
@@ -205,5 +205,5 @@ def test_real_nodes_load_a_new_roster_and_a_new_key_and_their_journals_replay(th
         host.end()
         private = roster.read(host.node, tmp_path / f"{host.node}.key", late).private
         assert private.hex() not in (tmp_path / f"{host.node}.journal").read_text() + host.records.read_text()
-        done = here("replay", f"{host.node}.journal", "--check", host.records, "--keys", "quick.toml", cwd=tmp_path)
+        done = here("journal", f"{host.node}.journal", "--check", host.records, "--keys", "quick.toml", cwd=tmp_path)
         assert "all the same" in done.stdout, done.stdout + done.stderr

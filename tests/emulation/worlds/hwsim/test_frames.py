@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.dot11 import RadioTap
 
-from roamcast.cli.commands import dissect
+from roamcast.cli.commands.capture import dissect
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap, radiotap
 from roamcast.emulation.capture.pcap import RADIOTAP, Captures

@@ -1,4 +1,4 @@
-"""`roamcast dissect`: print a capture with one line per frame, or write the Wireshark dissector."""
+"""`roamcast capture dissect`: print a capture with one line per frame, or write the Wireshark dissector."""
 
 from __future__ import annotations
 
@@ -84,7 +84,9 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
         if error.startswith(("dropped:", "filtered:")):
             yield f"({error})"
         elif packet.link_type is None:
-            raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")
+            raise ValueError(
+                f"{path}: damaged here, and the rest is missing; `roamcast capture frames` reads past damage"
+            )
     if empty:
         raise ValueError(f"{path}: a capture without frames")
 

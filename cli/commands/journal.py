@@ -1,4 +1,4 @@
-"""`roamcast replay`: run one node again from its input journal and print its records."""
+"""`roamcast journal`: run one node again from its input journal and print its records."""
 
 from __future__ import annotations
 
@@ -9,15 +9,12 @@ from collections import deque
 from collections.abc import Iterator, Mapping
 from itertools import zip_longest
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcast.cli.console import info, print_lines
 from roamcast.cli.errors import UserError
 from roamcast.cli.hosts import describe_owner
 from roamcast.cli.keys import load_keys
-
-if TYPE_CHECKING:
-    pass
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"

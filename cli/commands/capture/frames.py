@@ -1,4 +1,4 @@
-"""`roamcast frames`: analyse captures, and compare them with their run's records."""
+"""`roamcast capture frames`: analyse captures, and compare them with their run's records."""
 
 from __future__ import annotations
 

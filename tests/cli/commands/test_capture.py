@@ -1,4 +1,4 @@
-"""`roamcast dissect`."""
+"""`roamcast capture dissect`."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from tests.support.command import here
 def test_the_dissector_is_written_where_it_is_wanted(tmp_path):
     from roamcast.emulation.capture.dissect import wireshark_lua
 
-    shown = here("dissect", "--out", "roamcast.lua", cwd=tmp_path)
+    shown = here("capture", "dissect", "--out", "roamcast.lua", cwd=tmp_path)
     assert shown.returncode == 0 and "tshark -X lua_script:roamcast.lua" in shown.stdout
     assert (tmp_path / "roamcast.lua").read_text() == wireshark_lua()
     for arguments, cure in ((("walk.pcap",), "captures/N.pcap"), (("--out", "nowhere/roamcast.lua"), "--out")):
-        shown = here("dissect", *arguments, cwd=tmp_path)
+        shown = here("capture", "dissect", *arguments, cwd=tmp_path)
         assert shown.returncode == 2 and shown.stderr.count("\n") == 1
         assert "No such file" in shown.stderr and cure in shown.stderr

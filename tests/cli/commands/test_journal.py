@@ -1,4 +1,4 @@
-"""`roamcast replay`."""
+"""`roamcast journal`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 
 @pytest.mark.parametrize("until", ["nan", "-1", "-inf"])
 def test_a_time_that_never_comes_is_refused(tmp_path, until):
-    done = here("replay", "x.journal", f"--until={until}", cwd=tmp_path)
+    done = here("journal", "x.journal", f"--until={until}", cwd=tmp_path)
     assert (done.returncode, done.stderr.count("\n")) == (2, 1) and re.search(
         r"--until.*(a number|invalid float)", done.stderr
     )
@@ -25,11 +25,11 @@ def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
         PARK.replace("duration = 120", "duration = 40") + '\n[[faults]]\nat = 20\naction = "start"\nhost = 4\n'
     )
     assert here("run", "walk.toml", "--journal", "--no-analysis", "--out", "run", cwd=tmp_path).returncode == 0
-    again = here("replay", "run/journals/3.journal", "--check", "run/nodes/3.jsonl", cwd=tmp_path)
+    again = here("journal", "run/journals/3.journal", "--check", "run/nodes/3.jsonl", cwd=tmp_path)
     assert again.returncode == 0 and re.fullmatch(r"\d{2,} records, all the same\n", again.stdout)
-    none = here("replay", "run/journals/4.journal", "--until", "5", "--check", "run/nodes/4.jsonl", cwd=tmp_path)
+    none = here("journal", "run/journals/4.journal", "--until", "5", "--check", "run/nodes/4.jsonl", cwd=tmp_path)
     assert none.returncode == 2 and "nothing to compare" in none.stderr and none.stdout == ""
-    shown = here("dissect", "run/captures/3.pcap", cwd=tmp_path)
+    shown = here("capture", "dissect", "run/captures/3.pcap", cwd=tmp_path)
     lines = shown.stdout.splitlines()
     assert shown.returncode == 0 and len(lines) > 100
     assert re.fullmatch(r"00:00:0\d\.\d{6} 10\.0\.0\.\d+ > 10\.255\.255\.255 Roamcast \d+\.1 #1 HELLO", lines[0])
@@ -37,4 +37,4 @@ def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
 
 
 def test_a_missing_journal_is_explained(tmp_path):
-    assert "roaming clients write none" in here("replay", "journals/4.journal", cwd=tmp_path).stderr
+    assert "roaming clients write none" in here("journal", "journals/4.journal", cwd=tmp_path).stderr

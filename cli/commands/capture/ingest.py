@@ -1,4 +1,4 @@
-"""`roamcast ingest`: convert the records and captures of runs to Parquet."""
+"""`roamcast capture ingest`: convert the records and captures of runs to Parquet."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Arguments(argparse.Namespace):
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
         "A run is not read again unless the size or modification time of its files has changed. `sql` and "
-        "`frames` reuse the tables."
+        "`capture frames` reuse the tables."
     )
     parser.add_argument("runs", nargs="+", metavar="RUN", help="run directory, with or without captures")
     add_keys_argument(parser)

@@ -1,4 +1,4 @@
-"""`roamcast capture`: write an interface's traffic to a pcap file."""
+"""`roamcast capture record`: write an interface's traffic to a pcap file."""
 
 from __future__ import annotations
 

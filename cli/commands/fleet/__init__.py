@@ -13,11 +13,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.arguments import add_verbosity
-from roamcast.cli.commands import analyse, collect
-from roamcast.cli.commands.collect import add_gpx
+from roamcast.cli.commands.fleet import collect
 from roamcast.cli.console import hint, info, print_error, warn
-from roamcast.cli.errors import FAILED, INVALID, UserError
-from roamcast.cli.results import analysis_errors
+from roamcast.cli.errors import FAILED, UserError
 
 if TYPE_CHECKING:
     from roamcast.emulation.fleet.config import Device, Fleet
@@ -32,23 +30,17 @@ VERBS = {
     "start": "start the radios, the nodes and the workload, now and after every reboot",
     "status": "show each device's neighbors, parent, counters and problems",
     "stop": "stop the nodes and the workload",
-    "collect": "download a run's records and analyse them; resumes, and deletes nothing on the devices",
+    "collect": "merge the nodes' records, from the devices or from copies, into a run directory, and analyse it",
 }
 PYTHONS = ("3.11", "3.13")  # of Raspberry Pi OS 12 and 13
 
 
-class Arguments(argparse.Namespace):
+class Arguments(collect.Arguments):
     verb: str
     fleet: Path
     arch: str
     python: list[str] | None
     json: bool
-    out: Path | None
-    run: str | None
-    walk: int | None
-    gpx: list[Path]
-    no_analysis: bool
-    full: bool
     quiet: bool
     verbose: bool
 
@@ -60,30 +52,28 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     subparsers = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
     verbs = {name: subparsers.add_parser(name, help=text, description=text) for name, text in VERBS.items()}
-    for verb in verbs.values():
-        verb.add_argument("fleet", type=Path, metavar="FLEET.toml", help="the fleet file")
+    for name, verb in verbs.items():
+        if name != "collect":
+            verb.add_argument("fleet", type=Path, metavar="FLEET.toml", help="the fleet file")
         add_verbosity(verb)
     verbs["wheels"].add_argument("--arch", default="aarch64", help="the devices' architecture (default: aarch64)")
     verbs["wheels"].add_argument(
         "--python", action="append", metavar="VERSION", help=f"the devices' Python (default: {' and '.join(PYTHONS)})"
     )
     verbs["status"].add_argument("--json", action="store_true", help="print one JSON object per device")
-    option = verbs["collect"].add_argument
-    option("--out", type=Path, metavar="DIR", help="run directory to create or update (default: runs/FLEET-RUN)")
-    option("--run", metavar="ID", help="the run to collect, as `fleet start` printed it (default: the latest)")
-    option("--walk", type=int, metavar="NUMBER", help="the part to use, if all devices were off in between")
-    add_gpx(verbs["collect"])
-    option("--no-analysis", action="store_true", help="only create the run directory")
-    analyse.add_full(verbs["collect"])
+    collect.add_arguments(verbs["collect"])
 
 
 def run(args: Arguments) -> int:
+    path = collect.fleet_file(args) if args.verb == "collect" else args.fleet
+    if path is None:
+        return collect.from_copies(args)
     from roamcast.emulation.fleet import FleetError, config, ssh
     from roamcast.emulation.fleet.session import Session
     from roamcast.topologies import ScenarioError
 
     try:
-        fleet = config.load(args.fleet)
+        fleet = config.load(path)
         with Session(fleet, ssh.prompt_for_password) as session:
             try:
                 code = _ACTIONS[args.verb](args, session)
@@ -189,38 +179,6 @@ def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
     return cells
 
 
-def _collect(args: Arguments, session: Session) -> int:
-    from roamcast.emulation.field.collect import CollectError
-    from roamcast.emulation.fleet import download
-    from roamcast.emulation.records import DiskFull
-    from roamcast.emulation.rundir import RunDirError
-
-    info("collecting...")
-    if not (runs := download.list_runs(session)):
-        raise UserError(f"{args.fleet}: no reachable device has records; `roamcast fleet start` begins a run")
-    if (chosen := args.run or runs[-1]) not in runs:
-        raise UserError(f"--run {chosen}: no such run; choose from {', '.join(runs)}")
-    others = ", ".join(other for other in runs if other != chosen)
-    print(f"Run {chosen}" + (f" (--run selects another: {others})" if others else ""))
-    out = args.out or Path("runs", f"{args.fleet.stem}-{chosen}")
-    try:
-        _print_outcomes(download.download(session, chosen))
-        result = download.merge(session, chosen, out, args.gpx, args.walk)
-    except (CollectError, RunDirError) as error:
-        raise UserError(str(error)) from None
-    except (DiskFull, OSError) as error:
-        raise UserError(
-            f"cannot store the records on this machine ({error}); fix that, and repeat the command"
-        ) from None
-    collect.print_summary(result)
-    if args.no_analysis:
-        return INVALID if result.invalid_because else 0
-    from roamcast import analysis
-
-    with analysis_errors():
-        return analyse.print_results(analysis.analyse([str(out)], notify=info), args.full)
-
-
 def _print_outcomes(outcomes: Mapping[Device, str]) -> None:
     for device, outcome in outcomes.items():
         print(f"{device}: {outcome}")
@@ -232,5 +190,5 @@ _ACTIONS = {
     "start": _start,
     "status": _status,
     "stop": _stop,
-    "collect": _collect,
+    "collect": collect.from_devices,
 }
