@@ -3,11 +3,11 @@
 A random history consists of changes in radio range, announced moves, unsubscriptions, broker crashes and restarts, and
 link failures. The network is then reconnected and left to settle, and these properties are checked:
 
-    safety      nothing is delivered twice, nothing that was not published, nothing that is not wanted
-    custody     what a broker took into a device's session came to the device, or its memory died with a broker
-    liveness    what is published once all is quiet comes to everyone
-    no loss     where the brokers' tree stays as it is: every event published under a lasting
-                subscription comes, each publisher's in order, from the device and to it
+    safety      no event is delivered twice, without being published, or without a subscription
+    custody     an event that enters a session reaches the device, unless a broker crashes while holding it
+    liveness    an event published after the network has settled reaches all subscribers
+    no loss     if the tree does not change, every event published under a lasting subscription arrives,
+                in FIFO order per publisher, both from and to the device
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ def under(table, values):
 
 
 def choices():
-    """Yield a valid configuration for each value of each key that enables other keys."""
+    """Return a valid configuration for each value of each key that enables other keys."""
     found = {}
     for name in ("tree", "reconcile", "strategy", "forwarding", "recovery", "optimize", "make_before_break"):
         for choice in config.keys()[name].choices:
