@@ -80,7 +80,7 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
 
     last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
     host_count = 1 + max([*run.hosts, *ingest.nodes, last_radio])
-    devices = {*records["moved_in"]["node"], *records["session_opened"]["device"]}
+    devices = {*records["device_attached"]["node"], *records["session_opened"]["device"]}
     attachments = roaming.attachments(records, spans.uptime, end) if run.roaming or devices else None
     outside = outsiders(run, ingest.nodes, spans.tree_ends["far"].tolist(), devices)
     non_brokers = {*run.roaming, *devices, *outside.bystanders}
@@ -164,7 +164,7 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         contacts=spans.contacts,
         tree_links=spans.tree_links,
         tree_ends=spans.tree_ends,
-        tree_states=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "seeking"]],
+        tree_states=records["tree_state"].sort_values(["node", "t", "line"])[["t", "node", "leader", "repairing"]],
         moves=moves,
         recoveries=recovery.recoveries(records),
         signals=signals,

@@ -10,8 +10,8 @@ from roamcast.node.schema.plugins import Plugin, PluginError, PluginKind, discov
 __all__ = ["METRICS", "MODELS", "Plugin", "PluginError", "discover", "load", "models", "source_digest"]
 
 # group of entry points, variable with files, name in a file
-MODELS: PluginKind = ("roamcast.mobility", "ROAMCAST_MOBILITY", "MODELS")
-METRICS: PluginKind = ("roamcast.metrics", "ROAMCAST_METRICS", "METRICS")
+MODELS: PluginKind = ("roamcast.mobility", "ROAMCAST_MOBILITY_PLUGINS", "MODELS")
+METRICS: PluginKind = ("roamcast.metrics", "ROAMCAST_METRIC_PLUGINS", "METRICS")
 
 
 def models() -> dict[str, Plugin]:

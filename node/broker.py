@@ -489,14 +489,14 @@ class Broker:
             self.exchange.lost(link)
 
     def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
-        ids = {"rid": str(reconfiguration_id), "lost": str(lost), "new": str(new)}
+        ids = {"reconfiguration_id": str(reconfiguration_id), "lost_link": str(lost), "new_link": str(new)}
         self.env.record("link_replaced", **ids, path=None if path is None else list(path), role=role)
         if role in reconcile.NEW_ENDS:
             self.tree_routing.note_repair(new)
         self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
 
     def abandoned(self, reconfiguration_id: LinkId) -> None:
-        self.env.record("link_abandoned", rid=str(reconfiguration_id))
+        self.env.record("link_abandoned", reconfiguration_id=str(reconfiguration_id))
         self.reconciler.abandoned(reconfiguration_id)
 
     def tree_changed(self) -> None:

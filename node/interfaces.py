@@ -33,7 +33,7 @@ class TreeStatus(NamedTuple):
     leader: NodeId  # the root; during a repair, the node that lost its parent
     depth: int
     parent: NodeId | None
-    seeking: bool  # this subtree is cut off from its leader, and a repair is under way
+    repairing: bool  # this subtree is cut off from its leader, and a repair is under way
 
 
 # ---- services of the node (link/endpoint.py) -----------------------------------------------------------------------

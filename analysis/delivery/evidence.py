@@ -129,7 +129,7 @@ def collect_evidence(
         uses_tables=not floods(run.scenario.get("node", {})),
         rejections={
             hosts: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
-            for hosts, rows in tables["event_rejected"].groupby(["node", "giver"])
+            for hosts, rows in tables["event_rejected"].groupby(["node", "received_from"])
         },
         progress=_progress(records.sums["last_forwarded"], ["node", "from"]),
         onward_progress=_progress(records.sums["last_forwarded"], ["node", "from", "to"]),
@@ -153,5 +153,5 @@ def _withheld(tables: Tables) -> dict[LinkEnd, tuple[float, float]]:
     released = _first_times(tables["link_lost"]) | _first_times(tables["subscriptions_released"])
     return {
         (host, link): (opened.get((host, link), t), released.get((host, link), math.inf) if held else t)
-        for t, host, link, held in iter_rows(tables["link_activated"], "t", "node", "link", "held")
+        for t, host, link, held in iter_rows(tables["link_activated"], "t", "node", "link", "held_filters")
     }

@@ -41,7 +41,12 @@ EVICTIONS = {
 }
 WEAK_REASONS = ("stale_route", "radio", "unknown")  # a fault or a client's move explains these better
 QUEUEING_REASONS = ("overflow", "radio", "late", "unknown")  # can result from a backlog in a node
-TIMEOUT_REASONS = ("link_broke", "seeking", "unmerged", "stale_route")  # can also result from delayed control messages
+TIMEOUT_REASONS = (
+    "link_broke",
+    "tree_repair",
+    "separate_trees",
+    "stale_route",
+)  # can also result from delayed control messages
 
 SLOW_CLIENT = "overflow", "the client read too slowly, and its node had no room for the event"
 TOO_LARGE = "overflow", "the event is too large for a broadcast"
@@ -149,17 +154,17 @@ class LossClassifier:
         if not waited or replaced is None and not self._evidence.carries:
             return None
         if replaced is not None and replaced <= self._deadline:
-            return "apart", "a newer value replaced it before it arrived"
+            return "no_end_to_end_path", "a newer value replaced it before it arrived"
         if "event_evicted" in self._event.kinds:
             return "overflow", "a full event store evicted it"
-        return "apart", "it was stored, but no host with a copy met the subscriber for long enough"
+        return "no_end_to_end_path", "it was stored, but no host with a copy met the subscriber for long enough"
 
     def _disconnected(self, host: int, bound: float | None, path: list[Hop] | None) -> Cause | None:
         source, published = self._event.source, self._event.published
         if self._config.radio_known and bound != published:
-            return "apart", "hosts not connected when it was published; only carrying would have helped"
+            return "no_end_to_end_path", "hosts not connected when it was published; only carrying would have helped"
         if path is None and not self._config.treeless and self._state.radio.needs_one_way_link(source, host, published):
-            return "apart", "hosts connected only over a one-way link, which a tree cannot use"
+            return "no_end_to_end_path", "hosts connected only over a one-way link, which a tree cannot use"
         return None
 
     def _corrupted(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
@@ -273,10 +278,10 @@ class LossClassifier:
         if self._records_missing(members | forest.neighbors(members, at), at):
             return "unknown", "records of a host beside the tree that it met are missing"
         if any(self._evidence.tree_states.seeking(member, at) for member in members):
-            return "seeking", "a fragment of the tree was looking for a new parent"
+            return "tree_repair", "a fragment of the tree was looking for a new parent"
         if forest.has_half_open_link(members, at):
-            return "seeking", "one end of a link had closed it, and the other did not know yet"
-        return "unmerged", "publisher and subscriber in two trees, neither of them looking for a parent"
+            return "tree_repair", "one end of a link had closed it, and the other did not know yet"
+        return "separate_trees", "publisher and subscriber in two trees, neither of them looking for a parent"
 
     def _on_path(self, host: int, remaining: list[Hop]) -> Cause:
         if not remaining:

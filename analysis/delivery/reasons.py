@@ -2,11 +2,11 @@
 
 REASONS = {
     "partitioned": "out of range: no path over space and time led from publisher to subscriber before the deadline",
-    "apart": "no radio path that the protocol can use connected the two at publication; delivery needed a host "
-    "carrying the event, or a one-way link",
+    "no_end_to_end_path": "no radio path that the protocol can use connected the two at publication; "
+    "delivery needed a host carrying the event, or a one-way link",
     "link_broke": "the route looked intact, but one of its links broke before or while the event crossed it",
-    "seeking": "the tree was split, and a fragment was looking for a new parent",
-    "unmerged": "a radio path connected the two, but their trees had not merged",
+    "tree_repair": "the tree was split, and a fragment was looking for a new parent",
+    "separate_trees": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
     "not_forwarded": "a strategy without a tree chose not to send the event towards the subscriber",
     "corrupted": "an injected fault had removed its route from a table on the way",
@@ -21,7 +21,7 @@ REASONS = {
 }
 # Descriptions for runs without recorded radio links, where these reasons may only mean "out of range".
 WITHOUT_RADIO = {
-    "seeking": "the tree was split, and a fragment was looking for a new parent, perhaps with none in range",
-    "unmerged": "the two were in different trees, perhaps out of range of each other",
+    "tree_repair": "the tree was split, and a fragment was looking for a new parent, perhaps with none in range",
+    "separate_trees": "the two were in different trees, perhaps out of range of each other",
     "radio": "sent and not received, perhaps with no host in range",
 }

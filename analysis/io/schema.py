@@ -153,10 +153,10 @@ TABLES = {
             Column("broker", "int64", "", "the broker that it attached to"),
             Column("at", "double", "s", "time of the attachment"),
             Column("moved", "bool", "", "the client came from another broker"),
-            Column("away", "double", "s", "time since it was last attached; null for the first attachment"),
+            Column("detached_seconds", "double", "s", "time since it was last attached; null for the first attachment"),
             Column("speed", "double", "m/s", "the client's speed at that time; null if unknown"),
-            Column("let_in", "double", "s", "time until the handoff finished; null if the client left first"),
-            Column("waited", "bool", "", "a former broker did not hand over in time"),
+            Column("admission_delay", "double", "s", "time until the handoff finished; null if the client left first"),
+            Column("timed_out", "bool", "", "a former broker did not hand over in time"),
             Column("first", "double", "s", "time until the first event of another host; null if none arrived"),
             Column("fetched", "int64", "", "events from former brokers"),
             Column("duplicates", "int64", "", "events that arrived more than once"),
@@ -237,4 +237,4 @@ def record_fields(kind: str) -> tuple[Column, ...]:
 
 
 def _unit(field: pa.Field) -> str:
-    return {"wall": "s since 1970", "bytes": "B"}.get(field.name, "s" if field.type == pa.float64() else "")
+    return {"unix_time": "s since 1970", "bytes": "B"}.get(field.name, "s" if field.type == pa.float64() else "")

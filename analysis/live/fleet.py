@@ -84,7 +84,7 @@ def _host(report: DeviceReport, is_heard: bool) -> Host:
         state=report.error or "up",
         leader=status["leader"],
         parent=status["parent"],
-        seeking=bool(status["repairing"]),
+        repairing=bool(status["repairing"]),
         published=status["counters"]["published"],
         delivered=status["counters"]["delivered"],
     )

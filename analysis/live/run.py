@@ -17,8 +17,8 @@ from roamcast.mobility import Trajectory
 _PREFIX = re.compile(rb'\{"t": ?([-+.\de]+), ?"node": ?-?\d+, ?"kind": ?"(\w+)"')
 # Only these are parsed, because the emulation needs the processor.
 _KINDS = frozenset(
-    b"""node_started node_stopped host_up host_down radio_up radio_down link_gained link_lost moved_in moved_out
-    tree_state published delivered""".split()
+    b"""node_started node_stopped host_up host_down radio_up radio_down link_gained link_lost device_attached
+    device_detached tree_state published delivered""".split()
 )
 
 
@@ -101,9 +101,9 @@ class _Follower:
                 self._tree[node][record["link"]] = record["neighbor"]
             case "link_lost":
                 self._tree[node].pop(record["link"], None)
-            case "moved_in" | "moved_out":
-                host.parent = record["broker"] if kind == "moved_in" else None
+            case "device_attached" | "device_detached":
+                host.parent = record["broker"] if kind == "device_attached" else None
             case "tree_state":
-                host.leader, host.parent, host.seeking = record["leader"], record["parent"], record["seeking"]
+                host.leader, host.parent, host.repairing = record["leader"], record["parent"], record["repairing"]
             case "published" | "delivered":
                 setattr(host, kind, getattr(host, kind) + 1)

@@ -28,7 +28,7 @@ class Host:
     position: tuple[float, float] | None = None  # m
     leader: int | None = None
     parent: int | None = None
-    seeking: bool = False
+    repairing: bool = False
     published: int | None = None
     delivered: int | None = None
 
@@ -84,7 +84,7 @@ class LiveMap:
             "names": [host.name for host in hosts],
             "presence": [None] * len(hosts),
             "uptime": [x for k, row in enumerate(rows) if row["up"] for x in (k, 0, FOREVER)],
-            "leaders": [x for k, row in enumerate(rows) for x in (k, 0, row["leader"], row["seeking"])],
+            "leaders": [x for k, row in enumerate(rows) for x in (k, 0, row["leader"], row["repairing"])],
             "radio": [x for link in radio for x in (*link, 0, FOREVER)],
             "tree": [x for link in tree for x in (*link, 0, FOREVER)],
             "events": {},

@@ -165,7 +165,7 @@ class Protocol(NamedTuple):
 
     links_abandoned: int
     tables_repaired: int
-    order_given_up: int
+    ordering_abandoned: int
     fragments: int
 
 

@@ -78,8 +78,8 @@ def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
     """Count normal protocol events. `counts` has the records by kind, and `sent` is from `by_type`."""
     return Protocol(
         links_abandoned=counts.get("link_abandoned", 0),
-        tables_repaired=counts.get("table_healed", 0),
-        order_given_up=counts.get("order_given_up", 0),
+        tables_repaired=counts.get("table_resynced", 0),
+        ordering_abandoned=counts.get("ordering_abandoned", 0),
         fragments=int(sent.loc[sent["type"].isin(["FRAGMENT", "EVENT_FRAGMENT"]), "messages"].sum()),
     )
 

@@ -12,7 +12,7 @@ from roamcast.analysis.network.intervals import Tables
 
 def recoveries(tables: Tables) -> pd.DataFrame:
     """Return the `event_recovered` records in chronological order, with each event's `source`."""
-    records = tables["event_recovered"][["t", "node", "event", "giver", "rounds", "seconds"]]
+    records = tables["event_recovered"][["t", "node", "event", "received_from", "rounds", "seconds"]]
     sources = records["event"].str.split(".").str[0].astype("int64")
     return records.assign(source=sources).sort_values(["t", "node", "event"], ignore_index=True)
 
@@ -23,9 +23,9 @@ def recovery_facts(recoveries: pd.DataFrame, sent: pd.DataFrame) -> Recovery | N
     return Recovery(recoveries, spent, int(sent["bytes"].sum())) if len(recoveries) or spent else None
 
 
-def by_giver(recoveries: pd.DataFrame) -> list[dict[str, Any]]:
-    """Return `giver`, `events`, `takers`, mean `rounds` and median `seconds` per answering host, busiest first."""
-    groups = recoveries.groupby("giver", as_index=False).agg(
+def by_supplier(recoveries: pd.DataFrame) -> list[dict[str, Any]]:
+    """Return `received_from`, `events`, `takers`, mean `rounds` and median `seconds` per supplier, busiest first."""
+    groups = recoveries.groupby("received_from", as_index=False).agg(
         events=("source", "size"), takers=("node", "nunique"), rounds=("rounds", "mean"), seconds=("seconds", "median")
     )
-    return list(groups.sort_values(["events", "giver"], ascending=[False, True]).to_dict("records"))
+    return list(groups.sort_values(["events", "received_from"], ascending=[False, True]).to_dict("records"))

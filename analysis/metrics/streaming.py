@@ -164,7 +164,7 @@ class MetricsCollector:
             "unavoidable_p95": float((timely["bound"] - timely["published"]).quantile(0.95)),
             "added_p95": float((timely["delivered"] - timely["bound"]).quantile(0.95)),
             "losses": cost.lost_links,
-            "healed": self.counts["table_healed"],
+            "healed": self.counts["table_resynced"],
             "paid_losses": paid_cost.lost_links,
             **{f"paid_{key}": value for key, value in compute_metrics(paid_sent, paid_cost).items()},
         }

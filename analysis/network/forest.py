@@ -128,10 +128,10 @@ class TreeStates:
     """The `tree_state` records of all nodes, indexed by time."""
 
     def __init__(self, records: pd.DataFrame) -> None:
-        """`records` has the columns `t` (s), `line`, `node` and `seeking`."""
+        """`records` has the columns `t` (s), `line`, `node` and `repairing`."""
         self._times: defaultdict[int, list[float]] = defaultdict(list)
         self._seeking: defaultdict[int, list[bool]] = defaultdict(list)
-        for t, _, node, seeking in sorted(iter_rows(records, "t", "line", "node", "seeking")):
+        for t, _, node, seeking in sorted(iter_rows(records, "t", "line", "node", "repairing")):
             self._times[node].append(t)
             self._seeking[node].append(seeking)
 

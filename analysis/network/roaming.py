@@ -60,12 +60,22 @@ class AssociationIndex:
 
 
 def attachments(tables: Tables, uptime: pd.DataFrame, end: float) -> pd.DataFrame:
-    """Return `device`, `broker`, `up`, `down` (s), `turn` and `link` ("@device-broker.turn") of each attachment."""
+    """Return `device`, `broker`, `up`, `down` (s), `attach_sequence` and `link` of each attachment.
+
+    `link` has the form "@device-broker.attach_sequence".
+    """
     rows = [
-        (move.node, move.broker, move.t, down, move.turn, f"@{move.node}-{move.broker}.{move.turn}")
-        for move, down in _with_ends(tables["moved_in"], tables["moved_out"], ["node"], uptime, end)
+        (
+            move.node,
+            move.broker,
+            move.t,
+            down,
+            move.attach_sequence,
+            f"@{move.node}-{move.broker}.{move.attach_sequence}",
+        )
+        for move, down in _with_ends(tables["device_attached"], tables["device_detached"], ["node"], uptime, end)
     ]
-    types = _SESSION | {"turn": "int64", "link": "object"}
+    types = _SESSION | {"attach_sequence": "int64", "link": "object"}
     return pd.DataFrame(rows, columns=list(types)).astype(types)
 
 
@@ -107,19 +117,25 @@ def moves(
     frame = attachments.join(arrived.replace(math.inf, math.nan)).rename(columns={"up": "at"})
     frame["first"] -= frame["at"]
 
-    moved_in = tables["moved_in"][["node", "t", "turn", "away"]].rename(columns={"node": "device", "t": "at"})
-    frame = frame.merge(moved_in, on=["device", "turn", "at"], how="left").sort_values(
+    device_attached = tables["device_attached"][["node", "t", "attach_sequence", "detached_seconds"]].rename(
+        columns={"node": "device", "t": "at"}
+    )
+    frame = frame.merge(device_attached, on=["device", "attach_sequence", "at"], how="left").sort_values(
         ["device", "at"], ignore_index=True
     )
-    same_incarnation = frame["device"].eq(frame["device"].shift()) & frame["away"].notna()
+    same_incarnation = frame["device"].eq(frame["device"].shift()) & frame["detached_seconds"].notna()
     frame["moved"] = same_incarnation & frame["broker"].ne(frame["broker"].shift())
 
     # Turns restart in each incarnation of a device, so the time must match as well.
-    admitted = tables["let_in"].rename(columns={"node": "device", "seconds": "let_in"})
-    admitted = frame[["device", "turn", "at", "down"]].reset_index().merge(admitted, on=["device", "turn"])
+    admitted = tables["device_admitted"].rename(columns={"node": "device", "seconds": "admission_delay"})
+    admitted = (
+        frame[["device", "attach_sequence", "at", "down"]]
+        .reset_index()
+        .merge(admitted, on=["device", "attach_sequence"])
+    )
     admitted = admitted[admitted["t"].between(admitted["at"], admitted["down"])].drop_duplicates("index")
-    frame = frame.join(admitted.set_index("index")[["let_in", "waited"]])
-    frame["waited"] = frame["waited"].eq(True)
+    frame = frame.join(admitted.set_index("index")[["admission_delay", "timed_out"]])
+    frame["timed_out"] = frame["timed_out"].eq(True)
 
     # A broker may finish a handoff after the device has left, so a handoff counts for the latest attachment there.
     handoffs = tables["handoff"].rename(columns={"node": "broker"}).sort_values("t")
@@ -135,7 +151,19 @@ def moves(
         for device, at in iter_rows(frame, "device", "at")
     ]
     return frame[
-        ["device", "broker", "at", "moved", "away", "speed", "let_in", "waited", "first", "fetched", "duplicates"]
+        [
+            "device",
+            "broker",
+            "at",
+            "moved",
+            "detached_seconds",
+            "speed",
+            "admission_delay",
+            "timed_out",
+            "first",
+            "fetched",
+            "duplicates",
+        ]
     ]
 
 
@@ -158,11 +186,11 @@ def by_speed(moves: pd.DataFrame) -> list[dict[str, object]]:
         {
             "speed": label,
             "moves": len(group),
-            **{name: float(group[name].dropna().median()) for name in ("away", "let_in", "first")},
+            **{name: float(group[name].dropna().median()) for name in ("detached_seconds", "admission_delay", "first")},
             "first_p95": float(group["first"].quantile(0.95)),
             "fetched": float(group["fetched"].mean()),
             "duplicates": float(group["duplicates"].mean()),
-            "waited": int(group["waited"].sum()),
+            "timed_out": int(group["timed_out"].sum()),
         }
         for label, group in moved.groupby(bins, observed=True)
     ]

@@ -45,7 +45,7 @@ def _check_identities(counts: Tables, names: Names) -> Iterator[Diagnostic]:
             f"{names.get(host, host)} (id {host}, boot epochs "
             f"{enumerate_briefly(sorted(set(rows['epochs'].explode())))}; "
             f"met by {list_hosts(rows['node'], names)}, {format_times(rows['n'].sum())})"
-            for host, rows in conflicts.groupby("other")
+            for host, rows in conflicts.groupby("peer")
         )
         if any(len(set(epochs)) == 1 for epochs in conflicts["epochs"]):
             message += "; with one boot epoch, beacons that a full radio delayed can look the same"

@@ -64,7 +64,7 @@ def render(result: RunResult) -> str:
         playback=playback_data(result),
         moves=[] if result.moves is None else roaming.by_speed(result.moves),
         episodes=result.episodes,
-        givers=recovery.by_giver(result.recoveries),
+        suppliers=recovery.by_supplier(result.recoveries),
         samples=len(result.shape),
         repairs=result.repairs.to_dict("records"),
         lost_links=result.links.lost,

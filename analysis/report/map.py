@@ -79,7 +79,7 @@ def playback_data(result: RunResult) -> Playback:
         "uptime": layer("uptime intervals", result.uptime, ["node", "up", "down"]),
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
-        "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "seeking"]),
+        "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "repairing"]),
         "areas": _subscribed_areas(result),
         "shape": {name: result.shape[name].astype(int).tolist() for name in curves},
         "shapeLimit": axis_limit(result.shape[curves].max(axis=1).to_numpy(float)) if curves else None,
@@ -166,7 +166,7 @@ def _appears(path: mobility.Trajectory) -> bool:
 
 
 def _leader_changes(states: pd.DataFrame) -> pd.DataFrame:
-    columns = ["leader", "seeking"]
+    columns = ["leader", "repairing"]
     return states[states.groupby("node")[columns].shift().ne(states[columns]).any(axis=1)].rename(columns={"t": "up"})
 
 

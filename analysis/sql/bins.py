@@ -32,7 +32,7 @@ def bins_table(start: float, end: float) -> pa.Table:
     dimensions: dict[str, list[_Bin]] = {
         "time": _between([*(round(start + index * width, 9) for index in range(count)), end]),
         "speed": [*_between(SPEEDS), ("not known", None, None)],
-        "distance": [*hops, *_between([MAX_HOPS, math.inf]), ("apart", None, None)],
+        "distance": [*hops, *_between([MAX_HOPS, math.inf]), ("no path", None, None)],
         "change": [*_between(CHANGE_EDGES), ("none before", None, None)],
     }
     rows = [(dimension, *row) for dimension, bins in dimensions.items() for row in bins]

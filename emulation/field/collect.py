@@ -248,21 +248,21 @@ class _Timing:
         match record["kind"]:
             case "clock":
                 offsets = observed.wall_offsets
-                offsets.append(record["wall"] - t)
+                offsets.append(record["unix_time"] - t)
                 if len(offsets) > 1 and (step := offsets[-1] - offsets[-2]) > MIN_JUMP:
                     self._jumps.setdefault(name, []).append(Jump(t, step))
             case "machine_clock":
-                observed.machine, observed.zero = record["machine"], record["zero"]
+                observed.machine, observed.zero = record["machine"], record["monotonic_start"]
             case "datagram_sent":
                 observed.sent[record["counter"]] = t
             case "datagram_heard":
-                observed.heard[record["other"], record["epoch"]].append((record["counter"], t))
-                self.peers[name].add((record["other"], record["epoch"]))
+                observed.heard[record["peer"], record["epoch"]].append((record["counter"], t))
+                self.peers[name].add((record["peer"], record["epoch"]))
             case "neighbor_up":
                 self.peers[name].add((record["neighbor"], record["epoch"]))
-            case "session_opened" | "session_away" | "session_closed" | "buffer_dropped":
+            case "session_opened" | "session_suspended" | "session_closed" | "buffer_dropped":
                 self.peers[name].add((record["device"], None))
-            case "moved_in" | "let_in" | "moved_out":
+            case "device_attached" | "device_admitted" | "device_detached":
                 self.peers[name].add((record["broker"], None))
             case "schedule_loaded":
                 self.schedules[name] = record

@@ -41,7 +41,7 @@ class Contacts(NamedTuple):
 
 def observe(histories: Sequence[History], config: NodeConfig, duration: float) -> Contacts | None:
     """Return the links of a walk, or None if none was recorded or roaming clients, which send no beacons, took part."""
-    if any(history.records("moved_in", "session_opened") for history in histories):
+    if any(history.records("device_attached", "session_opened") for history in histories):
         return None
     interval, recorded = beacon_interval(config), {history.node for history in histories}
     heard: Links = defaultdict(list)
@@ -62,8 +62,8 @@ def observe(histories: Sequence[History], config: NodeConfig, duration: float) -
 def _receptions(history: History, config: NodeConfig) -> Iterator[tuple[NodeId, float, float]]:
     """Yield the sender, and the times of its first and last datagram, for each contact of an incarnation."""
     if history.records("contact_up"):
-        for up, down in history.pairs("contact_up", "contact_down", "other"):
-            yield up["other"], up["t"], history.end if down is None else down["t"] - down["seconds"]
+        for up, down in history.pairs("contact_up", "contact_down", "peer"):
+            yield up["peer"], up["t"], history.end if down is None else down["t"] - down["seconds"]
         return
     # Older and emulated nodes record only their neighbor table, which lags by at least these times.
     up_lag, down_lag = (count * beacon_interval(config) for count in (config.hello_up - 1, config.hello_losses))

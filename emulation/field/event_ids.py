@@ -73,7 +73,7 @@ class ForgeryFilter:
         self._kinds[kind] += 1
         if kind == "delivered":
             return {key: record[key] for key in ("t", "node", "client", "event")} | {"kind": "falsely_delivered"}
-        return record | {"events": genuine} if kind == "replayed" else None
+        return record | {"events": genuine} if kind == "backfilled" else None
 
     def notes(self) -> Iterator[str]:
         """Report the forged records seen so far."""
@@ -96,7 +96,7 @@ def _has_field(record: Record, name: str) -> bool:
 
 def _event_ids(record: Record) -> list[str]:
     """Return the ids of the events that a record mentions."""
-    if record["kind"] == "replayed":
+    if record["kind"] == "backfilled":
         return list(record["events"])
     if record["kind"] == "refused":
         return [match[1]] if (match := _REFUSED.match(record["what"])) else []

@@ -115,7 +115,7 @@ class NodeLog:
         author = current.id
         match kind:
             case "identity_conflict":
-                self.conflicting_ids.add(record["other"])
+                self.conflicting_ids.add(record["peer"])
             case "records_lost":
                 self.lost_records += record["records"]
             case "settings":
@@ -186,9 +186,9 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
                     on_checksum_failure(record["t"])
                 continue
             checker.add(kind, line.text)
-            if kind == "continued":
-                header_lines, header_time = record["carried"], record["t"]
-                consecutive = record["piece"] == previous + 1
+            if kind == "segment_started":
+                header_lines, header_time = record["repeated_lines"], record["t"]
+                consecutive = record["segment"] == previous + 1
             elif header_lines and kind in STATE_RECORDS and record["t"] <= header_time:
                 header_lines -= 1
                 if line.text not in seen and (kind in ESSENTIAL_KINDS or not consecutive):  # else thinning removed it
@@ -217,8 +217,8 @@ def _missing_segments(path: Path) -> list[range]:
     numbers = [int(segment.suffix[1:]) for segment in rotated_files(path)]
     present = [range(1), *(range(number, number + 1) for number in numbers)]
     first = next((line.record for line in _parse_file(path) if line.record), None)
-    if first and first["kind"] == "continued":
-        present.append(range(first["piece"], first["piece"] + 1))
+    if first and first["kind"] == "segment_started":
+        present.append(range(first["segment"], first["segment"] + 1))
     return [range(a.stop, b.start) for a, b in pairwise(present) if a.stop < b.start]
 
 

@@ -37,7 +37,7 @@ class Positions(NamedTuple):
 def gps_start(histories: Sequence[History]) -> float | None:
     """Return the Unix time of run time 0 according to the nodes' GPS receivers, if they recorded it."""
     fixes = (record for history in histories for record in history.records("position"))
-    offsets = [fix["wall"] - fix["t"] for fix in fixes if fix.get("wall") and fix["t"] > 0]
+    offsets = [fix["unix_time"] - fix["t"] for fix in fixes if fix.get("unix_time") and fix["t"] > 0]
     return median(offsets) if offsets else None
 
 

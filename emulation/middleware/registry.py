@@ -17,7 +17,7 @@ from roamcast.node.schema import plugins
 from roamcast.topologies import Scenario
 from roamcast.topologies.errors import from_validation, show
 
-ADAPTERS: plugins.PluginKind = ("roamcast.adapters", "ROAMCAST_ADAPTERS", "ADAPTER")
+ADAPTERS: plugins.PluginKind = ("roamcast.adapters", "ROAMCAST_MIDDLEWARE_PLUGINS", "ADAPTER")
 BUILT_IN: dict[str, type[Adapter]] = {"mqtt": Mqtt, "zenoh": Zenoh}
 
 

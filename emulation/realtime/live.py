@@ -34,8 +34,8 @@ def environment(run: Path, host: int, interface: str, address: str) -> dict[str,
         "ROAMCAST_HOST": str(host),
         "ROAMCAST_INTERFACE": interface,
         "ROAMCAST_ADDRESS": address,
-        "ROAMCAST_RUN": str(run),
-        "ROAMCAST_CONTROL": str(run / control_socket(host)),
+        "ROAMCAST_RUN_DIR": str(run),
+        "ROAMCAST_CONTROL_SOCKET": str(run / control_socket(host)),
     }
 
 

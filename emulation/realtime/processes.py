@@ -229,7 +229,7 @@ class Hosts:
         host.deferred = []
         if not host.up:
             return
-        self._notify(number, "nothing" if host.node is not None else "leave", "host_down", how="stop")
+        self._notify(number, "nothing" if host.node is not None else "leave", "host_down", cause="stop")
         host.send(signal.SIGTERM)
         host.send(signal.SIGCONT)
         host.node, host.stopping, host.command = None, host.node, None
@@ -247,7 +247,7 @@ class Hosts:
         host.node = host.stopping = host.command = None
         host.ended_frozen |= host.frozen
         host.up = host.frozen = False
-        self._notify(number, "down", "host_down", how="crash")
+        self._notify(number, "down", "host_down", cause="crash")
 
     def freeze(self, number: int) -> None:
         """Suspend a host's programs until `thaw`. Its radio and network stack keep working."""
@@ -314,7 +314,7 @@ class Hosts:
                 f"was killed externally (signal {-code})" if code < 0 else f"ended (exit code {code}; see hosts.log)"
             )
             self.disturbances.append(f"host {host.number}'s node {cause} at {self._now():.1f} s")
-            self._notify(host.number, "down", "host_down", how="died")
+            self._notify(host.number, "down", "host_down", cause="died")
 
     def _on_resume(self, number: int, pid: int, until: str) -> None:
         """Report a process that was suspended externally for longer than the stall limit."""

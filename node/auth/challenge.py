@@ -164,7 +164,7 @@ class Challenges:
         if response:
             self._endpoint.unicast(sender.node, *response)
         if state is None:
-            self._endpoint.dropped("unproven")
+            self._endpoint.dropped("unverified_sender")
             return None
         if type(messages[0]) in _HANDSHAKE and recent is not None:
             return ()  # the beacon behind a reply may have been handled already
@@ -253,4 +253,4 @@ class Challenges:
 
     def _record_conflict(self, peer: Peer, other_epoch: Epoch) -> None:
         if self._endpoint.limiter.should_log(("identity_conflict", peer.node)):
-            self._env.record("identity_conflict", other=peer.node, epochs=sorted((peer.epoch, other_epoch)))
+            self._env.record("identity_conflict", peer=peer.node, epochs=sorted((peer.epoch, other_epoch)))

@@ -74,7 +74,7 @@ class Signatures:
         if reason:
             self._endpoint.dropped(reason)
             if self._endpoint.limiter.allow("event_rejected_records"):
-                self._env.record("event_rejected", **record_fields(message), giver=previous_hop, reason=reason)
+                self._env.record("event_rejected", **record_fields(message), received_from=previous_hop, reason=reason)
         return not reason
 
     def clamp_publication_time(self, published_at: float) -> float:
@@ -92,7 +92,7 @@ class Signatures:
         key_hint, signature = event.signature[:KEY_HINT_BYTES], event.signature[KEY_HINT_BYTES:]
         group = self._endpoint.keys.get(key_hint[0])
         if group is None:
-            return "signed_elsewhere"
+            return "unknown_group_key"
         keys = [key for key in self._signing.keys_of(event.source) if key[0] == key_hint[1]]
         if not keys:
             return "unknown_signer"

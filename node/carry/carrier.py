@@ -209,7 +209,7 @@ class Carrier:
         if self._has_carried(version_of(event)):  # two neighbors offered it at once
             return
         self._take(event, published_at, message.copies, peer)
-        self._env.record("event_carried", **record_fields(event), giver=peer.node, copies=message.copies)
+        self._env.record("event_carried", **record_fields(event), received_from=peer.node, copies=message.copies)
         # A retained value can be older than the duplicate filters reach. It has its own list of recipients.
         is_value = options_of(event).key is not None and version_of(event) in self._replicas
         if (clients := ctx.subscribers(event.attributes)) and (is_value or self._is_new(event, published_at)):

@@ -113,6 +113,8 @@ class Colors:
     def abandon_order(self, reason: str) -> None:
         """Route the queued events now and queue no more, since reordering is better than loss."""
         if self._config.order != "none" and not self._order_abandoned:
-            self._env.record("order_given_up", new=str(self._links.new), reason=reason, events=len(self._queue))
+            self._env.record(
+                "ordering_abandoned", new_link=str(self._links.new), reason=reason, events=len(self._queue)
+            )
         self._order_abandoned = True
         self.release()

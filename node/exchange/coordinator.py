@@ -77,7 +77,9 @@ class Exchange:
         if refusal := self._lock(Plan(new, cycle, old, 0)):
             self._attempt_ended(request, refusal)
         else:
-            self._env.record("exchange_started", new=str(new), cycle=list(cycle), old=old, attempt=request.attempts)
+            self._env.record(
+                "exchange_started", new_link=str(new), cycle=list(cycle), old_link_index=old, attempt=request.attempts
+            )
 
     def _attempt_ended(self, request: _Request, outcome: str) -> None:
         if outcome == "busy" and request.attempts < MAX_ATTEMPTS:
@@ -121,7 +123,7 @@ class Exchange:
     def _control_received(self, link: LinkId, message: Any) -> None:
         if self.participant and message.link_token == self.participant.token:
             if not HANDLERS[type(message)](self.participant, link, message):
-                self._endpoint.dropped("out_of_turn")
+                self._endpoint.dropped("unexpected_exchange_step")
         elif type(message) is wire.Lock:
             self._lock_received(link, message)
         elif type(message) is wire.Unlock and (link, message.link_token) in self._aborted:

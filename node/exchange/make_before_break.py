@@ -139,7 +139,7 @@ class MakeBeforeBreak:
             self._start_search(link, Quality(min(_decode_quality(message.flaw), 0.0), "parent"))
 
     def _start_search(self, link: LinkId, quality: Quality) -> None:
-        idle = self._search is None and not self._exchanger.busy and not self._tree.status().seeking
+        idle = self._search is None and not self._exchanger.busy and not self._tree.status().repairing
         if idle and self._try_attempt(self._backoffs[link]):
             self._search = _Search(link, quality)
             self._request = (self._request + 1) & 0xFFFF
@@ -191,7 +191,7 @@ class MakeBeforeBreak:
     # ---- other nodes ----
     def _scout_received(self, sender: Peer, message: wire.Scout) -> None:
         path, status = message.path, self._tree.status()
-        if self._local in path[:2] or sender.node not in self._neighbors.two_way or status.seeking:
+        if self._local in path[:2] or sender.node not in self._neighbors.two_way or status.repairing:
             return
         if not is_valid_route_record(path[::-1], -1, sender.node) or not message.below <= message.reach <= MAX_REACH:
             self._endpoint.dropped("bad_route")
@@ -220,14 +220,14 @@ class MakeBeforeBreak:
         if self._endpoint.limiter.allow("scout_replies"):
             self._env.call_later(self._env.random.random() * JITTER, action)
         else:
-            self._endpoint.dropped("many_scouts")
+            self._endpoint.dropped("scout_rate_limit")
 
     def _take_spare_received(self, route: Route, message: wire.TakeSpare) -> None:
         cycle, old = message.cycle, len(route) - 1
         if cycle[: old + 1] != route[::-1] or len(cycle) < old + 2 or len(set(cycle)) != len(cycle):
             self._endpoint.dropped("bad_route")
         elif (route[0], message.request) not in self._forwarded:
-            self._endpoint.dropped("unasked")
+            self._endpoint.dropped("unsolicited")
         else:
             del self._forwarded[route[0], message.request]
             self._exchanger.exchange(cycle, old)

@@ -388,7 +388,7 @@ class Participant:
     def _report(self, outcome: str) -> None:
         self._env.record(
             "exchange_ended",
-            new=str(self.plan.new),
+            new_link=str(self.plan.new),
             initiator=self.plan.at == 0,
             outcome=outcome,
             seconds=round(self._env.now() - self._locked_at, 6),

@@ -48,7 +48,7 @@ class ContactRecorder:
         if sender not in self._heard_at:
             if len(self._heard_at) >= MAX_NEIGHBORS:
                 return True
-            self._env.record("contact_up", other=sender)
+            self._env.record("contact_up", peer=sender)
             self._env.call_later(self._timeout, partial(self._expire, sender))
         self._heard_at[sender] = self._env.now()
         return True
@@ -59,4 +59,4 @@ class ContactRecorder:
             self._env.call_later(self._timeout - silence, partial(self._expire, sender))
         else:
             del self._heard_at[sender]
-            self._env.record("contact_down", other=sender, seconds=silence)
+            self._env.record("contact_down", peer=sender, seconds=silence)

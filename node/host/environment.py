@@ -103,7 +103,7 @@ class HostEnvironment:
     def _record_clock(self) -> None:
         self._now, wall = time.monotonic() - self.origin, time.time()  # read both clocks together
         self._wall_offset = wall - self._now
-        self.record("clock", wall=round(wall, 6))
+        self.record("clock", unix_time=round(wall, 6))
 
     def now(self) -> float:
         return self._now
@@ -125,7 +125,7 @@ class HostEnvironment:
     def _warn_operator(self, kind: str, fields: dict[str, Any]) -> None:
         """Print a warning if the record shows a problem that the operator has to fix."""
         if kind == "identity_conflict":
-            other, epochs = fields["other"], " and ".join(map(str, fields["epochs"]))
+            other, epochs = fields["peer"], " and ".join(map(str, fields["epochs"]))
             self._warn_once(
                 f"two running nodes have the id {other} (boot epochs {epochs}); give one of them another id"
             )
@@ -143,13 +143,14 @@ class HostEnvironment:
         elif kind == "event_rejected":
             publisher = fields["event"].partition(".")[0]
             self._warn_once(
-                f"dropped an event in the name of node {publisher}, from node {fields['giver']} ({fields['reason']}); "
-                "unless it is forged, give both nodes the same roster and group keys, and `signatures = true`"
+                f"dropped an event in the name of node {publisher}, from node {fields['received_from']} "
+                f"({fields['reason']}); unless it is forged, give both nodes the same roster and group keys, "
+                "and `signatures = true`"
             )
         elif kind == "seed_unreachable":
             print_status(f"seed {fields['address']} does not answer (attempt {fields['attempts']}); still trying")
         elif kind == "seed_reached":
-            print_status(f"seed {fields['address']} answers now, as node {fields['other']}")
+            print_status(f"seed {fields['address']} answers now, as node {fields['peer']}")
         elif kind == "diameter_exceeded":
             print_status(
                 f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter"
@@ -196,7 +197,7 @@ class HostEnvironment:
         """Record the machine's monotonic clock once, and the wall clock periodically and after each step."""
         if (machine := machine_clock()) is not None:
             self.tick()
-            self.record("machine_clock", machine=machine, zero=round(self.origin, 6))
+            self.record("machine_clock", machine=machine, monotonic_start=round(self.origin, 6))
         while True:
             self._record_clock()
             await trio.sleep(CLOCK_INTERVAL)

@@ -44,13 +44,13 @@ def parse_fix(line: bytes, origin: Sequence[float] | None) -> Position | None:
         return None
     latitude, longitude = degrees
     try:
-        wall = datetime.fromisoformat(str(report.get("time"))).timestamp()
+        unix_time = datetime.fromisoformat(str(report.get("time"))).timestamp()
     except ValueError:  # the receiver has not sent the date yet
-        wall = None
+        unix_time = None
     if origin is None:
-        return Position(None, None, latitude, longitude, wall)
+        return Position(None, None, latitude, longitude, unix_time)
     x, y = project(latitude, longitude, origin)
-    return Position(round(x, 2), round(y, 2), latitude, longitude, wall)
+    return Position(round(x, 2), round(y, 2), latitude, longitude, unix_time)
 
 
 class GpsdClient:

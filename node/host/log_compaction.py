@@ -13,13 +13,13 @@ from roamcast.node.schema import checksum
 STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole segment
 ESSENTIAL_KINDS = frozenset(
     """node_started node_stopped subscribed unsubscribed advertised unadvertised published delivered undelivered
-    link_gained link_lost tree_state clock machine_clock settings datagram_sent continued records_lost
+    link_gained link_lost tree_state clock machine_clock settings datagram_sent segment_started records_lost
     contact_up contact_down schedule_loaded records_thinned position""".split()
 )
 _PREFIX = re.compile(
-    rb'\{"t":(?P<t>[-+.\de]+),"node":(?P<node>\d+),"kind":"(?P<kind>\w+)"(?:,"(?:other|neighbor)":(?P<peer>\d+))?'
+    rb'\{"t":(?P<t>[-+.\de]+),"node":(?P<node>\d+),"kind":"(?P<kind>\w+)"(?:,"(?:peer|neighbor)":(?P<peer>\d+))?'
 )
-_CARRIED = re.compile(rb'"carried":(\d+)')
+_CARRIED = re.compile(rb'"repeated_lines":(\d+)')
 
 
 def compact(segment: Path) -> Generator[None, None, None]:
@@ -47,7 +47,7 @@ def _compacted(lines: Iterable[bytes]) -> Iterator[bytes]:
             carried = max(carried - 1, 0)
             yield line
             continue
-        if kind == "continued" and (count := _CARRIED.search(line)):
+        if kind == "segment_started" and (count := _CARRIED.search(line)):
             carried = int(count[1])
         if kind == "node_started" and previous and removed:
             yield _summary(previous, removed)

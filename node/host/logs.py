@@ -3,7 +3,7 @@
 A thread syncs both files every half second, so a power cut loses about the last second, and a slow card does not block
 the node. On a full disk, records are counted as lost and the node continues.
 
-A full record file is rotated to the segment `NAME.1`, `NAME.2`, and so on. The new file begins with a `continued`
+A full record file is rotated to the segment `NAME.1`, `NAME.2`, and so on. The new file begins with a `segment_started`
 record and the node's current state, so old segments can be compacted and then deleted. A journal with a gap would not
 replay, so it is rotated only at startup, and ends when its budget is used up.
 """
@@ -39,7 +39,7 @@ STATE_RECORDS = {
     "advertised": ("client", "hash"),
     "link_gained": ("link",),
     "neighbor_up": ("neighbor",),
-    "contact_up": ("other",),
+    "contact_up": ("peer",),
     "schedule_loaded": (),
     "tree_state": (),
     "interface": (),
@@ -348,7 +348,12 @@ class FieldRecordLog(RecordLog):
         full, self._file = self._file, new_file
         self._crc = 0
         self._write_checksummed(
-            [self._line(self._now, "continued", {"piece": int(segment.suffix[1:]) + 1, "carried": len(state)}), *state]
+            [
+                self._line(
+                    self._now, "segment_started", {"segment": int(segment.suffix[1:]) + 1, "repeated_lines": len(state)}
+                ),
+                *state,
+            ]
         )
         self._synced, self._carried = False, self._size()
         return full

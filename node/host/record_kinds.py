@@ -14,7 +14,7 @@ HOST_KINDS = {
     "contact_up",
     "contact_down",
     "schedule_loaded",
-    "continued",
+    "segment_started",
     "checksum",
     "records_lost",
     "records_limited",

@@ -88,5 +88,5 @@ class ScheduleFilter:
         if self._schedule is None or self._schedule.hears(sender, self._env.now() - self._start):
             return self._receiver.datagram_received(datagram, signal, source)
         if counter % SAMPLE == 0 and sender in self._schedule.changes:  # aligns the clocks of hosts that never meet
-            self._env.record("datagram_heard", other=sender, epoch=epoch, counter=counter)
+            self._env.record("datagram_heard", peer=sender, epoch=epoch, counter=counter)
         return False

@@ -74,7 +74,7 @@ class Binding:
     def record_conflict(self, node: NodeId, *epochs: Epoch) -> None:
         """Record that two senders use one id, at most once a minute."""
         if self._endpoint.limiter.should_log(("identity_conflict", node)):
-            self._env.record("identity_conflict", other=node, epochs=sorted(epochs))
+            self._env.record("identity_conflict", peer=node, epochs=sorted(epochs))
 
     def _yields_to_older(self, entry: Neighbor, epoch: Epoch) -> bool:
         """Return whether to accept an older epoch or counter, because the sender of the newer one has timed out."""

@@ -13,7 +13,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.types import Address, NodeId
 
-DURATION_FIELDS = ("seconds", "queued_seconds", "away", "mean_delay", "max_delay")  # of records
+DURATION_FIELDS = ("seconds", "queued_seconds", "detached_seconds", "mean_delay", "max_delay")  # of records
 
 
 def scaled_config(config: NodeConfig) -> NodeConfig:

@@ -19,7 +19,7 @@ class Position(NamedTuple):
     y: float | None = None
     latitude: float | None = None
     longitude: float | None = None
-    wall: float | None = None  # Unix time of a GPS fix
+    unix_time: float | None = None  # of a GPS fix
 
 
 class Rectangle(NamedTuple):

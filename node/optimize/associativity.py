@@ -178,7 +178,7 @@ class Associativity:
         }
         before, self._zone = self._zone, truncate_zone(subscribed)
         if self._zone != subscribed:
-            self._env.record("zone_cut", filters=len(subscribed), kept=len(self._zone))
+            self._env.record("zone_truncated", filters=len(subscribed), kept=len(self._zone))
         if (yield from self._overlap(self._zone, self._zone, before)):
             self._restart_searches()
         return self._zone != before
@@ -373,7 +373,7 @@ class Associativity:
             try:
                 size = yield from measure_overlap(x, y, without)
             except ZoneError:
-                self._endpoint.dropped("intricate_zone")
+                self._endpoint.dropped("zone_too_complex")
                 return 0.0
         self._cache.put(key, size)
         return size

@@ -151,7 +151,9 @@ class NewEnd:
             return
         lost = waiting.replacement.lost
         tagged = [key for key in exclusive if self._routing.is_needed(link, key) and not self._table.is_local(key)]
-        self._env.record("link_activated", rid=str(lost), link=str(link), held=len(tagged), cause=cause)
+        self._env.record(
+            "link_activated", reconfiguration_id=str(lost), link=str(link), held_filters=len(tagged), cause=cause
+        )
         if tagged:
             delay = self._config.subscription_timer
             self._subscription_timers[link] = self._env.call_later(delay, lambda: self._announce_tagged(link))  # [3]

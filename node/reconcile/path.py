@@ -127,7 +127,7 @@ class ReconfigurationPath:
         return sum(len(entry.key) for entry in add) <= MAX_ADD_BYTES and sum(map(wire.filter_steps, add)) <= max_steps
 
     def _on_refused(self, lost: LinkId, new: LinkId, path: Path, reason: str) -> None:
-        self._env.record("path_refused", rid=str(lost), reason=reason)
+        self._env.record("path_refused", reconfiguration_id=str(lost), reason=reason)
         self._source_router.send(path, wire.PathRefused(lost))
         self._fall_back(lost, new, path)
 
@@ -268,7 +268,7 @@ class ReconfigurationPath:
         self.pending.process(lost, "flush")
 
     def _finish(self, state: PathState) -> None:
-        self._env.record("path_done", rid=str(state.lost))
+        self._env.record("path_done", reconfiguration_id=str(state.lost))
         self.new_end.announce_all(state.new)  # [8]
         self.reservation.release(state)
 

@@ -41,7 +41,7 @@ class Pending:
             return
         if len(self._entries) >= MAX_RECONFIGURATIONS:
             self.process(next(iter(self._entries)), "timer")
-        self._env.record("unsubscriptions_deferred", rid=str(lost), filters=count)
+        self._env.record("unsubscriptions_deferred", reconfiguration_id=str(lost), filters=count)
         self._entries[lost] = _Entry(self._env.now(), self._start_timer(lost, delay))  # [1]
 
     def restart(self, lost: LinkId, delay: float) -> None:
@@ -60,7 +60,7 @@ class Pending:
         """Stop the link's timer, and return whether it was pending. The caller must withdraw its filters."""
         if entry := self._entries.pop(lost, None):
             entry.timer.cancel()
-            self._env.record("unsubscriptions_processed", rid=str(lost), cause=cause)
+            self._env.record("unsubscriptions_processed", reconfiguration_id=str(lost), cause=cause)
         return entry is not None
 
     def _start_timer(self, lost: LinkId, delay: float) -> Timer:

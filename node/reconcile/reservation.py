@@ -146,7 +146,7 @@ class Reservation:
         elif refusal:
             self._on_refused(state.lost, state.new, state.path, refusal)
         else:
-            self._env.record("path_reserved", rid=str(state.lost), path=list(state.path))
+            self._env.record("path_reserved", reconfiguration_id=str(state.lost), path=list(state.path))
             self._on_reserved(state)
 
     def _reserved_received(self, link: LinkId, message: wire.Reserved) -> None:
@@ -166,7 +166,7 @@ class Reservation:
     def _break(self, state: PathState, reason: str, in_link: LinkId | None = None) -> None:
         if self.state is not state:
             return
-        self._env.record("path_broken", rid=str(state.lost), begun=state.begun, reason=reason)
+        self._env.record("path_broken", reconfiguration_id=str(state.lost), begun=state.begun, reason=reason)
         self.release(state)
         links = [link for link in (state.prev, state.next) if link is not None and link in self._routing.links]
         if out_links := [link for link in links if link != in_link]:

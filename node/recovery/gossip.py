@@ -151,7 +151,7 @@ class Gossip:
     def _accept(self, neighbor: NodeId, digest: Digest = ()) -> bool:
         """Return whether a message is within the limits, and count it as dropped otherwise."""
         if not self._endpoint.limiter.allow("gossip_messages", neighbor):
-            self._endpoint.dropped("flooded")
+            self._endpoint.dropped("recovery_limit")
             return False
         if too_large(digest):
             self._endpoint.dropped("digest")
@@ -180,11 +180,11 @@ class Gossip:
         if self.has_received(id_of(event), published_at):
             self._endpoint.dropped("late")
         elif loss is None:
-            self._endpoint.dropped("unasked")
+            self._endpoint.dropped("unsolicited")
         else:
             self._recovered.add_if_new(*key_of(event), published_at)
             event = event._replace(hop_count=min(event.hop_count + len(route) - 1, 255))
             self._store(event, True, published_at)
             fields, seconds = record_fields(event), round(self._env.now() - loss.detected_at, 6)
-            self._env.record("event_recovered", **fields, giver=route[0], rounds=loss.rounds, seconds=seconds)
+            self._env.record("event_recovered", **fields, received_from=route[0], rounds=loss.rounds, seconds=seconds)
             self._delivery.deliver_recovered(event, published_at)

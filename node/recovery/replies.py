@@ -32,7 +32,7 @@ class ReplyQueue:
         if key in self._replied_at and now - self._replied_at[key] < self._endpoint.config.gossip_interval:
             return
         if len(self._queue) >= MAX_QUEUED_REPLIES or not limiter.allow("gossip_reply_bytes", cost=size_of(event)):
-            self._endpoint.dropped("flooded")
+            self._endpoint.dropped("recovery_limit")
             return
         if not self._queue:
             self._env.call_later(0.0, self._send_batch)

@@ -225,7 +225,7 @@ class Device:
         """Detach until `move_in`. The broker buffers events meanwhile."""
         self._suspended = True
         if self._attachment is not None and self._attachment.is_open:
-            self._announce_move(self._attachment, "asked")
+            self._announce_move(self._attachment, "requested")
         elif self._attachment is not None:
             self._end(self._attachment)
 
@@ -295,7 +295,7 @@ class Device:
             elif incarnation != attachment.broker:
                 self._leave(attachment, Phase.CLOSED, "restarted")
             elif self._selector.better(attachment.broker.node) is not None:
-                self._announce_move(attachment, "better")
+                self._announce_move(attachment, "better_broker")
                 return
             else:
                 self._keepalive.poll()
@@ -357,7 +357,13 @@ class Device:
         self._keepalive.start(attachment.broker, attachment.link_token)
         away = None if self._left_at is None else round(attachment.since - self._left_at, 6)
         brokers = [entry.broker for entry in others]
-        self.env.record("moved_in", broker=sender.node, turn=attachment.sequence, holders=brokers, away=away)
+        self.env.record(
+            "device_attached",
+            broker=sender.node,
+            attach_sequence=attachment.sequence,
+            previous_brokers=brokers,
+            detached_seconds=away,
+        )
         self.uplink.open(attachment.link)
 
     def _on_served(self, sender: Peer, message: wire.Served) -> None:
@@ -370,7 +376,13 @@ class Device:
         if attachment.phase is Phase.ATTACHED:
             attachment.enter(Phase.SERVED)
             broker, seconds = attachment.broker.node, round(self.env.now() - attachment.since, 6)
-            self.env.record("let_in", broker=broker, turn=attachment.sequence, waited=message.waited, seconds=seconds)
+            self.env.record(
+                "device_admitted",
+                broker=broker,
+                attach_sequence=attachment.sequence,
+                timed_out=message.waited,
+                seconds=seconds,
+            )
             self.uplink.serve()
 
     def _on_settled(self, attachment: Attachment, message: wire.Settled) -> None:
@@ -400,7 +412,11 @@ class Device:
         self.uplink.close()
         self._left_at = self.env.now()
         self.env.record(
-            "moved_out", broker=attachment.broker.node, turn=attachment.sequence, reason=reason, announced=announced
+            "device_detached",
+            broker=attachment.broker.node,
+            attach_sequence=attachment.sequence,
+            reason=reason,
+            announced=announced,
         )
 
     def _end(self, attachment: Attachment) -> None:

@@ -216,14 +216,14 @@ class Handoffs:
             return
         handoff = self._active.get(message.device)
         if handoff is None or message.request not in handoff.requests:
-            self._endpoint.dropped("unasked")
+            self._endpoint.dropped("unsolicited")
             return
         transfer = handoff.transfers.get(message.route[0])
         if message.status == "astray":
             if not handoff.flooded and handoff.pending:
                 self._send_stop(handoff)
         elif transfer is None or transfer.outcome:
-            self._endpoint.dropped("unasked")
+            self._endpoint.dropped("unsolicited")
         elif message.status == "unknown":
             self._settle(handoff, transfer, "unknown")
         else:
@@ -238,7 +238,7 @@ class Handoffs:
             entries = [Entry(buffered) for event in valid if (buffered := unwrap_event(event, now))]
             size = sum(entry.size for entry in entries)
             if not self._has_capacity(transfer, size):
-                self._endpoint.dropped("too_much")
+                self._endpoint.dropped("handoff_too_large")
                 self._settle(handoff, transfer, "unknown")
                 return
             transfer.events += entries
@@ -281,11 +281,11 @@ class Handoffs:
         if not self._is_waiting(handoff):
             return
         self._env.record(
-            "handoff_waited",
+            "handoff_wait_ended",
             device=session.device,
             seconds=round(self._env.now() - handoff.started_at, 6),
-            waited=waited,
-            holders=len(handoff.transfers),
+            timed_out=waited,
+            previous_brokers=len(handoff.transfers),
             events=len(session.buffer),
         )
         self._sessions.serve(session, waited)
@@ -294,13 +294,13 @@ class Handoffs:
         self._env.record(
             "handoff",
             device=handoff.session.device,
-            holder=transfer.broker,
+            previous_broker=transfer.broker,
             outcome=transfer.outcome,
             events=len(transfer.events),
             bytes=transfer.bytes,
             duplicates=duplicates,
             late=late,
-            asked=len(handoff.requests),
+            stop_requests=len(handoff.requests),
             seconds=round(self._env.now() - handoff.started_at, 6),
         )
 
@@ -316,7 +316,7 @@ class Handoffs:
         if key in self._seen_stops:
             return
         if not self._endpoint.limiter.allow("handoff_requests", route[-1]):
-            self._endpoint.dropped("too_often")
+            self._endpoint.dropped("handoff_rate_limit")
             return
         self._seen_stops.add_if_new(key)
         if path:
@@ -376,7 +376,7 @@ class Handoffs:
         expires_at = self._env.now() + self._config.client_age
         stopped = StoppedBuffer(session.token, message.epoch, message.attach_sequence, events, expires_at)
         if evicted := self._stopped.put(session.device, stopped):
-            self._drop(*evicted, "room")
+            self._drop(*evicted, "evicted")
         self._env.call_later(self._config.client_age, self._expire)
 
     def _hand_over(self, message: wire.Stop, listed: bool) -> None:
@@ -411,7 +411,7 @@ class Handoffs:
             return
         stopped, new = self._stopped.get(message.device), message.route[0]
         if stopped is None or stopped.attach_sequence != message.attach_sequence:
-            self._endpoint.dropped("unasked")
+            self._endpoint.dropped("unsolicited")
         elif message.serial < len(stopped.events):
             self._send_batch(stopped, message.device, message.request, message.serial, message.route)
         else:

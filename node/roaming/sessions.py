@@ -149,7 +149,7 @@ class Sessions:
         """End the session that has been away longest. Return False if all devices are attached."""
         away = [session for session in self.by_device.values() if session.link is None]
         if away:
-            self.end(min(away, key=lambda session: session.away_since), "room")
+            self.end(min(away, key=lambda session: session.away_since), "evicted")
             return True
         self._endpoint.limiter.limit_reached("max_devices", self._config.max_devices)
         return False
@@ -175,9 +175,9 @@ class Sessions:
             "session_opened",
             device=session.device,
             epoch=session.epoch,
-            turn=session.attach_sequence,
+            attach_sequence=session.attach_sequence,
             resumed=session.resumed,
-            holders=[node for node, _, _ in session.previous_brokers],
+            previous_brokers=[node for node, _, _ in session.previous_brokers],
         )
         self._send_attached(session.device, message, session.id)
         for node, session_id, _ in message.previous_brokers:
@@ -261,7 +261,7 @@ class Sessions:
             largest = max([session, *away], key=lambda other: other.filter_bytes)
             if largest is session:
                 return False
-            self.end(largest, "room")
+            self.end(largest, "evicted")
         return True
 
     def _on_unwant(self, link: LinkId, message: wire.Unwant) -> None:
@@ -282,7 +282,7 @@ class Sessions:
         if type(event) is not wire.Event or not session.is_served:
             self._endpoint.dropped("misplaced")
         elif (event.source, event.epoch, event.hop_count) != (session.device, session.epoch, 0):
-            self._endpoint.dropped("not_its_own")
+            self._endpoint.dropped("wrong_publisher")
         else:
             self._routing.publish(event)
 
@@ -312,7 +312,7 @@ class Sessions:
             if message.leave:
                 self.end(session, "left")
             else:
-                self._mark_away(session, "moved_out")
+                self._mark_away(session, "device_detached")
         self._endpoint.reply(sender.node, wire.MovedOut(message.link_token))
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
@@ -336,7 +336,7 @@ class Sessions:
             return
         self._close_channel(session)
         session.away_since = self._env.now()
-        self._env.record("session_away", device=session.device, reason=reason, events=len(session.buffer))
+        self._env.record("session_suspended", device=session.device, reason=reason, events=len(session.buffer))
         if not session.filters and not session.buffer:
             self.end(session, "idle")
 
@@ -383,7 +383,7 @@ class Sessions:
         self._env.record(
             "session_closed",
             device=session.device,
-            turn=session.attach_sequence,
+            attach_sequence=session.attach_sequence,
             reason=reason,
             events=len(session.buffer),
         )

@@ -93,7 +93,7 @@ class Backfill:
     """Offers the ids of cached events in batches, and sends the requested events with `forward`.
 
     Each offer follows the events of the previous one through the channel, so one batch at most waits there.
-    Events that leave the cache while they wait are dropped, and counted in the record `replayed`.
+    Events that leave the cache while they wait are dropped, and counted in the record `backfilled`.
     """
 
     def __init__(
@@ -159,4 +159,6 @@ class Backfill:
 
     def _record(self, link: LinkId, batch: list[StoredEvent], dropped: int) -> None:
         if batch or dropped:
-            self._env.record("replayed", link=str(link), events=[id_text(entry.event) for entry in batch], left=dropped)
+            self._env.record(
+                "backfilled", link=str(link), events=[id_text(entry.event) for entry in batch], skipped=dropped
+            )

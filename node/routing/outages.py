@@ -58,7 +58,7 @@ class Outages:
 
     def tree_changed(self) -> None:
         status, now = self._tree.status(), self._now()
-        leader = None if status.seeking else status.leader
+        leader = None if status.repairing else status.leader
         if leader != self._leader:
             resumed = now - self._history().get(status.leader, -math.inf) <= SHORT_OUTAGE
             self._leader, self._settled_at = leader, now if resumed else now + SETTLING_TIME

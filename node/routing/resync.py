@@ -212,7 +212,7 @@ class Resync:
         if message.last:
             added, removed = self._routing.replace_entries(link, message.filters, snapshot.admitted)
             if added or snapshot.added or removed:
-                self._env.record("table_healed", link=str(link), added=snapshot.added + added, removed=removed)
+                self._env.record("table_resynced", link=str(link), added=snapshot.added + added, removed=removed)
         else:
             state.snapshot = snapshot
             snapshot.added += self._routing.add_snapshot_entries(link, message.filters)

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 KIND = "checksum"
 INTERVAL = 2.0  # s of records between two checksums
-RESET_KINDS = ("node_started", "continued")
+RESET_KINDS = ("node_started", "segment_started")
 
 
 def update(crc: int, lines: Iterable[bytes]) -> int:

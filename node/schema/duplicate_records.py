@@ -13,13 +13,13 @@ from typing import Generic, TypeVar
 UNIQUE_KINDS = frozenset(
     """node_started node_stopped traffic clock machine_clock settings datagram_sent datagram_heard records_limited
     published publication_dropped event_recovered link_gained link_lost repair_ended exchange_started
-    moved_in let_in moved_out session_opened handoff_waited table_watched host_up radio_traffic
-    radio_load radio_overflow""".split()
+    device_attached device_admitted device_detached session_opened handoff_wait_ended table_watched host_up
+    radio_traffic radio_load radio_overflow""".split()
 )
 # Only a faulty node repeats these within an instant. Removing them would hide the fault, so they are just reported.
 DELIVERY_KINDS = frozenset({"delivered", "undelivered"})
 # These carry the time of a later record.
-LOG_WRITER_KINDS = ("records_lost", "records_thinned", "slow_sync", "continued")
+LOG_WRITER_KINDS = ("records_lost", "records_thinned", "slow_sync", "segment_started")
 
 Position = TypeVar("Position")
 

@@ -19,16 +19,28 @@ ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)  # default ranges of integers and floats
 WORLD_KIND_PREFIXES = ("radio_", "host_")  # of the kinds that no node writes
 HOST_FIELDS = frozenset(
-    ("from", "to", "host", "neighbor", "other", "leader", "parent", "giver", "broker", "device", "holder")
+    (
+        "from",
+        "to",
+        "host",
+        "neighbor",
+        "peer",
+        "leader",
+        "parent",
+        "received_from",
+        "broker",
+        "device",
+        "previous_broker",
+    )
 )
 RANGES: dict[str, tuple[float, float]] = {
-    **dict.fromkeys((*HOST_FIELDS, "counter", "turn", "crc"), ID),
+    **dict.fromkeys((*HOST_FIELDS, "counter", "attach_sequence", "crc"), ID),
     "epoch": EPOCH,
     "epochs": EPOCH,
     "hops": (0, 255),
     "depth": (0, 2**16),
-    "wall": (0, 1e10),  # s of unix time: the year 2286
-    **dict.fromkeys(("seconds", "away", "airtime"), (0, MAX_UPTIME)),  # s
+    "unix_time": (0, 1e10),  # s of unix time: the year 2286
+    **dict.fromkeys(("seconds", "detached_seconds", "airtime"), (0, MAX_UPTIME)),  # s
     # values that come from other nodes
     **dict.fromkeys(("n", "published", "cost", "expected"), (-sys.float_info.max, sys.float_info.max)),
 }
@@ -38,7 +50,7 @@ _ID = r"(0|[1-9][0-9]{0,9})"
 EVENT = rf"{_ID}\.([1-9][0-9]{{0,9}})\.(0|[1-9][0-9]{{0,15}})"
 LINK = rf"{_ID}-{_ID}\.[0-9a-f]{{8}}"
 HEX = r"([0-9a-f]{2})*"
-REPORTED_LINK_FIELDS = ("rid", "lost", "new")
+REPORTED_LINK_FIELDS = ("reconfiguration_id", "lost_link", "new_link")
 TEXT_PATTERNS = {"event": EVENT, "x": HEX, **dict.fromkeys(("link", "from", "to", *REPORTED_LINK_FIELDS), LINK)}
 
 
@@ -64,7 +76,7 @@ LINK_LOST = {
     "lossy": "the link to the parent lost many beacons, and a much better neighbor was in range",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",
     "no_channel": "a forged message gave the link the channel of a device or of an exchange, which was then closed",
-    "other_end": "the peer is already looking for a replacement for this link",
+    "peer_repairing": "the peer is already looking for a replacement for this link",
     "replaced": "the tree has already replaced this link",
     "superseded": "a newer link took its place: to the same neighbor, or to another at a full broker",
     "crossed": "the link was unusable: each end treated the other as its parent, or neither did",
@@ -95,23 +107,23 @@ DROPPED = {
     "forged": "its MAC does not match this node's key, its source address, or its destination",
     "copy": "older nodes: the copy of a unicast by broadcast: meant for another node, or already received",
     "key": "authenticated with a key number that this node does not have",
-    "unproven": "from a sender that has not answered a challenge: a new neighbor's first datagrams, or a replay",
+    "unverified_sender": "its sender has not answered a challenge: a new neighbor's first datagrams, or a replay",
     "unsigned": "an event without a signature, at a node with `signatures = true`",
     "unknown_signer": "an event whose publisher, or its key, is not in this node's roster",
-    "signed_elsewhere": "an event that was signed under a group key that this node does not have (any more)",
+    "unknown_group_key": "an event that was signed under a group key that this node does not have (any more)",
     "bad_signature": "an event that was forged or altered",
     "unchecked": "older nodes: an unchecked event, whose previous hop exceeded the rate of bad signatures",
     "misplaced": "a known message that this node's protocols do not accept, or not in that place",
     "malformed": "a channel delivered data that was not a valid message",
     "bad_switch": "a SWITCH that did not come from the parent, or has a reserved tag",
     "bad_recolor": "a RECOLOR that is not from the parent or has an impossible color or depth, or a needless answer",
-    "many_places": "an ASK_PLACE beyond the rate at which a broker grants places in the colored tree",
+    "place_rate_limit": "an ASK_PLACE beyond the rate at which a broker grants places in the colored tree",
     "bad_place": "a PLACED or POINTER that this broker is not waiting for, or with an impossible color",
     "no_exchange": "a PROPOSE or PROPOSED that is not allowed, late, overlaps another, or does not follow the tree",
     "unknown_table": "for a table of the wrapper, or of a color, that this broker does not have, or has just discarded",
     "bad_cycle": "a LOCK for an invalid path, or that did not come along it",
     "unknown_exchange": "a step of a planned exchange that this broker is not locked for (any more)",
-    "out_of_turn": "a step of a planned exchange that came twice, too early or over the wrong link",
+    "unexpected_exchange_step": "a step of a planned exchange that came twice, too early or over the wrong link",
     "exchanging": "a STOP or filters over a link that is being exchanged, and does not carry them at present",
     "exchanged": "under way on a link when a planned exchange gave it up",
     "dead_link": "for a link that is not open here",
@@ -127,19 +139,19 @@ DROPPED = {
     "bad_discovery": "a DREQ or PREP with an impossible route, zone or associativity",
     "many_cost_requests": "older nodes: an optimizer's request over the rate of the neighbor that sent it",
     "many_discoveries": "a DREQ over its link's rate limit, or a message about zones that found too many waiting",
-    "intricate_zone": "zones that took too many steps to measure, and were taken to share nothing",
+    "zone_too_complex": "zones that took too many steps to measure, and were taken to share nothing",
     "not_parent": "from a node that is not the parent (any more)",
     "stale_beacon": "an outdated leader beacon",
     "late": "a reply to a request that has already ended",
-    "unasked": "the answer to a request that was not made, or for a link that is not known",
+    "unsolicited": "the answer to a request that was not made, or for a link that is not known",
     "many_offers": "a link to a neighboring tree, beyond the number that a leader considers at once",
     "many_replacements": "older nodes: a fourth report that the same link was replaced",
     "many_replies": "a route to a new link, beyond the number that a seeking node considers at once",
-    "many_scouts": "a SCOUT beyond the rate at which a broker serves them",
+    "scout_rate_limit": "a SCOUT beyond the rate at which a broker serves them",
     "bad_signal": "a signal strength that no radio can have; the datagram itself is taken",
     "many_requests": "a route request, an offer or a JOIN over its rate",
     "digest": "gossip or a request that lists too many events",
-    "flooded": "gossip, requests or answers over one of the node's limits",
+    "recovery_limit": "gossip, requests or answers over one of the node's limits",
     "not_repeated": "a flooded event over the hop limit, a rate or the limit on pending rebroadcasts",
     "attach_identity": "an attach request with an id that belongs to another device or a broker",
     "attach_full": "an attach request to a broker that has reached its device limit",
@@ -147,9 +159,9 @@ DROPPED = {
     "attach_moved": "an outdated attach request",
     "refused": "a broker refused this device",
     "too_many_filters": "a device's filters over the limit per client",
-    "not_its_own": "an event that a device published under another id",
-    "too_often": "a request about a device over the forwarding rate limit",
-    "too_much": "more events for a device than its previous broker can have held",
+    "wrong_publisher": "an event that a device published under another id",
+    "handoff_rate_limit": "a request about a device over the forwarding rate limit",
+    "handoff_too_large": "more events for a device than its previous broker can have held",
     "attach_unproven": "older nodes: an attach request that answered no challenge",
     "attach_busy": "older nodes: an attach request over the broker's rate limit",
     "attach_too_often": "older nodes: an attach request too soon after the previous one",
@@ -164,9 +176,9 @@ MAX_SHOWN = 16  # characters of an unknown value
 _CHANNEL = "channel reset overflow malformed out_of_sync forged"
 _NEIGHBOR = "silent one_way restarted channel idle"
 _FALLBACK = "link_lost timeout overflow"
-_SESSION = "stopped left idle expired restarted unclaimed room identity flood"  # the last two: older nodes
+_SESSION = "stopped left idle expired restarted unclaimed evicted identity flood"  # the last two: older nodes
 _STATE = "up down gone"
-REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # among DROPPED
+REJECTIONS = ("unsigned", "unknown_group_key", "unknown_signer", "unchecked", "bad_signature")  # among DROPPED
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
 
 
@@ -193,10 +205,10 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "path_refused": {"reason": "busy gone unknown no_path large timeout broken late"},
         "path_broken": {"reason": "link neighbor timeout told"},  # the last: older nodes
         "exchange_ended": {"outcome": f"done busy no_path refused {_FALLBACK}"},
-        "order_given_up": {"reason": f"queue_full {_FALLBACK}"},
-        "moved_out": {"reason": f"unanswered silent restarted better asked stopped {_CHANNEL}"},
+        "ordering_abandoned": {"reason": f"queue_full {_FALLBACK}"},
+        "device_detached": {"reason": f"unanswered silent restarted better_broker requested stopped {_CHANNEL}"},
         "publication_dropped": {"reason": "bytes age stopped"},
-        "session_away": {"reason": f"moved_out silent digest superseded {_CHANNEL}"},
+        "session_suspended": {"reason": f"device_detached silent digest superseded {_CHANNEL}"},
         "session_closed": {"reason": _SESSION},
         "handoff": {"outcome": "fetched unknown abandoned"},
         "buffer_dropped": {"reason": f"bytes age broker_stopped {_SESSION}"},
@@ -204,7 +216,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "queue_overflow": {"message": message_families()},
         "traffic": {"sent.type": message_families(), "received.type": message_families(), "dropped.reason": DROPPED},
         "interface": {"state": _STATE},
-        "host_down": {"how": "stop crash died"},
+        "host_down": {"cause": "stop crash died"},
         "host_interface": {"state": _STATE},
     }
     return {

@@ -95,7 +95,7 @@ class Wrapped(PropagatingStrategy):
     # ---- switching
     def _overrun(self) -> None:
         status = self._tree.status()
-        if status.parent is None and not status.seeking:
+        if status.parent is None and not status.repairing:
             self._switch(self._env.random.randrange(TAGS.start, TAGS.stop), None)
 
     def _switch_received(self, link: LinkId, message: wire.Switch) -> None:

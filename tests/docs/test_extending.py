@@ -94,7 +94,7 @@ def roamcast(folder: Path, *arguments: object, parts: str = "near.py:hasty.py") 
         cwd=folder,
         capture_output=True,
         text=True,
-        env=command.ENVIRONMENT | {"ROAMCAST_PARTS": parts},
+        env=command.ENVIRONMENT | {"ROAMCAST_ROUTING_PLUGINS": parts},
     )
 
 
@@ -153,7 +153,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
 @pytest.mark.parametrize(
     ("change", "file", "expected"),
     [
-        (None, "absent.py", "ROAMCAST_PARTS: absent.py: cannot be read: No such file"),
+        (None, "absent.py", "ROAMCAST_ROUTING_PLUGINS: absent.py: cannot be read: No such file"),
         (('"part": Near', '"part": Far'), "near.py", "near.py: cannot be loaded (NameError: name 'Far'"),
         (('"part": Near', '"part": "Near"'), "near.py", "near.py: [strategy.near] part: found 'Near'; give the class"),
         (("PARTS =", "MINE ="), "near.py", "near.py: found no PARTS in it"),
@@ -240,7 +240,7 @@ def test_a_field_node_checks_and_loads_plugins(folder):
     message = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
     assert (
         'node.strategy: found "near"; it takes "subscription"' in message
-        and "a plugin, whose file ROAMCAST_PARTS names" in message
+        and "a plugin, whose file ROAMCAST_ROUTING_PLUGINS names" in message
     )
     text = (folder / "near.py").read_text()
     (folder / "near.py").write_text(text.replace("(self, event, in_link)", "(self, event)"))
@@ -252,7 +252,7 @@ def test_a_field_node_checks_and_loads_plugins(folder):
         cwd=folder,
         text=True,
         stderr=subprocess.PIPE,
-        env=command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py"},
+        env=command.ENVIRONMENT | {"ROAMCAST_ROUTING_PLUGINS": "near.py"},
     )
     assert "node 1, epoch 1" in process.stderr.readline()
     process.terminate()
@@ -283,7 +283,10 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
     """Runs in a subprocess, because a process discovers the node's components only once."""
     (folder / "helper.py").touch()
     (folder / "near.py").write_text((folder / "near.py").read_text() + "import helper\n")
-    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}"}
+    env = command.ENVIRONMENT | {
+        "ROAMCAST_ROUTING_PLUGINS": "near.py:hasty.py",
+        "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}",
+    }
     done = subprocess.run([sys.executable, "-c", SWEEP_KEY], cwd=folder, env=env, capture_output=True, text=True)
     assert len(set(done.stdout.split())) == 2, done.stderr
     manifests = [json.loads((folder / number / "manifest.json").read_text()) for number in "12"]
@@ -310,6 +313,9 @@ def test_a_replay_warns_that_a_module_of_a_plugin_has_changed(folder):
     (folder / "helper.py").write_text("MAX_HOPS = 3\n")
     part = (folder / "near.py").read_text().replace("MAX_HOPS = 3", "from helper import MAX_HOPS")
     (folder / "near.py").write_text(part)
-    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}"}
+    env = command.ENVIRONMENT | {
+        "ROAMCAST_ROUTING_PLUGINS": "near.py:hasty.py",
+        "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}",
+    }
     done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)
     assert done.stdout.count("strategy 'near' had other modules") == 1 and done.stdout.startswith("same\n"), done.stderr

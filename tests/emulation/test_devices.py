@@ -25,7 +25,7 @@ def run(tmp_path_factory):
 
 def test_every_device_moves_in_and_gets_its_events(run):
     scenario, directory = run
-    assert {r["node"] for r in runs.of_kind(directory, "moved_in")} == set(scenario.workload.roam)
+    assert {r["node"] for r in runs.of_kind(directory, "device_attached")} == set(scenario.workload.roam)
     assert {r["node"] for r in runs.of_kind(directory, "delivered")} == set(range(18))
     assert any(r["outcome"] == "fetched" for r in runs.of_kind(directory, "handoff"))
     every = [(r["node"], r["event"]) for r in runs.of_kind(directory, "delivered")]

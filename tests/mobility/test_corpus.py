@@ -1,4 +1,4 @@
-"""Other projects' traces and maps, checked against independently computed facts. Needs ROAMCAST_CORPUS."""
+"""Other projects' traces and maps, checked against independently computed facts. Needs ROAMCAST_TEST_CORPUS_DIR."""
 
 from __future__ import annotations
 

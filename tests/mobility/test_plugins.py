@@ -36,7 +36,7 @@ def example(name: str) -> str:
 def parts(tmp_path, monkeypatch):
     for name in ("circle.py", "circle.toml", "slowest.py"):
         (tmp_path / name).write_text(example(name))
-    monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "circle.py"))
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", str(tmp_path / "circle.py"))
     return tmp_path
 
 
@@ -57,7 +57,7 @@ def test_a_run_records_the_source_of_its_model(parts, monkeypatch):
             "sha256": digest,
         }
     ]
-    monkeypatch.delenv("ROAMCAST_MOBILITY")
+    monkeypatch.delenv("ROAMCAST_MOBILITY_PLUGINS")
     again = topologies.load(path / "scenario.toml")  # which needs no model
     assert abs(again.movement().positions(7.0) - mobility.read(path / "trace.movements.gz").positions(7.0)).max() == 0.0
     with pytest.raises(
@@ -84,7 +84,7 @@ MODELS = {"straight": straight}
 )
 def test_the_movement_of_a_plugin_model_is_linted(parts, monkeypatch, parameters, expected):
     (parts / "straight.py").write_text(STRAIGHT)
-    monkeypatch.setenv("ROAMCAST_MOBILITY", str(parts / "straight.py"))
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", str(parts / "straight.py"))
     model = {"model": "plugin", "name": "straight", "parameters": parameters}
     assert codes(topologies.build({"run": {"duration": 30}, "hosts": {"count": 6}, "mobility": model})) == expected
 
@@ -96,7 +96,7 @@ def test_a_model_from_an_installed_package_has_its_version(parts, monkeypatch):
     (info / "entry_points.txt").write_text("[roamcast.mobility]\nround = walks_of_mine:circle\n")
     (parts / "site" / "walks_of_mine.py").write_text(example("circle.py"))
     monkeypatch.syspath_prepend(str(parts / "site"))
-    monkeypatch.setenv("ROAMCAST_MOBILITY", "")
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", "")
     plugins.load.cache_clear()
     part = plugins.models()["round"]
     assert (
@@ -141,7 +141,7 @@ def test_an_invalid_model_is_refused(parts, text, message):
 @pytest.mark.extended
 def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
     def measure(metrics: str):
-        env = os.environ | {"ROAMCAST_METRICS": metrics, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
+        env = os.environ | {"ROAMCAST_METRIC_PLUGINS": metrics, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
         return subprocess.run(
             [sys.executable, "-P", "-m", "roamcast.cli", "run", "circle.toml", "--measure", "--json"],
             env=env,
@@ -187,7 +187,7 @@ def site(tmp_path, monkeypatch):
 
     monkeypatch.syspath_prepend(str(tmp_path))
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
-    monkeypatch.setenv("ROAMCAST_MOBILITY", "")
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", "")
     yield write
     forget()
 
@@ -242,7 +242,7 @@ def test_the_cache_key_covers_the_version_and_input_files(site):
 def test_the_cache_keys_cover_the_modules_of_a_metric(site, monkeypatch):
     folder = site(PACKAGE | {"mine.py": "import my_helper\nMETRICS = []\n"})
     run = read(runner.run(topologies.load(folder / "circle.toml", SHORT), folder / "run"))
-    monkeypatch.setenv("ROAMCAST_METRICS", str(folder / "mine.py"))
+    monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(folder / "mine.py"))
     key, inputs = key_of(folder), input_fingerprint(run)
     site({"my_helper.py": "A = 1\n"})
     assert key_of(folder) != key and input_fingerprint(run) != inputs
@@ -263,7 +263,7 @@ def trace_model_scenario(folder: Path, monkeypatch, trace: Path, tail: str = "")
     (folder / "play.py").write_text(
         "from roamcast import mobility\nMODELS = {'play': lambda hosts, duration, seed, trace: mobility.read(trace)}\n"
     )
-    monkeypatch.setenv("ROAMCAST_MOBILITY", str(folder / "play.py"))
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", str(folder / "play.py"))
     (folder / "x.toml").write_text(
         '[run]\nduration = 100\n[hosts]\ncount = 3\n[mobility]\nmodel = "plugin"\nname = "play"\n'
         f'parameters = {{ trace = "{trace}" }}\n{tail}'
@@ -284,7 +284,7 @@ def test_the_cache_key_covers_an_input_folder(tmp_path, monkeypatch):
 
 def test_host_names_ordered_differently_from_the_model_are_refused(parts, monkeypatch):
     (parts / "straight.py").write_text(STRAIGHT)
-    monkeypatch.setenv("ROAMCAST_MOBILITY", str(parts / "straight.py"))
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", str(parts / "straight.py"))
     model = '[mobility]\nmodel = "plugin"\nname = "straight"\nparameters = {names = "ab"}\n'
     (parts / "x.toml").write_text(f'[run]\nduration = 30\n[hosts]\nnames = ["a", "b"]\n{model}')
     topologies.load(parts / "x.toml")

@@ -33,7 +33,7 @@ def settling(hosts: int, seed: int) -> Settling:
 
     def listen(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
         if kind == "tree_state":
-            leaders[node] = None if fields["seeking"] else fields["leader"]
+            leaders[node] = None if fields["repairing"] else fields["leader"]
             crashed = t >= CRASH
             living = range(crashed, hosts)
             if leaders[node] in living and all(leaders[host] == leaders[node] for host in living):

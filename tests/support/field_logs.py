@@ -24,7 +24,7 @@ def node_records(node: int, other: int | None, epoch: int = 100, wall: float = W
     """Return the records of a node that publishes each second and receives the events of `other`."""
     result = [
         record(0, node, "node_started", epoch=epoch, version="1"),
-        record(0, node, "clock", wall=wall),
+        record(0, node, "clock", unix_time=wall),
         record(0.1, node, "subscribed", client="a", filter='kind = "walk"', hash=HASH, constraints=WANTED),
     ]
     for k in range(1, until + 1):

@@ -50,8 +50,8 @@ def write_logs(walk: topologies.Scenario, folder: Path) -> Path:
     def add(node: int, kind: str, /, **fields: object) -> None:
         logs[f"n{node}"].append(record(clock.now(), node, kind, **fields))
         if kind == "node_started":
-            add(node, "machine_clock", machine="simulator", zero=0.0)
-            add(node, "clock", wall=WALK + clock.now())
+            add(node, "machine_clock", machine="simulator", monotonic_start=0.0)
+            add(node, "clock", unix_time=WALK + clock.now())
 
     recorders = SimpleNamespace(
         world_records=lambda: lambda kind, **fields: None, node_records=partial(partial, add), flush=lambda: None

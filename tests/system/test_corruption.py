@@ -143,7 +143,7 @@ def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
 @pytest.mark.parametrize("node", [{}, {"strategy": "hierarchical"}])
 def test_healing_times_agree_with_digest_repairs_and_the_last_loss(tmp_path, node):
     found = run_and_analyse(chain(node, [corrupt()]), tmp_path)
-    repaired = runs.of_kind(found.run.path, "table_healed")[-1]["t"] - 8
+    repaired = runs.of_kind(found.run.path, "table_resynced")[-1]["t"] - 8
     assert repaired <= found.numbers["heal_tables"] <= repaired + 0.1
     lost = found.tables.read("outcomes").to_pandas().query("~in_time")
     assert found.numbers["heal_deliveries"] == lost["published"].max() - 8

@@ -150,7 +150,7 @@ def assert_only_the_last_second_is_lost(device: Device, card: Path, gone: float,
     recorded = [json.loads(line) for line in lines(device.records)]
     kept = [json.loads(line) for line in lines(card / device.records.name)]
     assert kept == recorded[: len(kept)] and len(kept) > 100
-    wall = next(r["wall"] - r["t"] for r in kept if r["kind"] == "clock")
+    wall = next(r["unix_time"] - r["t"] for r in kept if r["kind"] == "clock")
     assert gone - (recorded[len(kept)]["t"] + wall if len(kept) < len(recorded) else gone) <= allowed
     assert kept[-1]["t"] + wall > gone - allowed - 1.5  # there is a record of traffic every second
     inputs = [
@@ -167,7 +167,7 @@ def assert_aligned(result, cards: list[Path]) -> None:
             next(r for r in map(json.loads, lines(card)) if r["kind"] == kind) for kind in ("node_started", "clock")
         )
         incarnation = start["node"], start["epoch"]
-        begins[incarnation] = clock["wall"] - clock["t"] - result.clocks[incarnation].offset(clock["t"])
+        begins[incarnation] = clock["unix_time"] - clock["t"] - result.clocks[incarnation].offset(clock["t"])
     error = max(clock.error for clock in result.clocks.values())
     assert max(begins.values()) - min(begins.values()) <= error + 0.005
 

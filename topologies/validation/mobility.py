@@ -50,7 +50,9 @@ def _check_plugin(scenario: Scenario, table: PluginModel) -> Iterator[Finding]:
             yield (
                 "mobility.name",
                 found,
-                suggest(table.name, known) if known else "install its package, or name its file in ROAMCAST_MOBILITY",
+                suggest(table.name, known)
+                if known
+                else "install its package, or name its file in ROAMCAST_MOBILITY_PLUGINS",
             )
         else:
             source_names = scenario.base_movement().names

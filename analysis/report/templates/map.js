@@ -54,12 +54,12 @@
 
   function treeStateAt(t) {
     const leader = new Array(hosts).fill(-1);
-    const seeking = new Array(hosts).fill(0);
+    const repairing = new Array(hosts).fill(0);
     for (let k = 0; k < data.leaders.length && data.leaders[k + 1] <= t; k += 4) {
       leader[data.leaders[k]] = data.leaders[k + 2];
-      seeking[data.leaders[k]] = data.leaders[k + 3];
+      repairing[data.leaders[k]] = data.leaders[k + 3];
     }
-    return { leader, seeking };
+    return { leader, repairing };
   }
 
   function hostsUpAt(t) {
@@ -108,7 +108,7 @@
     const links = [linksAt(data.radio, t), linksAt(data.tree, t)];
     const [radio, tree] = links.map((edges) => edges.filter(isVisible));
     const [partition, fragment] = links.map(components); // a host without a position still connects others
-    const { leader, seeking } = treeStateAt(t);
+    const { leader, repairing } = treeStateAt(t);
     const color = fragmentColors(fragment, leader);
     const line = (edges) => {
       ctx.beginPath();
@@ -181,7 +181,7 @@
         ctx.lineWidth = 2;
         ctx.stroke();
       }
-      if (up[h] && seeking[h]) {
+      if (up[h] && repairing[h]) {
         ctx.beginPath();
         ctx.arc(...p, size + 4, 0, 2 * Math.PI);
         ctx.strokeStyle = theme.warm;

@@ -114,7 +114,7 @@ def install(release: str, wheels: list[str]) -> None:
             archive.extractall(next(folder.glob("lib/*/site-packages")))
         _run(folder / "bin/python", "-I", "-c", _IMPORTS)
         script = (
-            f'#!/bin/sh\nexport ROAMCAST_CONTROL="${{ROAMCAST_CONTROL:-{CONTROL}}}"\n'
+            f'#!/bin/sh\nexport ROAMCAST_CONTROL_SOCKET="${{ROAMCAST_CONTROL_SOCKET:-{CONTROL}}}"\n'
             f'exec {SOFTWARE}/bin/python -P -m roamcast.cli "$@"\n'
         )
         _write(folder / "bin/roamcast", script.encode(), 0o755)

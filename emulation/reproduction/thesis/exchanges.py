@@ -165,7 +165,7 @@ class Experiment:
         self._steps.append(ordering.Step(self.world.clock.time, (node, 0, CLIENT), str(event.sequence), False))
 
     def _recorded(self, node: NodeId, kind: str, fields: dict[str, Any]) -> None:
-        if kind in ("dropped", "order_given_up") or fields.get("outcome", "done") != "done":
+        if kind in ("dropped", "ordering_abandoned") or fields.get("outcome", "done") != "done":
             raise RuntimeError(f"broker {node} of the cycle {self._cycle} recorded {kind}: {fields}")
         if kind == "exchange_ended":
             self._counts["queued"] += fields["queued"]

@@ -31,7 +31,7 @@ from typing import Any
 
 MAX_MESSAGE_BYTES = 1 << 18
 INTERFACE = "wlan0"
-SOCKET = "ROAMCAST_MININET"  # environment variable: where a script that called `attach` listens
+SOCKET = "ROAMCAST_MININET_SOCKET"  # environment variable: where a script that called `attach` listens
 PIDFD_GETFD, SO_RCVBUFFORCE = 438, 33
 RECEIVE_BUFFER = 16 << 20  # bytes
 _lock = threading.RLock()  # the prompt and the run share one connection to wmediumd

@@ -40,7 +40,7 @@ def relay(connection: socket.socket, terminal: int) -> None:
 
 
 def main() -> None:
-    os.chdir(os.environ["ROAMCAST_RUN"])  # the whole path may be too long for a socket
+    os.chdir(os.environ["ROAMCAST_RUN_DIR"])  # the whole path may be too long for a socket
     with socket.socket(socket.AF_UNIX) as connection:
         connection.connect(SOCKET)
         _, (terminal,), _, _ = socket.recv_fds(connection, 16, 1)

@@ -147,7 +147,7 @@ class Simulation:
         env, self._environments[host] = self._environments[host], None
         if env is not None:
             env.alive = False
-        self._record("host_down", host=host, how=how)
+        self._record("host_down", host=host, cause=how)
         switch_off(host)
 
     def _deliver(self, receiver: int, frame: Frame) -> None:

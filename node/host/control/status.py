@@ -80,7 +80,7 @@ def _broker_topology(broker: Broker) -> dict[str, Any]:
         "depth": tree.depth,
         "parent": tree.parent,
         "children": sorted(neighbor for neighbor in broker.tree_neighbors() if neighbor != tree.parent),
-        "repairing": tree.seeking,
+        "repairing": tree.repairing,
     }
 
 

@@ -230,7 +230,7 @@ class UdpTransport:
             while evicted is not None and broker.is_established(evicted[0]):
                 evicted = self._addresses.put(*evicted)
             if self.record is not None and counter % SAMPLE == 0:
-                self.record("datagram_heard", other=node, epoch=epoch, counter=counter)
+                self.record("datagram_heard", peer=node, epoch=epoch, counter=counter)
 
     def _signal(self) -> int | None:
         if self._signals is None or self._state is None:

@@ -171,7 +171,7 @@ class ColoredTree:
         elif not can_add_link(self._endpoint, len(self._open)):
             self._relay.send(sender.node, wire.Pointer(message.link_token, None))
         elif not self._endpoint.limiter.allow("colored_tree_joins"):
-            self._endpoint.dropped("many_places")
+            self._endpoint.dropped("place_rate_limit")
             self._relay.send(sender.node, wire.Pointer(message.link_token, None))
         else:
             self._waitlist.reset(sender.node)

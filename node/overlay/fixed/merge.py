@@ -61,7 +61,7 @@ class Merge:
 
     def _seed_answered(self, seed: _Seed, node: NodeId, pong: wire.Pong) -> None:
         if seed.reported:
-            self._env.record("seed_reached", address=str(seed), other=node)
+            self._env.record("seed_reached", address=str(seed), peer=node)
         seed.failures, seed.reported = 0, False
         self._on_pong(node, pong)
 

@@ -82,7 +82,7 @@ class Repair:
 
     def _begin(self, search: _Search) -> None:
         self._search = search
-        self._env.record("repair_started", rid=search.lost and str(search.lost), cause=search.cause)
+        self._env.record("repair_started", reconfiguration_id=search.lost and str(search.lost), cause=search.cause)
         self._ask(search)
 
     def _ask(self, search: _Search) -> None:
@@ -145,7 +145,7 @@ class Repair:
         self._search = None
         self._env.record(
             "repair_ended",
-            rid=search.lost and str(search.lost),
+            reconfiguration_id=search.lost and str(search.lost),
             cause=search.cause,
             outcome=outcome,
             attempts=search.requests,

@@ -254,7 +254,7 @@ class Join:
         if self._local == message.route[-1]:
             join = self._incoming_from(message.route[-2]).get((message.route[0], message.request))
             if join is None or join.link_token:
-                self._endpoint.dropped("unasked")
+                self._endpoint.dropped("unsolicited")
                 return
             message = message._replace(link_token=self._env.random.randrange(1, 2**32))
             self._store_incoming(message, join._replace(link_token=message.link_token))
@@ -317,7 +317,7 @@ class Join:
         if self.is_granted(link):
             self.accept_link(link)
         elif self._tree.links.get(peer) != link:
-            self._endpoint.dropped("unasked")
+            self._endpoint.dropped("unsolicited")
             self._relay.send(peer, wire.Leave(link_token))
 
     def is_granted(self, link: LinkId) -> bool:

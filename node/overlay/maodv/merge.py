@@ -164,7 +164,7 @@ class Merge:
         if self._phase is Phase.IDLE:
             self._started_at = self._env.now()
             self._failures = self._busy_retries = 0
-            self._env.record("repair_started", rid=None, cause="merge")
+            self._env.record("repair_started", reconfiguration_id=None, cause="merge")
             self._select_after(self._config.merge_wait * self._env.random.uniform(0.7, 1.0), Phase.COLLECTING)
 
     def _set_phase(self, phase: Phase) -> None:
@@ -204,4 +204,6 @@ class Merge:
         self._set_phase(Phase.IDLE)
         attempts = self._failures + self._busy_retries + (outcome == "joined")
         seconds = self._env.now() - self._started_at
-        self._env.record("repair_ended", rid=None, cause="merge", outcome=outcome, attempts=attempts, seconds=seconds)
+        self._env.record(
+            "repair_ended", reconfiguration_id=None, cause="merge", outcome=outcome, attempts=attempts, seconds=seconds
+        )

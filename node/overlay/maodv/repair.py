@@ -150,7 +150,7 @@ class Repair:
         self._heard_higher_orphan = self._join.granted_as_orphan = self._found_leader = False
         self._first_request = (self._request + 1) & 0xFFFFFFFF
         self._started_at = self._env.now()
-        self._env.record("repair_started", rid=str(lost) if lost else None, cause="repair")
+        self._env.record("repair_started", reconfiguration_id=str(lost) if lost else None, cause="repair")
         if self._by_etx and (likely := self._likely_parents(old_depth, old_path, MAX_LIKELY_COST)):
             self._ask(likely)
         else:
@@ -242,7 +242,7 @@ class Repair:
             return
         link = tree.links.get(sender.node)
         if len(route) == 1 and link is not None and link == message.reconfiguration_id:
-            tree.close_link(link, "other_end")  # the orphan has detected the loss first
+            tree.close_link(link, "peer_repairing")  # the orphan has detected the loss first
         if tree.parent == sender.node:
             if self._admit(message) and len(route) <= self._config.request_hops:
                 forwarded = message._replace(route=(*route, self._local))
@@ -406,7 +406,7 @@ class Repair:
             self._timer.cancel()
         self._env.record(
             "repair_ended",
-            rid=str(self._lost) if self._lost else None,
+            reconfiguration_id=str(self._lost) if self._lost else None,
             cause="repair",
             outcome=outcome,
             attempts=self._attempt,

@@ -31,7 +31,7 @@ def write_logs(folder, nodes=(0, 1, 2)):
     logs = {
         node: [
             record(0, node, "node_started", epoch=100, version="1"),
-            record(0, node, "clock", wall=WALK + CLOCK_ZERO[node] + node),
+            record(0, node, "clock", unix_time=WALK + CLOCK_ZERO[node] + node),
             record(0.1, node, "subscribed", client="a", filter='kind = "walk"', hash=HASH, constraints=WANTED),
         ]
         for node in nodes

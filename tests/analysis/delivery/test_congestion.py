@@ -28,7 +28,7 @@ CASES = [
     ("late", "queueing", "congestion"),
     ("late", "", "late"),
     ("split", "busy", "congestion"),
-    ("split", "afterwards", "unmerged"),
+    ("split", "afterwards", "separate_trees"),
 ]
 
 

@@ -61,7 +61,7 @@ def test_loss_causes(outcomes):
     assert lost == {
         ("0.1.1", 3): "partitioned",
         ("0.1.2", 2): "radio",
-        ("0.1.2", 3): "apart",
+        ("0.1.2", 3): "no_end_to_end_path",
         ("0.1.2", 4): "partitioned",
         ("0.1.3", 4): "partitioned",
         ("0.1.4", 1): "overflow",

@@ -93,7 +93,7 @@ def test_a_host_that_recovered_an_event_for_itself_is_not_blamed_for_keeping_it(
     log.publish(0, 20.0, "0.1.1", {})
     log.add(0, 20.0, "forwarded", event="0.1.1", to=links[:1], **{"from": None})
     log.add(0, 20.0, "event_dropped", event="0.1.1", link=links[0], reason="overflow")
-    log.add(1, 21.0, "event_recovered", event="0.1.1", giver=0, rounds=1, seconds=0.5)
+    log.add(1, 21.0, "event_recovered", event="0.1.1", received_from=0, rounds=1, seconds=0.5)
     log.deliver(1, 21.0, "0.1.1", 1, 20.0)
     assert reasons(log, tmp_path / "run") == {"0.1.1": "overflow"}
 
@@ -163,7 +163,7 @@ def test_a_run_may_end_before_a_channel_gives_up(tmp_path, fault, reason):
     if fault == "radio":
         log.add(-1, 27.9, "radio_down", **{"from": 0, "to": 1})
     else:
-        log.add(-1, 27.9, "host_down", host=1, how="crash")
+        log.add(-1, 27.9, "host_down", host=1, cause="crash")
     sent(log, links, 1, 28.0)
     assert reasons(log, tmp_path / "run") == {"0.1.1": reason}
 
@@ -174,7 +174,7 @@ def test_a_crash_loses_only_events_that_had_not_arrived(tmp_path):
     sent(log, links, 1, 20.0)
     sent(log, links, 2, 20.5, passed=20.6)
     sent(log, links, 3, 20.9)
-    log.add(-1, 21.0, "host_down", host=0, how="crash")
+    log.add(-1, 21.0, "host_down", host=0, cause="crash")
     result = reasons(log, tmp_path / "run")
     assert (result["0.1.1"], result["0.1.3"]) == ("stale_route", "node_down")
 
@@ -196,7 +196,7 @@ def test_a_loss_on_a_moving_publishers_uplink_is_a_handoff(tmp_path):
     log.scenario["workload"] = {"roam": [3]}
     for turn, t in enumerate((5.0, 21.0)):
         log.contact(3, turn, 0.0)
-        log.add(3, t, "moved_in", broker=turn, turn=turn, holders=[], away=None)
+        log.add(3, t, "device_attached", broker=turn, attach_sequence=turn, previous_brokers=[], detached_seconds=None)
     for number, t in ((1, 10.0), (2, 18.0), (3, 20.0)):
         log.publish(3, t, f"3.1.{number}", {})
     log.add(1, 21.1, "forwarded", event="3.1.2", to=links[1:], **{"from": None})
@@ -212,7 +212,7 @@ def test_a_loss_at_the_publishers_own_host_is_not_blamed_on_the_tree(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.parametrize(
-    ("detour", "broken", "crashed"), [(True, "link_broke", "node_down"), (False, "apart", "partitioned")]
+    ("detour", "broken", "crashed"), [(True, "link_broke", "node_down"), (False, "no_end_to_end_path", "partitioned")]
 )
 def test_a_fault_at_the_time_of_sending_is_not_a_radio_loss(tmp_path, detour, broken, crashed):
     log, links = chain()
@@ -221,7 +221,7 @@ def test_a_fault_at_the_time_of_sending_is_not_a_radio_loss(tmp_path, detour, br
     log.scenario["node"]["retransmission"] = False
     log.add(-1, 20.0, "radio_down", **{"from": 0, "to": 1})
     log.add(-1, 21.0, "radio_up", **{"from": 0, "to": 1})
-    log.add(-1, 25.0, "host_down", host=1, how="crash")
+    log.add(-1, 25.0, "host_down", host=1, cause="crash")
     for number, t in ((1, 20.0), (2, 25.0)):
         log.publish(0, t, f"0.1.{number}", {})
         log.add(0, t, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
@@ -259,8 +259,8 @@ def test_every_drop_reason_of_the_node_has_a_cause():
 @pytest.mark.parametrize(
     "missing_log, expected",
     [
-        (5, ["unmerged", "seeking", "unmerged", "seeking", "unmerged"]),
-        (4, ["unknown", "unknown", "unmerged", "seeking", "unmerged"]),
+        (5, ["separate_trees", "tree_repair", "separate_trees", "tree_repair", "separate_trees"]),
+        (4, ["unknown", "unknown", "separate_trees", "tree_repair", "separate_trees"]),
     ],
 )
 def test_causes_in_a_split_tree(tmp_path, missing_log, expected):
@@ -274,7 +274,7 @@ def test_causes_in_a_split_tree(tmp_path, missing_log, expected):
     log.add(4, 10.0, "link_lost", link=link, neighbor=1, reason="silent")
     log.add(1, 11.0, "link_lost", link=link, neighbor=4, reason="silent")
     for host, t, seeking in ((1, 20.0, True), (1, 21.0, False), (6, 0.0, True)):
-        log.add(host, t, "tree_state", leader=0, depth=1, parent=None, seeking=seeking)
+        log.add(host, t, "tree_state", leader=0, depth=1, parent=None, repairing=seeking)
     log.subscribe(3, 0.0, "app", [], "00")
     for number, t in enumerate((9.0, 10.5, 12.0, 20.0, 22.0), 1):
         log.publish(0, t, f"0.1.{number}", {})
@@ -287,7 +287,7 @@ def test_causes_in_a_split_tree(tmp_path, missing_log, expected):
 def test_rejected_events_without_a_record_are_counted(tmp_path):
     log = Log(2, 30.0)
     log.up(0, 1)
-    log.add(1, 5.0, "event_rejected", event="0.1.1", giver=0, reason="unsigned")
+    log.add(1, 5.0, "event_rejected", event="0.1.1", received_from=0, reason="unsigned")
     dropped = [{"reason": "unsigned", "datagrams": 7}, {"reason": "replayed", "datagrams": 2}]
     log.add(1, 6.0, "traffic", sent=[], received=[], dropped=dropped, datagrams_sent=0, datagrams_received=9)
     notes = analyse_run(log.write(tmp_path / "run")).notes

@@ -16,7 +16,7 @@ def result(tmp_path_factory):
     """Five hosts in a row 0-1-2-3-4, host 5 alone, host 6 dies. 100 s, deadline 10 s, grace 2 s."""
     log = Log(7, 100.0, grace=2.0, window=[10.0, 90.0])
     log.up(*range(7))
-    log.add(-1, 55.0, "host_down", host=6, how="crash")
+    log.add(-1, 55.0, "host_down", host=6, cause="crash")
     log.up(6, t=70.0, epoch=2)
     for i in range(4):
         log.contact(i, i + 1, 0.0)
@@ -111,12 +111,12 @@ def test_reasons(outcomes):
     assert reason(outcomes, 1, 5) == "partitioned"
     assert reason(outcomes, 2, 4) == reason(outcomes, 2, 6) == "overflow"
     assert reason(outcomes, 3, 4) == "stale_route"
-    assert reason(outcomes, 3, 5) == "apart"
+    assert reason(outcomes, 3, 5) == "no_end_to_end_path"
     assert outcomes.loc[("0.1.3", 5), "detail"].startswith("hosts not connected")
     assert reason(outcomes, 4, 4) == "late"
     assert reason(outcomes, 5, 4) == "link_broke"
     assert outcomes.loc[("0.1.5", 4), "detail"].startswith("a link broke while")
-    assert reason(outcomes, 6, 4) == "unmerged"  # no host has recorded a search for a parent
+    assert reason(outcomes, 6, 4) == "separate_trees"  # no host has recorded a search for a parent
     assert reason(outcomes, 7, 4) == "radio"
     assert outcomes.loc[("0.1.3", 5), "bound"] == 48.0
 

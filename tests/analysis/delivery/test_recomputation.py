@@ -191,12 +191,12 @@ class Oracle:
         seek = {
             host
             for host in hosts
-            if [state["seeking"] for state in self.records["tree_state"] if state["node"] == host and state["t"] <= t][
-                -1:
-            ]
+            if [
+                state["repairing"] for state in self.records["tree_state"] if state["node"] == host and state["t"] <= t
+            ][-1:]
             == [True]
         }
-        return "seeking" if seek or any({near, far} & hosts for near, far in half) else "unmerged"
+        return "tree_repair" if seek or any({near, far} & hosts for near, far in half) else "separate_trees"
 
     def reason(
         self, event: str, source: int, published: float, node: int, reached: float | None, delivered: float | None
@@ -212,7 +212,7 @@ class Oracle:
         if not self.up(source, published, deadline) and seen.keys() == {source} and not trace["forwarded"]:
             return "node_down"
         if reached != published:
-            return "apart"
+            return "no_end_to_end_path"
         path = [] if node == source else self.forwarding_path(source, node, published)
         if path is None:
             return self.split_cause(source, node, published)

@@ -31,7 +31,7 @@ def test_a_repeat_after_a_restart_counts_and_is_explained(tmp_path, times, acros
     log = Log(2, 60.0)
     log.up(0, 1)
     log.subscribe(1, 0.0, "app", *WANTED)
-    log.add(-1, 20.0, "host_down", host=1, how="crash")
+    log.add(-1, 20.0, "host_down", host=1, cause="crash")
     log.add(-1, 20.1, "host_up", host=1, epoch=2)
     log.add(1, 20.1, "node_started", epoch=2, version="test")
     log.subscribe(1, 20.1, "app", *WANTED)

@@ -21,16 +21,18 @@ MAX_ID = 2**32 - 1
 WORLD_PREFIXES = ("radio_", "host_")
 # The largest values that a datagram can put into a field.
 NUMBERS = {
-    **dict.fromkeys((*HOST_FIELDS, "holders", "cycle", "path", "epoch", "epochs", "turn", "counter"), MAX_ID),
+    **dict.fromkeys(
+        (*HOST_FIELDS, "previous_brokers", "cycle", "path", "epoch", "epochs", "attach_sequence", "counter"), MAX_ID
+    ),
     **dict.fromkeys(("cost", "expected"), 2 * MAX_ESTIMATE),
     **dict.fromkeys(("hops", "depth"), 255),
     "published": sys.float_info.max,
 }
 TEXTS = {
     **dict.fromkeys(("link", "from", "to"), f"0-{MAX_ID}.ffffffff"),
-    "rid": f"{MAX_ID}-0.00000000",
-    "lost": "5-5.00000000",
-    "new": f"{MAX_ID}-{MAX_ID}.ffffffff",
+    "reconfiguration_id": f"{MAX_ID}-0.00000000",
+    "lost_link": "5-5.00000000",
+    "new_link": f"{MAX_ID}-{MAX_ID}.ffffffff",
     "event": f"{MAX_ID}.{MAX_ID}.{MAX_ID}",
 }
 KINDS = [kind for kind in schema.records() if not kind.startswith(WORLD_PREFIXES)]
@@ -64,7 +66,7 @@ def test_the_analysis_reads_the_extremes_of_every_kind():
 
 def test_collect_reads_the_extremes_of_every_kind(tmp_path):
     lines = [json.dumps({"t": 1.0, "node": 0, "kind": kind, **fields(kind)}) + "\n" for kind in KINDS]
-    for text in lines:  # each alone, because `continued` makes claims about the lines around it
+    for text in lines:  # each alone, because `segment_started` makes claims about the lines around it
         (tmp_path / "0.jsonl").write_text(text)
         assert not [line for line in logs.read(tmp_path / "0.jsonl") if line.record is None]
 
@@ -91,8 +93,13 @@ def test_unknown_node_ids_affect_neither_deliveries_nor_table_sizes(tmp_path):
     log.add(0, 10.0, "forwarded", event="0.1.1", **{"from": None, "to": [TEXTS["link"]]})
     own = ("node_started", "node_stopped", "published", "subscribed", "corrupted", "table_watched")
     for kind in (kind for kind in KINDS if kind not in own):
-        ends = kind in ("link_lost", "moved_out", "session_closed")
-        log.add(2 if kind in ("moved_in", "moved_out", "let_in") else 0, 15.0 if ends else 5.0, kind, **fields(kind))
+        ends = kind in ("link_lost", "device_detached", "session_closed")
+        log.add(
+            2 if kind in ("device_attached", "device_detached", "device_admitted") else 0,
+            15.0 if ends else 5.0,
+            kind,
+            **fields(kind),
+        )
     result = analyse_run(run.read(log.write(tmp_path / "run")))
     assert not result.ingest.malformed
     assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["unpublished"]) == (2, 1, 2)

@@ -37,7 +37,7 @@ def test_a_run_is_followed_through_partial_lines_a_crash_and_a_restart(tmp_path)
     data = append("nodes/1.jsonl", line[:-5])
     assert links(data, "radio") == links(data, "tree") == [(0, 1)] and data["hosts"][1]["delivered"] == 0
     assert append("nodes/1.jsonl", line[-5:])["hosts"][1]["delivered"] == 1
-    data = append("world.jsonl", line_of(record(4, -1, "host_down", host=1, how="crash")))
+    data = append("world.jsonl", line_of(record(4, -1, "host_down", host=1, cause="crash")))
     assert not data["hosts"][1]["up"] and not data["tree"]
     data = append("nodes/1.jsonl", line_of(record(5, 1, "node_started", epoch=2)))
     assert data["hosts"][1]["up"] and not data["tree"] and data["status"].startswith("5 of 30 s")

@@ -15,7 +15,7 @@ from tests.analysis.support.rundirs import Log
 
 
 def frame(rows):
-    return pd.DataFrame(rows, columns=["node", "source", "giver", "rounds", "seconds"])
+    return pd.DataFrame(rows, columns=["node", "source", "received_from", "rounds", "seconds"])
 
 
 SENT = pd.DataFrame(
@@ -54,15 +54,15 @@ def test_a_run_without_recovery_has_no_facts():
 
 
 def test_recovered_events_are_grouped_by_supplier():
-    rows = recovery.by_giver(frame([(1, 0, 0, 1, 0.5), (2, 0, 4, 3, 1.0), (3, 0, 4, 2, 2.0), (3, 0, 4, 1, 9.0)]))
+    rows = recovery.by_supplier(frame([(1, 0, 0, 1, 0.5), (2, 0, 4, 3, 1.0), (3, 0, 4, 2, 2.0), (3, 0, 4, 1, 9.0)]))
     assert rows == [
-        {"giver": 4, "events": 3, "takers": 2, "rounds": 2.0, "seconds": 2.0},
-        {"giver": 0, "events": 1, "takers": 1, "rounds": 1.0, "seconds": 0.5},
+        {"received_from": 4, "events": 3, "takers": 2, "rounds": 2.0, "seconds": 2.0},
+        {"received_from": 0, "events": 1, "takers": 1, "rounds": 1.0, "seconds": 0.5},
     ]
 
 
 def test_the_list_of_suppliers_is_not_truncated():
-    assert len(recovery.by_giver(frame([(1, 0, giver, 1, 0.5) for giver in range(30)]))) == 30
+    assert len(recovery.by_supplier(frame([(1, 0, received_from, 1, 0.5) for received_from in range(30)]))) == 30
 
 
 @pytest.mark.extended
@@ -82,7 +82,7 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
         if delay is not None:
             log.add(3, t + delay, "delivered", client="app", event=event, hops=3, published=t, recovered=recovered)
         if recovered:
-            log.add(3, t + delay, "event_recovered", event=event, giver=1, rounds=2, seconds=1.5)
+            log.add(3, t + delay, "event_recovered", event=event, received_from=1, rounds=2, seconds=1.5)
     log.add(
         1,
         39.0,

@@ -25,7 +25,7 @@ def intervals_of(log: Log):
 def run_hosts(log: Log, epoch: int, up: float, down: float) -> None:
     for host in range(log.hosts):
         log.up(host, t=up, epoch=epoch)
-        log.add(-1, down, "host_down", host=host, how="crash")
+        log.add(-1, down, "host_down", host=host, cause="crash")
 
 
 def test_a_tree_link_ends_with_the_incarnations_that_opened_it():

@@ -35,24 +35,24 @@ def result(tmp_path_factory):
     log.subscribe(DEVICE, 2.0, "app", [], "00")
     log.subscribe(2, 2.0, "app", [("kind", "=", ["mine"])], "01")
     moved(log, 5.0, 0, 1, [], None)
-    log.add(DEVICE, 20.0, "moved_out", broker=0, turn=1, reason="silent", announced=False)
-    moved(log, 22.0, 2, 2, [0], 2.0, waited=True)
+    log.add(DEVICE, 20.0, "device_detached", broker=0, attach_sequence=1, reason="silent", announced=False)
+    moved(log, 22.0, 2, 2, [0], 2.0, timed_out=True)
     log.add(
         2,
         22.5,
         "handoff",
         device=DEVICE,
-        holder=0,
+        previous_broker=0,
         outcome="fetched",
         events=3,
         bytes=60,
         duplicates=1,
         late=True,
-        asked=2,
+        stop_requests=2,
         seconds=0.5,
     )
     log.add(DEVICE, 23.0, "duplicate", event="1.1.1", link="2-3.00000001")
-    log.add(DEVICE, 40.0, "moved_out", broker=2, turn=2, reason="channel", announced=False)
+    log.add(DEVICE, 40.0, "device_detached", broker=2, attach_sequence=2, reason="channel", announced=False)
     for number, (t, came, sent) in enumerate(
         (
             (8.0, 8.1, 0),
@@ -71,10 +71,10 @@ def result(tmp_path_factory):
             log.add(1, t, "forwarded", event=event, to=[links[min(1, sent), max(1, sent)]], **{"from": None})
         if came is not None:
             log.deliver(DEVICE, came, event, 1, t)
-    log.add(0, 5.0, "session_opened", device=DEVICE, epoch=1, turn=1, resumed=False, holders=[])
+    log.add(0, 5.0, "session_opened", device=DEVICE, epoch=1, attach_sequence=1, resumed=False, previous_brokers=[])
     log.publish(1, 16.0, "1.1.8", {"n": 8})  # its broker had it, and the next one fetched it there
     log.add(1, 16.0, "forwarded", event="1.1.8", to=[links[0, 1]], **{"from": None})
-    log.add(0, 22.4, "session_closed", device=DEVICE, turn=1, reason="stopped", events=1)
+    log.add(0, 22.4, "session_closed", device=DEVICE, attach_sequence=1, reason="stopped", events=1)
     log.deliver(DEVICE, 22.6, "1.1.8", 1, 16.0)
     log.publish(1, 23.0, "1.1.9", {"n": 9})  # from its broker; the copy sent to 0 after STOP had no subscriber
     log.add(1, 23.0, "forwarded", event="1.1.9", to=[links[0, 1], links[1, 2]], **{"from": None})
@@ -105,10 +105,18 @@ def result(tmp_path_factory):
 
 
 def moved(
-    log: Log, t: float, broker: int, turn: int, holders: list[int], away: float | None, waited: bool = False
+    log: Log, t: float, broker: int, turn: int, holders: list[int], away: float | None, timed_out: bool = False
 ) -> None:
-    log.add(DEVICE, t, "moved_in", broker=broker, turn=turn, holders=holders, away=away)
-    log.add(DEVICE, t + 0.25, "let_in", broker=broker, turn=turn, seconds=0.25, waited=waited)
+    log.add(
+        DEVICE,
+        t,
+        "device_attached",
+        broker=broker,
+        attach_sequence=turn,
+        previous_brokers=holders,
+        detached_seconds=away,
+    )
+    log.add(DEVICE, t + 0.25, "device_admitted", broker=broker, attach_sequence=turn, seconds=0.25, timed_out=timed_out)
 
 
 @pytest.mark.parametrize(
@@ -138,7 +146,13 @@ def test_each_move_has_a_row(result):
     assert [(row["broker"], row["at"], row["moved"]) for row in rows] == [(0, 5.0, False), (2, 22.0, True)]
     last = rows[1]
     assert last["speed"] == pytest.approx(2.0, abs=0.01) and last["first"] == pytest.approx(0.6)
-    assert (last["away"], last["let_in"], last["waited"], last["fetched"], last["duplicates"]) == (
+    assert (
+        last["detached_seconds"],
+        last["admission_delay"],
+        last["timed_out"],
+        last["fetched"],
+        last["duplicates"],
+    ) == (
         2.0,
         0.25,
         True,
@@ -191,8 +205,16 @@ def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
     log.up(*range(4))
     for turn, (t, broker) in enumerate(((5.0, 0), (10.0, 1), (15.0, 0), (20.0, 1)), 1):
         moved(log, t, broker, turn, [], 1.0 if turn > 1 else None)
-        log.add(DEVICE, t + 4, "moved_out", broker=broker, turn=turn, reason="silent", announced=False)
-    rest = {"device": DEVICE, "holder": 0, "outcome": "fetched", "bytes": 9, "late": True, "asked": 1, "seconds": 1.0}
+        log.add(DEVICE, t + 4, "device_detached", broker=broker, attach_sequence=turn, reason="silent", announced=False)
+    rest = {
+        "device": DEVICE,
+        "previous_broker": 0,
+        "outcome": "fetched",
+        "bytes": 9,
+        "late": True,
+        "stop_requests": 1,
+        "seconds": 1.0,
+    }
     log.add(1, 16.0, "handoff", events=3, duplicates=1, **rest)
     log.add(1, 21.0, "handoff", events=5, duplicates=2, **rest)
     moves = analyse_run(log.write(tmp_path / "run")).moves

@@ -33,10 +33,12 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
     for t, outcome, seconds in ((4.0, "busy", 0.1), (5.0, "no_path", 0.1), (8.0, "timeout", 3.0), (10.0, "done", 0.25)):
         for host in range(3):
             waits = {"queued": host, "queued_seconds": 0.5 * host}
-            log.add(host, t, "exchange_ended", new=new, initiator=host == 0, outcome=outcome, seconds=seconds, **waits)
+            log.add(
+                host, t, "exchange_ended", new_link=new, initiator=host == 0, outcome=outcome, seconds=seconds, **waits
+            )
     for t in (3.9, 4.9, 5.0, 9.75, 29.9):
-        log.add(0, t, "exchange_started", new=new, cycle=[0, 1, 2], old=1, attempt=1)
-    log.add(2, 8.0, "order_given_up", new=new, reason="timeout", events=2)
+        log.add(0, t, "exchange_started", new_link=new, cycle=[0, 1, 2], old_link_index=1, attempt=1)
+    log.add(2, 8.0, "ordering_abandoned", new_link=new, reason="timeout", events=2)
     result = analyse_run(log.write(tmp_path / "run"))
     assert {key: value for key, value in result.numbers.items() if key.startswith("exchange")} == pytest.approx(
         {
@@ -50,7 +52,7 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
         }
     )
     assert result.links.lost == {"exchanged": 1, "silent": 1} and result.links.broken == 1 and result.outages.empty
-    assert result.numbers["order_given_up"] == 1
+    assert result.numbers["ordering_abandoned"] == 1
 
 
 def test_exchange_metrics_are_nan_if_the_feature_is_off(tmp_path):

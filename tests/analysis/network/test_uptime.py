@@ -79,7 +79,7 @@ def test_a_complete_run_expects_events_at_a_silent_host(tmp_path):
 def test_node_records_correct_the_times_recorded_by_the_world(tmp_path, how, down, stopped, up, lives):
     log = Log(2, 60.0, world="netns")
     log.up(0, 1)
-    log.add(-1, down, "host_down", host=1, how=how)
+    log.add(-1, down, "host_down", host=1, cause=how)
     log.add(-1, up, "host_up", host=1, epoch=2)
     log.subscribe(1, 0.0, "app", *WANTED)
     if stopped:
@@ -142,7 +142,7 @@ def test_the_last_start_or_stop_of_an_instant_counts(tmp_path, world, node, up):
     log = Log(2, 60.0) if world else field(2, 60.0)
     log.up(0)
     for epoch, word in enumerate(world.split(), 1):
-        log.add(-1, 20.0, f"host_{word}", host=1, **({"epoch": epoch} if word == "up" else {"how": "crash"}))
+        log.add(-1, 20.0, f"host_{word}", host=1, **({"epoch": epoch} if word == "up" else {"cause": "crash"}))
     for epoch, word in enumerate(node.split(), 1):
         log.add(1, 20.0, f"node_{word}", epoch=epoch, **({"version": "test"} if word == "started" else {}))
     if up:

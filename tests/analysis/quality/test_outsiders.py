@@ -75,7 +75,7 @@ def test_classification(tmp_path, settings, linked, attached, kind):
 def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(tmp_path, empty):
     log = chain(4)
     log.lines[2] = [line for line in log.lines[2] if line[1]["kind"] != "delivered"]
-    log.add(2, 1.0, "session_opened", device=3, epoch=1, turn=1, resumed=False, holders=[])
+    log.add(2, 1.0, "session_opened", device=3, epoch=1, attach_sequence=1, resumed=False, previous_brokers=[])
     run = without(3, log, tmp_path / "run", node=False)
     if empty:
         (run / "nodes" / "3.jsonl").touch()

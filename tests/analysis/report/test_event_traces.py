@@ -100,7 +100,7 @@ def test_a_delivery_ends_only_the_hop_that_brought_the_event(tmp_path):
     log.deliver(1, 20.1, "0.1.2", 1, 20.0)  # arrived, and replayed all the same
     log.add(0, 21.0, "forwarded", event="0.1.2", to=[new], **{"from": None})
     log.add(1, 21.1, "duplicate", event="0.1.2", link=new)
-    log.add(1, 31.0, "event_recovered", event="0.1.3", giver=2, rounds=1, seconds=0.5)  # lost, then recovered
+    log.add(1, 31.0, "event_recovered", event="0.1.3", received_from=2, rounds=1, seconds=0.5)  # lost, then recovered
     log.deliver(1, 31.0, "0.1.3", 1, 30.0)
     events = trace_events(analyse_run(log.write(tmp_path / "run")))[0]["events"]
     assert [[hop[3] for hop in hops(event)] for _, event in sorted(events.items())] == [

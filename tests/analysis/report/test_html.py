@@ -104,7 +104,7 @@ def test_the_colored_tree_has_no_elections(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("world", ["field", "sim"])
-@pytest.mark.parametrize("node, reason", [({}, "unmerged"), ({"tree": "none", "strategy": "flood"}, "radio")])
+@pytest.mark.parametrize("node, reason", [({}, "separate_trees"), ({"tree": "none", "strategy": "flood"}, "radio")])
 def test_field_losses_may_mean_that_hosts_were_out_of_range(tmp_path, world, node, reason):
     log = network(6, 60.0, 4, radius=200.0, side=400.0, kinds=3, loss=0.1, deadline=5.0, world=world)
     log.scenario["node"] = log.scenario.get("node", {}) | node

@@ -78,8 +78,8 @@ def test_the_last_time_bin_includes_the_end_of_the_window():
 @pytest.mark.parametrize(
     "dimension, column, expected",
     [
-        ("distance", "expected", {"1": 30, "2": 30, "3": 30, "4": 5, "apart": 25}),
-        ("distance", "bound", {"1": 1, "2": 1, "3": 1, "4": 1, "apart": 0}),
+        ("distance", "expected", {"1": 30, "2": 30, "3": 30, "4": 5, "no path": 25}),
+        ("distance", "bound", {"1": 1, "2": 1, "3": 1, "4": 1, "no path": 0}),
         ("distance", "latency_median", {"1": 0.01, "2": 0.02, "3": 0.03}),
         ("distance", "hops_mean", {"1": 1, "2": 2, "3": 3}),
         ("speed", "delivered", {"0 to 0.5": 60, "0.5 to 1.5": 30, "3 to 7": 0}),

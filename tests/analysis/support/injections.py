@@ -360,11 +360,11 @@ def unrecorded(times: int) -> Table:
 
 INJECTIONS = {
     "partitioned": Injection("partitioned", partitioned),
-    "apart": Injection("apart", apart),
-    "one way": Injection("apart", one_way, "one-way link"),
+    "apart": Injection("no_end_to_end_path", apart),
+    "one way": Injection("no_end_to_end_path", one_way, "one-way link"),
     "in flight": Injection("link_broke", in_flight, "a link broke while it carried the event"),
-    "seeking": Injection("seeking", seeking),
-    "unmerged": Injection("unmerged", unmerged),
+    "seeking": Injection("tree_repair", seeking),
+    "unmerged": Injection("separate_trees", unmerged),
     "not spread": Injection("stale_route", not_spread, "did not know that it was wanted", real=False),
     "held back": Injection("stale_route", held_back, "a reconciler held that back"),
     "held beyond": Injection("stale_route", held_beyond, "a reconciler held that back"),

@@ -173,7 +173,7 @@ def network(
 
 def _crash(log: Log, host: int, tick: int, down_hosts: set[int]) -> None:
     down_hosts.add(host)
-    log.add(-1, float(tick), "host_down", host=host, how="crash")
+    log.add(-1, float(tick), "host_down", host=host, cause="crash")
 
 
 def _restart(log: Log, host: int, tick: int, down_hosts: set[int], wants: dict) -> None:
@@ -191,12 +191,12 @@ def _mend(log: Log, rng: random.Random, tick: int, contacts: list, tree: dict, h
         for a, b in (pair, pair[::-1]):
             if a not in down:
                 log.add(a, t, "link_lost", link=link, neighbor=b, reason="silent")
-        log.add(pair[1], t, "repair_started", rid=link, cause="repair")
+        log.add(pair[1], t, "repair_started", reconfiguration_id=link, cause="repair")
         log.add(
             pair[1],
             t + 0.4,
             "repair_ended",
-            rid=link,
+            reconfiguration_id=link,
             cause="repair",
             outcome="joined",
             attempts=1,
@@ -217,7 +217,7 @@ def _mend(log: Log, rng: random.Random, tick: int, contacts: list, tree: dict, h
             tree[i, j] = log.link(i, j, t, nonce=rng.getrandbits(32))
     if tick % 5 == 0:
         for host in range(hosts):
-            log.add(host, t, "tree_state", leader=find(host), depth=1, parent=None, seeking=False)
+            log.add(host, t, "tree_state", leader=find(host), depth=1, parent=None, repairing=False)
 
 
 def _traffic(log: Log, tick: int, hosts: int, down: set[int]) -> None:

@@ -69,7 +69,7 @@ class Watch:
     def __init__(self) -> None:
         self.out: list[float] = []  # s from the loss of the broker's radio to the next attachment
         self.first: list[float] = []
-        self.let_in: list[float] = []
+        self.admission_delay: list[float] = []
         self.fetched = self.duplicates = self.attached = self.control = self.announcements = 0
         self.published: dict[str, float] = {}
         self.got: dict[int, dict[str, float]] = {}
@@ -85,7 +85,7 @@ class Watch:
                 self.first.append(t - self._waits.pop(node))
         elif kind == "published":
             self.published[fields["event"]] = t
-        elif kind == "moved_in":
+        elif kind == "device_attached":
             self.attached += 1
             if self._broker.get(node, fields["broker"]) != fields["broker"]:
                 self.moves += 1
@@ -97,10 +97,10 @@ class Watch:
             self._lost[fields["to"]] = t
         elif kind == "radio_up" and self._broker.get(fields["to"]) == fields["from"]:
             self._lost.pop(fields["to"], None)
-        elif kind == "moved_out":
+        elif kind == "device_detached":
             self._waits.pop(node, None)
-        elif kind == "let_in" and node in self._waits:
-            self.let_in.append(fields["seconds"])
+        elif kind == "device_admitted" and node in self._waits:
+            self.admission_delay.append(fields["seconds"])
         elif kind == "handoff":
             self.fetched += fields["events"]
             self.duplicates += fields["duplicates"]
@@ -135,14 +135,14 @@ def measure(speed: float, seeds: range, radio: str) -> str:
         return f"{1e3 * statistics.median(values):.0f} ms, {1e3 * p95:.0f} ms" if values else "-"
 
     first, out = ([v for run in runs for v in getattr(run, name)] for name in ("first", "out"))
-    let_in = [v for run in runs for v in run.let_in]
+    admission_delay = [v for run in runs for v in run.admission_delay]
 
     def each(name: str, by: str = "moves") -> str:
         return f"{sum(getattr(run, name) for run in runs) / max(sum(getattr(run, by) for run in runs), 1):.1f}"
 
     return (
         f"| {speed:g} | {moves} | {both(out)} | {both(first)} | "
-        f"{1e3 * statistics.median(let_in) if let_in else math.nan:.1f} ms | {each('fetched')} | "
+        f"{1e3 * statistics.median(admission_delay) if admission_delay else math.nan:.1f} ms | {each('fetched')} | "
         f"{each('duplicates')} | {each('control', 'attached')} | {each('announcements')} | {lost} of {owed} | "
         f"{late / owed:.1%} |"
     )

@@ -88,7 +88,7 @@ def paper_result(parameters: dict) -> str:
 
 
 if __name__ == "__main__":
-    os.environ["ROAMCAST_PARTS"] = os.pathsep.join(map(str, PLUGINS))
+    os.environ["ROAMCAST_ROUTING_PLUGINS"] = os.pathsep.join(map(str, PLUGINS))
     for number, (name, overrides) in enumerate(cases()):
         print(number, name, digest(name, overrides, Path(sys.argv[1], str(number))), flush=True)
     for parameters in PAPERS:

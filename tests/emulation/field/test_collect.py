@@ -57,7 +57,7 @@ def test_unusable_input_is_refused_in_one_line(tmp_path, make, says):
 
 
 def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
-    good = START % (0, 5) + '{"t":1.5,"node":0,"kind":"clock","wall":1700000000.0}\n'
+    good = START % (0, 5) + '{"t":1.5,"node":0,"kind":"clock","unix_time":1700000000.0}\n'
     damage = (
         '{"t":2.0,"node":0,"kind":"clock"}\n{"t":3.0,"node":0,"kind":"delivered","event":7}\nrubbish\n[[[\n\0\0\0\n'
     )
@@ -91,10 +91,10 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
         lambda r: r | {"t": -5e7},
         lambda r: r | {"node": -1},
         lambda r: r | {"node": 2**40},
-        lambda r: r | {"kind": "clock", "wall": -1.0},
-        lambda r: r | {"kind": "clock", "wall": 1e20},
-        lambda r: r | {"kind": "datagram_heard", "other": 1, "epoch": 0, "counter": 1},
-        lambda r: r | {"kind": "datagram_heard", "other": 1, "epoch": 100, "counter": -1},
+        lambda r: r | {"kind": "clock", "unix_time": -1.0},
+        lambda r: r | {"kind": "clock", "unix_time": 1e20},
+        lambda r: r | {"kind": "datagram_heard", "peer": 1, "epoch": 0, "counter": 1},
+        lambda r: r | {"kind": "datagram_heard", "peer": 1, "epoch": 100, "counter": -1},
         lambda r: r | {"kind": "node_started", "epoch": 2**32},
         lambda r: r | {"kind": "node_started", "epoch": "100"},
         lambda r: r | {"attributes": [{"name": "a", "value": {"x": "AB"}}]},
@@ -182,8 +182,8 @@ def test_one_time_that_is_wrong_makes_no_incarnation_longer(tmp_path, place, t):
 
 def test_a_disk_that_was_full_for_hours_makes_no_record_wrong(tmp_path):
     incarnation = node_records(0, None, until=30)[:-1]
-    incarnation += [record(9000, 0, "records_lost", records=700), record(8999.5, 0, "clock", wall=WALK + 8999.5)]
-    incarnation += [record(9001 + k, 0, "clock", wall=WALK + 9001 + k) for k in range(12)]
+    incarnation += [record(9000, 0, "records_lost", records=700), record(8999.5, 0, "clock", unix_time=WALK + 8999.5)]
+    incarnation += [record(9001 + k, 0, "clock", unix_time=WALK + 9001 + k) for k in range(12)]
     result = collect([write(tmp_path / "in", n0=incarnation)], tmp_path / "run", NodeConfig())
     assert result.duration == 9012.0 and result.notes == ["node 0: 700 of its records could not be written"]
 
@@ -244,7 +244,7 @@ def test_a_full_disk_leaves_no_directory(tmp_path):
     longest = 24_000  # bytes of a file: the manifest fits, what follows does not
     with (cards / "0.jsonl").open("ab") as file:
         while file.tell() < 4 * longest:
-            file.write(b'{"t":1e4,"node":0,"kind":"clock","wall":%d}\n' % (1.7e9 - file.tell()))
+            file.write(b'{"t":1e4,"node":0,"kind":"clock","unix_time":%d}\n' % (1.7e9 - file.tell()))
     done = subprocess.run(
         [
             sys.executable,
@@ -326,7 +326,7 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
 
 @pytest.mark.extended
 def test_undated_walks_come_last_and_can_be_taken(tmp_path):
-    zero, one = ([r for r in day if r["kind"] != "clock" or r["wall"] > WALK + 1] for day in two_days())
+    zero, one = ([r for r in day if r["kind"] != "clock" or r["unix_time"] > WALK + 1] for day in two_days())
     cards = write(tmp_path / "in", n0=zero, n1=one)
     result = collect([cards], tmp_path / "a", NodeConfig())
     assert result.duration == pytest.approx(75.0, abs=0.1) or "walk 2" in result.notes[0]
@@ -349,13 +349,13 @@ def test_a_delivery_tells_when_by_the_publishers_clock_where_that_is_on_no_recor
 @pytest.mark.parametrize(
     ("index", "line", "reason"),
     [
-        (999, record(80, 0, "clock", wall=WALK + 80), "written while the node was not running"),
+        (999, record(80, 0, "clock", unix_time=WALK + 80), "written while the node was not running"),
         (-1, record(70, 0, "node_stopped", epoch=5), "from another epoch"),
         (-1, record(70, 0, "published", client="a", event="7.100.3", bytes=0, attributes=[]), "from another epoch"),
-        (-1, record(70, 1, "clock", wall=WALK + 70), "from another node"),
-        (-1, record(70, 0, "host_down", host=0, how="crash"), "not a valid record"),
-        (-1, b'{"t":3.0,"t":70.0,"node":0,"kind":"clock","wall":1.7e9}\n', "not a valid record"),
-        (9, record(70, 0, "clock", wall=WALK + 70), "out of order"),
+        (-1, record(70, 1, "clock", unix_time=WALK + 70), "from another node"),
+        (-1, record(70, 0, "host_down", host=0, cause="crash"), "not a valid record"),
+        (-1, b'{"t":3.0,"t":70.0,"node":0,"kind":"clock","unix_time":1.7e9}\n', "not a valid record"),
+        (9, record(70, 0, "clock", unix_time=WALK + 70), "out of order"),
     ],
 )
 def test_a_skipped_line_is_reported_with_its_reason(tmp_path, index, line, reason):

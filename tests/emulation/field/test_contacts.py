@@ -21,8 +21,8 @@ def history(node: int, *records: tuple[float, str, dict]) -> History:
 
 
 def heard(node: int, other: int, first: float, last: float) -> History:
-    down = {"other": other, "seconds": 2.25}
-    return history(node, (first, "contact_up", {"other": other}), (last + 2.25, "contact_down", down))
+    down = {"peer": other, "seconds": 2.25}
+    return history(node, (first, "contact_up", {"peer": other}), (last + 2.25, "contact_down", down))
 
 
 def test_contacts_are_found_to_a_beacon_interval_even_if_too_brief_for_the_neighbor_table(tmp_path):
@@ -46,4 +46,4 @@ def test_older_logs_give_contacts_from_their_neighbor_tables():
 
 
 def test_the_links_of_roaming_clients_are_unknown():
-    assert observe([heard(0, 1, 10, 60), history(2, (5, "moved_in", {}))], NodeConfig(), 100.0) is None
+    assert observe([heard(0, 1, 10, 60), history(2, (5, "device_attached", {}))], NodeConfig(), 100.0) is None

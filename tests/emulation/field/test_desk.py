@@ -77,7 +77,9 @@ def test_collect_reports_the_skew_and_keeps_only_the_scenarios_time(tmp_path, ca
 def test_two_merges_before_the_start_are_not_taken_for_a_bad_copy(tmp_path):
     def log(node):
         loaded = record(2, node, "schedule_loaded", start=10.0, duration=40.0, scenario_host=node)
-        merges = [record(t, node, "repair_started", rid=None, cause="merge") for t in (3, 4)]  # both move to t = 0
+        merges = [
+            record(t, node, "repair_started", reconfiguration_id=None, cause="merge") for t in (3, 4)
+        ]  # both move to t = 0
         return with_records(node_records(node, 1 - node), loaded, *merges)
 
     result = collect([write(tmp_path / "logs", n0=log(0), n1=log(1))], tmp_path / "desk")

@@ -26,8 +26,8 @@ def test_forged_events_that_outnumber_the_true_ones_move_no_clock(tmp_path, firs
 
 
 @pytest.mark.parametrize(
-    "replayed",
-    [delivery(30.5, "2.7.30", 30.0), record(30.5, 0, "datagram_heard", other=2, epoch=7, counter=32)],
+    "backfilled",
+    [delivery(30.5, "2.7.30", 30.0), record(30.5, 0, "datagram_heard", peer=2, epoch=7, counter=32)],
     ids=["event", "datagram"],
 )
 def test_a_recording_of_another_walk_does_not_join_the_two(tmp_path, replayed):
@@ -41,7 +41,7 @@ def test_a_recording_of_another_walk_does_not_join_the_two(tmp_path, replayed):
 
 def test_forged_datagrams_that_outnumber_the_true_samples_move_no_clock_and_widen_its_bound(tmp_path):
     sent = [record(30 + k / 10, 1, "datagram_sent", counter=32 * k) for k in range(1, 200)]
-    early = [record(10 + k / 10, 0, "datagram_heard", other=1, epoch=100, counter=32 * k) for k in range(1, 200)]
+    early = [record(10 + k / 10, 0, "datagram_heard", peer=1, epoch=100, counter=32 * k) for k in range(1, 200)]
     cards = write(
         tmp_path / "in", n0=with_records(node_records(0, 1), *early), n1=with_records(node_records(1, 0), *sent)
     )
@@ -53,20 +53,20 @@ def test_forged_datagrams_that_outnumber_the_true_samples_move_no_clock_and_wide
 EVENT, LINK = "1.100.40", "0-2.00000001"
 NAMING = {
     "undelivered": {"client": "a", "event": EVENT},
-    "event_recovered": {"event": EVENT, "giver": 1, "rounds": 1, "seconds": 1.0},
-    "event_carried": {"event": EVENT, "giver": 1, "copies": 0},
+    "event_recovered": {"event": EVENT, "received_from": 1, "rounds": 1, "seconds": 1.0},
+    "event_carried": {"event": EVENT, "received_from": 1, "copies": 0},
     "event_evicted": {"event": EVENT},
     "duplicate": {"event": EVENT, "link": None},
     "forwarded": {"event": EVENT, "from": None, "to": [LINK]},
     "event_sent": {"event": EVENT, "recipient": None},
     "event_received": {"event": EVENT, "sender": 1},
     "event_dropped": {"event": EVENT, "link": LINK, "reason": "overflow"},
-    "event_rejected": {"event": EVENT, "giver": 1, "reason": "bad_signature"},
+    "event_rejected": {"event": EVENT, "received_from": 1, "reason": "bad_signature"},
     "buffer_dropped": {"device": 2, "event": EVENT, "reason": "age"},
-    "replayed": {"link": LINK, "events": [EVENT], "left": 0},
+    "backfilled": {"link": LINK, "events": [EVENT], "skipped": 0},
     "refused": {"what": f"event {EVENT} of 9999 bytes", "limit": 1000},
 }
-TIMED = [kind for kind in NAMING if kind not in ("replayed", "refused")]
+TIMED = [kind for kind in NAMING if kind not in ("backfilled", "refused")]
 
 
 def sifted(folder, *more: dict) -> tuple[list[dict], str]:

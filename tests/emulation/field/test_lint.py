@@ -19,13 +19,13 @@ from tests.support.field_logs import WALK, node_records, notes, record, reportin
 
 def test_a_shared_id_is_that_which_the_record_names(tmp_path):
     incarnation = node_records(0, None)
-    incarnation.insert(2, record(0, 0, "identity_conflict", other=7, epochs=[1, 2]))
+    incarnation.insert(2, record(0, 0, "identity_conflict", peer=7, epochs=[1, 2]))
     assert "node 7: node 0 found two running nodes with this id" in notes(tmp_path, n0=incarnation)
 
 
 def test_all_missing_segments_are_reported(tmp_path):
     (write(tmp_path / "in") / "0.jsonl.1").touch()
-    incarnation = [record(0, 0, "continued", piece=5, carried=0), *node_records(0, None)]
+    incarnation = [record(0, 0, "segment_started", segment=5, repeated_lines=0), *node_records(0, None)]
     assert "segments of 0.jsonl are missing (.2 to .4)" in notes(tmp_path, n0=incarnation)
 
 
@@ -43,13 +43,15 @@ def test_an_incarnation_that_only_an_event_places_is_reported_and_has_no_bound(t
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unproven"])
+@pytest.mark.parametrize(
+    "reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unverified_sender"]
+)
 def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reason):
     incarnation = reporting(0, range(1, 30))
     incarnation[-1]["dropped"] = [{"reason": reason, "datagrams": 7}]
     notes(tmp_path, n0=incarnation)
     output = "\n".join(analyse_run(runs.read(tmp_path / "run")).notes)
-    assert (f"{reason} (7); unless" in output) == (reason not in ("copy", "unproven"))
+    assert (f"{reason} (7); unless" in output) == (reason not in ("copy", "unverified_sender"))
 
 
 def set_up(node: int, **values) -> list[dict]:
@@ -93,7 +95,7 @@ def with_neighbor(incarnation: list[dict], other: int, epoch: int = 100) -> list
     node = incarnation[0]["node"]
     met = [
         record(1.5, node, "neighbor_up", neighbor=other, epoch=epoch),
-        record(9.5, node, "datagram_heard", other=other, epoch=epoch, counter=7),
+        record(9.5, node, "datagram_heard", peer=other, epoch=epoch, counter=7),
     ]
     return sorted([*incarnation, *met], key=lambda r: r["t"])
 
@@ -128,7 +130,7 @@ def test_a_device_that_was_heard_on_another_walk_alone_is_not_missed(tmp_path):
 def continued(incarnation: list[dict], at: float, segment: int) -> list[dict]:
     """The last segment of records that were rotated at `at`: it begins with what still stands."""
     return [
-        record(at, incarnation[0]["node"], "continued", piece=segment, carried=3),
+        record(at, incarnation[0]["node"], "segment_started", segment=segment, repeated_lines=3),
         *incarnation[:3],
         *(r for r in incarnation if r["t"] >= at),
     ]
@@ -152,7 +154,9 @@ def test_missing_segments_before_the_current_file_are_reported(tmp_path, segment
 )
 def test_a_wall_clock_that_jumps_ahead_without_datagrams_around_it_may_mean_sleep(tmp_path, jump, until, recorded):
     incarnation = [r for r in with_traffic(node_records(0, 1)) if r["kind"] != "delivered" or r["t"] <= until]
-    looks = [record(t, 0, "clock", wall=1_700_000_000.0 + t + (jump if t > 40 else 0.0)) for t in (20.0, 40.0, 50.0)]
+    looks = [
+        record(t, 0, "clock", unix_time=1_700_000_000.0 + t + (jump if t > 40 else 0.0)) for t in (20.0, 40.0, 50.0)
+    ]
     other = [r for r in with_traffic(node_records(1, 0)) if r["kind"] != "delivered" or r["t"] <= until]
     result = notes_with_config(tmp_path, n0=sorted([*incarnation, *looks], key=lambda r: r["t"]), n1=other)
     assert (
@@ -176,14 +180,16 @@ def test_a_copy_that_is_dated_does_not_make_billions_of_missing_segments(tmp_pat
 @pytest.mark.parametrize(
     ("kind", "fields"),
     [
-        ("session_opened", {"device": 7, "epoch": 100, "turn": 1, "resumed": False, "holders": []}),
-        ("session_away", {"device": 7, "reason": "channel", "events": 3}),
-        ("moved_in", {"broker": 7, "turn": 1, "holders": [], "away": None}),
-        ("session_away", {"device": 70_000, "reason": "channel", "events": 3}),
+        ("session_opened", {"device": 7, "epoch": 100, "attach_sequence": 1, "resumed": False, "previous_brokers": []}),
+        ("session_suspended", {"device": 7, "reason": "channel", "events": 3}),
+        ("device_attached", {"broker": 7, "attach_sequence": 1, "previous_brokers": [], "detached_seconds": None}),
+        ("session_suspended", {"device": 70_000, "reason": "channel", "events": 3}),
     ],
 )
 def test_a_roaming_device_or_its_broker_without_a_file_is_reported(tmp_path, kind, fields):
-    left = [record(2.5, 0, "moved_out", broker=7, turn=1, reason="silent", announced=False)] * (kind == "moved_in")
+    left = [record(2.5, 0, "device_detached", broker=7, attach_sequence=1, reason="silent", announced=False)] * (
+        kind == "device_attached"
+    )
     incarnation = sorted(
         [*with_traffic(node_records(0, 1)), record(1.5, 0, kind, **fields), *left], key=lambda r: r["t"]
     )

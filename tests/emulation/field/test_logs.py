@@ -106,7 +106,7 @@ STATE, EARLY, MIDDLE, LATE = UNROTATED[:3], UNROTATED[:8], UNROTATED[8:14], UNRO
 
 
 def head(segment: int, before: list[dict], carried: int = 3) -> dict:
-    return record(before[-1]["t"], 0, "continued", piece=segment, carried=carried)
+    return record(before[-1]["t"], 0, "segment_started", segment=segment, repeated_lines=carried)
 
 
 SEGMENTS = {"1": EARLY, "2": [head(2, EARLY), *STATE, *MIDDLE], "": [head(3, MIDDLE), *STATE, *LATE]}

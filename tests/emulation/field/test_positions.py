@@ -53,7 +53,7 @@ def test_a_fixed_node_is_placed_by_the_origin_of_the_others(tmp_path):
     assert walk(tmp_path, fix(x=500.0, y=20.0), fixed) == pytest.approx(40, abs=0.1)
 
 
-@pytest.mark.parametrize(("first", "start"), [(fix(wall=WALK + DAY + 2), None), (fix(), WALK + DAY)])
+@pytest.mark.parametrize(("first", "start"), [(fix(unix_time=WALK + DAY + 2), None), (fix(), WALK + DAY)])
 def test_gps_time_or_the_given_start_overrides_wrong_wall_clocks(tmp_path, first, start):
     gpx(tmp_path / "ann.gpx", WALK + DAY)
     assert walk(tmp_path, first, tracks=[tmp_path], names={4: "ann"}, start=start) == pytest.approx(30, abs=0.1)

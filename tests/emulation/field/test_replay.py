@@ -25,11 +25,11 @@ def test_the_scenario_has_the_contacts_outages_and_workload_of_nodes_with_any_id
     other = {"client": "b", "hash": HASH}
     first = with_records(
         node_records(3, 17),
-        record(1, 3, "contact_up", other=17),
+        record(1, 3, "contact_up", peer=17),
         record(5, 3, "subscribed", filter='kind = "walk"', constraints=WANTED, **other),
         record(9, 3, "unsubscribed", **other),
     )
-    second = with_records(node_records(17, 3, until=40)[:-1], record(1, 17, "contact_up", other=3))
+    second = with_records(node_records(17, 3, until=40)[:-1], record(1, 17, "contact_up", peer=3))
     logs = write(tmp_path / "logs", n3=first, n17=second)
     assert collect([logs], tmp_path / "walk", NodeConfig(root=17), names={3: "ann"}).replayable
 

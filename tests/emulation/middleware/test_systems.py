@@ -49,7 +49,7 @@ def run_example(tmp_path, monkeypatch):
     def run(statement: str, more: str = "", **overrides):
         source = re.search(r"```python\n(.*?)```", (runs.ROOT / "docs/how-to/middleware.md").read_text(), re.DOTALL)[1]
         (tmp_path / "mine.py").write_text(source.replace("start(self):", f"start(self):\n        {statement}"))
-        monkeypatch.setenv("ROAMCAST_ADAPTERS", str(tmp_path / "mine.py"))
+        monkeypatch.setenv("ROAMCAST_MIDDLEWARE_PLUGINS", str(tmp_path / "mine.py"))
         scenario = runs.scenario_file(tmp_path, CHAIN + more)
         return runs.run(scenario, tmp_path / "run", middleware__system="mine", **SHORT, **overrides)
 

@@ -49,8 +49,8 @@ def test_many_hosts_are_spread_evenly_over_the_cores(hosts, cores, workers):
 GREET = """
 import json, os, socket
 with socket.socket(socket.AF_UNIX) as end:
-    os.chdir(os.path.dirname(os.environ["ROAMCAST_CONTROL"]))
-    end.connect(os.path.basename(os.environ["ROAMCAST_CONTROL"]))
+    os.chdir(os.path.dirname(os.environ["ROAMCAST_CONTROL_SOCKET"]))
+    end.connect(os.path.basename(os.environ["ROAMCAST_CONTROL_SOCKET"]))
     print(json.loads(end.makefile().readline())["node"])
 """
 

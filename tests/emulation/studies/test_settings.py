@@ -28,7 +28,7 @@ def test_a_model_from_outside_gets_the_same_parameters_in_a_sweep(tmp_path, monk
         "from roamcast.mobility.models import StaticGrid\n"
         "MODELS = {'still': lambda *given, **_: StaticGrid(area=(90, 90)).movement(*given)}\n"
     )
-    monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "mine.py"))
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", str(tmp_path / "mine.py"))
     text = RUN + '[hosts]\ncount = 3\n[mobility]\nmodel = "plugin"\nname = "still"\nparameters.day = [2026-05-01]'
     scenario = load_with_files(tmp_path, text)
     assert _tables(scenario)["mobility"]["parameters"] == scenario.mobility.parameters

@@ -245,7 +245,7 @@ def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch)
         '[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\nmodel = "plugin"\nname = '
         '"still"\n[workload]\nlog = "log.csv"\n'
     )
-    monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "still.py"))
+    monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", str(tmp_path / "still.py"))
     model = (
         "from roamcast.mobility import Movement, Trajectory\nimport numpy as np\ndef "
         "still(hosts, duration, seed):\n    return Movement([str(h) for h in range(hosts)], "
@@ -263,5 +263,5 @@ def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch)
     study._digest.cache_clear()
     assert len(set(keys)) == 3 and keys[2] == keys[3]
     (tmp_path / "more.py").write_text("METRICS = []\n")
-    monkeypatch.setenv("ROAMCAST_METRICS", str(tmp_path / "more.py"))
+    monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(tmp_path / "more.py"))
     assert study._key(study._tables(topologies.load(tmp_path / "x.toml"))) not in keys

@@ -46,7 +46,7 @@ def scenario(folder: Path, world: str, **run: object) -> Path:
     }
     if world == "hwsim":
         monitor = f'exec "$0" -m roamcast.cli capture wlan0 --monitor --seconds {DURATION - 1}'
-        monitor += ' --out "$ROAMCAST_RUN/kernel.pcap"'
+        monitor += ' --out "$ROAMCAST_RUN_DIR/kernel.pcap"'
         tables["hosts"] = {"0": {"node": True, "command": ["sh", "-c", monitor, sys.executable]}}
     else:  # wmediumd acknowledges lost frames just beyond the range, and the node gives up before host 1 is farther
         unicast = f"sleep 13; echo >/dev/udp/{addresses.ipv4(1)}/9"

@@ -342,9 +342,9 @@ def test_verification_is_renewed_on_beacons_without_a_gap():
 def test_verification_survives_loss_and_slow_beacons(more):
     world, interval = KeyedWorld(**more), more.get("hello_interval", 0.5)
     world.run(10 * interval)
-    before = world.drops()["unproven"]
+    before = world.drops()["unverified_sender"]
     world.run(min(600 * interval, 1200.0))
-    assert world.drops()["unproven"] == before and len(world.sim.brokers[1].neighbors.two_way) == 2
+    assert world.drops()["unverified_sender"] == before and len(world.sim.brokers[1].neighbors.two_way) == 2
 
 
 def handshake(
@@ -394,7 +394,7 @@ def test_duplicate_ids_are_recorded_without_flapping():
     world.run(1.0)
     assert not handshake(world, Peer(7, 5), 3, b"a") and forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
     assert not handshake(world, Peer(0, 5), 1, b"c")
-    found = [(fields["other"], fields["epochs"]) for *_, fields in world.kinds("identity_conflict")]
+    found = [(fields["peer"], fields["epochs"]) for *_, fields in world.kinds("identity_conflict")]
     assert found == [(7, [5, 6]), (0, [5, world.sim.brokers[0].local.epoch])]
 
 

@@ -74,7 +74,7 @@ class Group(RadioWorld):
         return sum((Counter({row["reason"]: row["datagrams"]}) for row in rows), Counter())
 
     def rejected(self):
-        return {(one["node"], one["giver"], one["reason"]) for one in self.of_kind("event_rejected")}
+        return {(one["node"], one["received_from"], one["reason"]) for one in self.of_kind("event_rejected")}
 
 
 def flood(group, event):
@@ -211,7 +211,7 @@ def test_roster_change_revokes_a_publisher():
 
 @pytest.mark.parametrize(
     ("keys", "reason"),
-    [((OLD, NEW), None), ((NEW,), "signed_elsewhere"), ((Key(0, b"x" * 32), NEW), "bad_signature")],
+    [((OLD, NEW), None), ((NEW,), "unknown_group_key"), ((Key(0, b"x" * 32), NEW), "bad_signature")],
 )
 def test_removing_a_group_key_invalidates_its_events(keys, reason):
     group = Group()
@@ -252,7 +252,7 @@ def roaming(on):
 
 
 def rejected(world):
-    return [(host, fields["giver"], fields["reason"]) for _, host, _, fields in world.kinds("event_rejected")]
+    return [(host, fields["received_from"], fields["reason"]) for _, host, _, fields in world.kinds("event_rejected")]
 
 
 def altered(world, source):

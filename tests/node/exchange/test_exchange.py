@@ -67,9 +67,9 @@ def test_message_counts():
     assert Counter(message.name for *_, message in world.sent) == steps
     assert all({sender, receiver} <= set(CYCLE) for sender, receiver, _ in world.sent)
     (started,), ended = world.of_kind("exchange_started"), world.of_kind("exchange_ended")
-    assert (started["cycle"], started["old"], started["attempt"]) == (list(CYCLE), OLD, 1)
-    assert sorted((one["node"], one["initiator"], one["outcome"], one["new"]) for one in ended) == [
-        (node, node == 0, "done", started["new"]) for node in CYCLE
+    assert (started["cycle"], started["old_link_index"], started["attempt"]) == (list(CYCLE), OLD, 1)
+    assert sorted((one["node"], one["initiator"], one["outcome"], one["new_link"]) for one in ended) == [
+        (node, node == 0, "done", started["new_link"]) for node in CYCLE
     ]
 
 
@@ -196,14 +196,14 @@ def test_fallback_releases_queued_events():
     assert world.got[7] == []
     world.settle()
     assert world.got[7] == expected[7] and outcome != ["done"]
-    assert [one["events"] for one in world.of_kind("order_given_up", 5)] == [10]
+    assert [one["events"] for one in world.of_kind("ordering_abandoned", 5)] == [10]
 
 
 def test_full_queue_abandons_order_without_loss():
     world, _ = queueing(channel_queue=4096)
     expected = world.stream(40)
     world.run(1)
-    (record,) = world.of_kind("order_given_up")
+    (record,) = world.of_kind("ordering_abandoned")
     assert world.got[7] == expected[7] and record["reason"] == "queue_full" and 10 < record["events"] <= 4096 / 200
 
 
@@ -384,7 +384,7 @@ def test_messages_from_outside_the_exchange_are_dropped(at):
             forged += 1
     world.settle()
     assert outcome == ["done"] and world.got == expected
-    assert world.drops["unknown_exchange"] + world.drops["out_of_turn"] == forged == world.drops.total()
+    assert world.drops["unknown_exchange"] + world.drops["unexpected_exchange_step"] == forged == world.drops.total()
 
 
 def test_premature_messages_are_dropped():
@@ -404,7 +404,7 @@ def test_premature_messages_are_dropped():
             or participant.colors.other_side_drained
             or participant.unlocked
         )
-    assert world.drops == {"out_of_turn": forged}
+    assert world.drops == {"unexpected_exchange_step": forged}
 
 
 def test_duplicate_messages_are_dropped():

@@ -263,7 +263,7 @@ def test_unsolicited_take_spare_is_dropped():
     world = chain(4, (0, 3))
     world.brokers[2].source_router.send((2, 3), wire.TakeSpare(1, (3, 2, 1, 0)))
     world.run(1)
-    assert world.dropped(3)["unasked"] == 1 and not world.of_kind("exchange_started")
+    assert world.dropped(3)["unsolicited"] == 1 and not world.of_kind("exchange_started")
 
 
 def test_scout_replies_are_rate_limited():
@@ -275,7 +275,7 @@ def test_scout_replies_are_rate_limited():
     world.run(1)
     assert (
         world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
-        and world.dropped(0)["many_scouts"] == 200 - LIMITS["scout_replies"].total.burst
+        and world.dropped(0)["scout_rate_limit"] == 200 - LIMITS["scout_replies"].total.burst
     )
 
 

@@ -43,7 +43,7 @@ def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(fo
     world.loss = 0.0
     world.run(5)
     assert outcomes.count("done") > 10 and all(one == list(range(EVENTS)) for one in got.values())
-    assert not [one for kind in ("table_healed", "duplicate", "order_given_up") for one in world.of_kind(kind)]
+    assert not [one for kind in ("table_resynced", "duplicate", "ordering_abandoned") for one in world.of_kind(kind)]
 
 
 @pytest.mark.parametrize(

@@ -43,7 +43,7 @@ def test_operator_warnings(capsys):
         radio = UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))
         try:
             port = HostEnvironment(Settings(node=1), radio, 1)
-            port.record("identity_conflict", other=7, epochs=[3, 9])
+            port.record("identity_conflict", peer=7, epochs=[3, 9])
             port.record("limit_reached", name="datagram_counter", limit=2**32 - 1)
             port.record("limit_reached", name="neighbors", limit=256)
             port.record("diameter_exceeded", hops=5)
@@ -88,7 +88,7 @@ def test_the_first_record_after_a_suspend_is_a_clock_record(tmp_path, monkeypatc
     with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
         trio.run(incarnation, radio, clock=clock)
     records = map(json.loads, (tmp_path / "r").read_text().splitlines())
-    assert [(one["t"], one.get("wall")) for one in records if one["kind"] != "machine_clock"] == [
+    assert [(one["t"], one.get("unix_time")) for one in records if one["kind"] != "machine_clock"] == [
         (0, 0),
         *[(0.25, 300.25)] * bool(asleep),
         (0.25, None),

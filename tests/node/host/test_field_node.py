@@ -111,7 +111,7 @@ def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
     epochs = {host.kinds("node_started")[0]["epoch"] for host in (a, b)}  # with a key they are drawn at random
     assert len(epochs) == 2
     for host in (a, b):
-        assert {r["other"] for r in host.kinds("identity_conflict")} == {a.node}
+        assert {r["peer"] for r in host.kinds("identity_conflict")} == {a.node}
         assert {e for r in host.kinds("identity_conflict") for e in r["epochs"]} == epochs
         assert f"two running nodes have the id {a.node} " in host.end()
 

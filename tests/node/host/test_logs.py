@@ -50,7 +50,7 @@ def write_many_records(path, budget: int = BUDGET, rounds: int = 400) -> list[di
         if k == 20:
             record(k, "unsubscribed", client="a", hash="02")
             record(k, "neighbor_down", neighbor=4, epoch=1, reason="silent")
-        record(float(k), "tree_state", leader=3, depth=0, parent=None, seeking=bool(k % 2))
+        record(float(k), "tree_state", leader=3, depth=0, parent=None, repairing=bool(k % 2))
         for n in range(8):
             record(k + 0.1 * n, "published", client="a", event=f"3.7.{8 * k + n}", attributes=[], bytes=100)
         kept(records)
@@ -91,13 +91,13 @@ def test_compaction_precedes_deletion(tmp_path, monkeypatch):
     for k in range(150):
         records.append(k, "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 1})
         for other in range(4, 20):
-            records.append(k, "datagram_heard", {"other": other, "epoch": 1, "counter": 32 * k})
+            records.append(k, "datagram_heard", {"peer": other, "epoch": 1, "counter": 32 * k})
         kept(records)
         assert sum(file.stat().st_size for file in tmp_path.iterdir()) <= BUDGET
     records.close()
     found = [json.loads(line) for line in lines(path)]
     kinds = Counter(record["kind"] for record in found)
-    assert kinds["published"] == 150 == sum(record.get("other") == 4 for record in found)
+    assert kinds["published"] == 150 == sum(record.get("peer") == 4 for record in found)
     assert kinds["node_started"] == 1 and not scan(path, 3).skipped
     thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
     assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16 + 1  # and the neighbor_up
@@ -110,8 +110,8 @@ def test_each_segment_is_self_contained(tmp_path):
     write_many_records(path)
     for segment in [*rotated_files(path), path]:
         found = [json.loads(line) for line in segment.read_text().splitlines()]
-        assert found[0]["kind"] == "continued" and found[1]["kind"] == "node_started"
-        assert found[0]["carried"] == 4  # the incarnation, a subscription, a link and the tree state
+        assert found[0]["kind"] == "segment_started" and found[1]["kind"] == "node_started"
+        assert found[0]["repeated_lines"] == 4  # the incarnation, a subscription, a link and the tree state
         assert [r["kind"] for r in found[1:5]] == ["node_started", "subscribed", "link_gained", "tree_state"]
 
 

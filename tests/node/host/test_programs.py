@@ -207,7 +207,7 @@ def test_pub_synced(node):
 def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
     node.start()
     node.ready()
-    env = environment() | {"ROAMCAST_CONTROL": str(node.socket)}  # no --control
+    env = environment() | {"ROAMCAST_CONTROL_SOCKET": str(node.socket)}  # no --control
 
     def command(*words, text=None):
         return subprocess.run(
@@ -249,8 +249,8 @@ def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
         "roamcast: --host goes with --run"
     )
     node.end()
-    env["ROAMCAST_CONTROL"] = str(node.socket) + "x"
-    assert "or give --control, or set ROAMCAST_CONTROL" in command("pub", "a=b").stderr
+    env["ROAMCAST_CONTROL_SOCKET"] = str(node.socket) + "x"
+    assert "or give --control, or set ROAMCAST_CONTROL_SOCKET" in command("pub", "a=b").stderr
 
 
 # ---- slow readers

@@ -243,7 +243,7 @@ def test_duplicate_id_is_recorded_without_flapping():
     air.hosts["one"] = one  # both are running
     air.run(400.0)
     conflicts = a.recorded("identity_conflict")
-    assert {(c["other"], tuple(c["epochs"])) for c in conflicts} == {(2, (1, 3))}
+    assert {(c["peer"], tuple(c["epochs"])) for c in conflicts} == {(2, (1, 3))}
     assert 1 <= len(conflicts) <= 8
     assert [c for c in changes(a) if c[0] == "down"] == [("down", 2, "restarted")]
     assert a.two_way() == {2: Peer(2, 3)}  # from the same address, a higher epoch is a restart
@@ -288,7 +288,7 @@ def test_own_id_in_a_neighbors_list_is_a_conflict():
     a.neighbors.heard(Peer(3, 1), 1)
     a.neighbors._on_hello(Peer(3, 1), hello(1, ((1, 9),)))
     (conflict,) = a.recorded("identity_conflict")
-    assert conflict["other"] == 1 and conflict["epochs"] == [1, 9]
+    assert conflict["peer"] == 1 and conflict["epochs"] == [1, 9]
     a.neighbors.heard(Peer(3, 1), 2)
     a.neighbors._on_hello(Peer(3, 1), hello(2, ((1, 9),)))
     assert len(a.recorded("identity_conflict")) == 1
@@ -321,7 +321,7 @@ def test_own_echo_is_not_a_conflict():
     assert not a.neighbors.heard(a.local, a.counter)
     assert a.recorded("identity_conflict") == []
     assert not a.neighbors.heard(a.local, a.counter + 1)
-    assert a.recorded("identity_conflict")[0]["other"] == 1
+    assert a.recorded("identity_conflict")[0]["peer"] == 1
 
 
 # ---- hostile input ------------------------------------------------------------------------------

@@ -368,7 +368,7 @@ def test_zones_too_complex_to_measure_count_as_disjoint():
     network.mute = {1}
     network.forge(1, 2, wire.Dreq(1, (0, 1), tuple(parse(f"a{n} > 0") for n in range(40)), (), 0.0, False))
     network.wait(2.0)
-    assert network.dropped == {"intricate_zone": 1} and not network.of(wire.Prep)
+    assert network.dropped == {"zone_too_complex": 1} and not network.of(wire.Prep)
 
 
 def test_exceeding_the_filter_limit_of_a_message_is_recorded():
@@ -379,4 +379,4 @@ def test_exceeding_the_filter_limit_of_a_message_is_recorded():
     network.wait(1.1)
     ((*_, announced),) = network.of(wire.Zone)
     assert common(frozenset(announced.filters), frozenset([parse("*")])) * AXIS == pytest.approx(MAX_ZONE_FILTERS)
-    assert "zone_cut" in str(network.records)
+    assert "zone_truncated" in str(network.records)

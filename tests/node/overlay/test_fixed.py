@@ -74,7 +74,7 @@ def test_a_dead_seed_is_retried_and_logged_once_a_minute():
     assert (first["address"], first["attempts"]) == ("10.0.0.2:4710", 1) and second["attempts"] > 25
     world.boot(1)
     world.run(3)
-    assert world.is_one_tree() and [record["other"] for record in world.of_kind("seed_reached")] == [1]
+    assert world.is_one_tree() and [record["peer"] for record in world.of_kind("seed_reached")] == [1]
 
 
 @pytest.mark.extended

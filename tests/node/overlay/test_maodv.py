@@ -35,7 +35,7 @@ def test_an_isolated_node_is_a_leader():
     world = World(1, 1)
     world.run(3)
     status = world.nodes[0].tree.status()
-    assert (status.leader, status.depth, status.parent, status.seeking) == (0, 0, None, False)
+    assert (status.leader, status.depth, status.parent, status.repairing) == (0, 0, None, False)
 
 
 def test_thirty_hosts_converge_to_one_tree():

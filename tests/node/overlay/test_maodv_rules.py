@@ -79,7 +79,7 @@ def test_a_join_is_granted_once():
     receives(core, 9, wire.Join(5, None, (), (9, 1), ()))
     for _ in range(2):
         receives(core, 0, wire.Grant(5, (9, 1), (1, 0), 0))
-    assert [type(message) for _, message in sent] == [wire.Join, wire.Grant] and core.drops["unasked"] == 1
+    assert [type(message) for _, message in sent] == [wire.Join, wire.Grant] and core.drops["unsolicited"] == 1
 
 
 def test_a_walk_has_a_maximum_length():

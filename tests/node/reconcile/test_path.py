@@ -258,7 +258,7 @@ def test_links_of_a_broken_path_exchange_snapshots_once_rec_has_begun():
         for link in links
     }
     assert sent >= {(F, C), (C, F), (C, D), (D, C)}
-    assert not world.records("table_healed")  # they found nothing wrong
+    assert not world.records("table_resynced")  # they found nothing wrong
 
 
 def test_path_broken_before_rec_falls_back():
@@ -292,7 +292,7 @@ def test_snapshot_crossing_rec_keeps_assumed_entries():
     world.cores[E].routing.send_snapshot(link)
     world.settle()
     world.check()
-    assert not world.records("table_healed")
+    assert not world.records("table_resynced")
 
 
 def test_reassemblies_for_unopened_links_are_bounded():

@@ -200,7 +200,7 @@ def test_figure_10a_extraneous_subscriptions_are_not_sent():
     world.run(world.time + T_REP + 0.002)
     link = world.links[frozenset((c, d))]
     assert GRAY.hash not in world.cores[d].routing.links[link].filters  # D holds gray only because of B
-    assert [fields["held"] for node, fields in world.records("link_activated") if node == d] == [1]
+    assert [fields["held_filters"] for node, fields in world.records("link_activated") if node == d] == [1]
     world.settle()
     assert world.messages["INFORMED_ACTIVATE"] == 2
     # gray goes C to D to B, and its old entries B to D
@@ -264,7 +264,7 @@ def test_new_ends_time_out_without_activate():
     world.relay = lambda route, message: None
     world.exchange((a, b), c, d)
     world.settle()
-    assert {(node, fields["cause"], fields["held"]) for node, fields in world.records("link_activated")} == {
+    assert {(node, fields["cause"], fields["held_filters"]) for node, fields in world.records("link_activated")} == {
         (c, "timeout", 0),
         (d, "timeout", 0),
     }
@@ -297,7 +297,7 @@ def test_activate_fragments_are_reassembled_in_any_order():
     )
     for route, message in reversed(fragments):
         world.cores[2].reconciler.routed_handlers[type(message)](route, message)
-    assert [fields["held"] for node, fields in world.records("link_activated") if node == 2] == [300]
+    assert [fields["held_filters"] for node, fields in world.records("link_activated") if node == 2] == [300]
     world.settle()
     world.check()
 

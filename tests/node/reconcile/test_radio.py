@@ -115,7 +115,7 @@ def test_informed_activate_is_relayed_to_both_new_ends():
     assert set(activated) == set(new)
     assert {record["cause"] for record in activated.values()} == {"informed"}
     # 4 holds the filters of the other half of the ring; so does 5, unless the UNSUBs arrive first
-    assert activated[new[0]]["held"] == 4
+    assert activated[new[0]]["held_filters"] == 4
     assert {
         record["node"] for record in world.of_kind("unsubscriptions_processed") if record["cause"] == "flush"
     } == set(cut)

@@ -123,7 +123,7 @@ def test_push_delivers_and_records_a_reply_once():
     core.receive_routed((7, 2, LOCAL), wire.GossipAnswer(0, event(2)))
     assert core.delivered == [event(2)._replace(hop_count=4)]
     assert core.records == [
-        ("event_recovered", {"event": "9.1.2", "published": 0.0, "giver": 7, "rounds": 2, "seconds": 1.25})
+        ("event_recovered", {"event": "9.1.2", "published": 0.0, "received_from": 7, "rounds": 2, "seconds": 1.25})
     ]
     assert core.is_cached(2)
     core.receive_routed((1, LOCAL), wire.GossipAnswer(0, event(2)))
@@ -142,7 +142,7 @@ def test_push_evicts_the_oldest_request():
     core.take_sent()
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, event(2)))
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, event(1)))
-    assert core.drops == ["unasked"] and core.delivered == [event(1)._replace(hop_count=3)]
+    assert core.drops == ["unsolicited"] and core.delivered == [event(1)._replace(hop_count=3)]
 
 
 def test_push_reaches_covered_subscribers():
@@ -337,7 +337,7 @@ def test_pull_delivers_and_records_a_reply_once(pull):
     core.receive_routed((7, 2, LOCAL), wire.GossipAnswer(0, answer))
     assert core.delivered == [answer._replace(hop_count=4)] and len(core.recovery.lost) == 0
     assert core.records == [
-        ("event_recovered", {"event": "9.1.50", "published": 0.0, "giver": 7, "rounds": 3, "seconds": 3.5})
+        ("event_recovered", {"event": "9.1.50", "published": 0.0, "received_from": 7, "rounds": 3, "seconds": 3.5})
     ]
     core.receive_routed((7, 2, LOCAL), wire.GossipAnswer(0, answer))
     assert core.drops == ["late"] and len(core.delivered) == 1

@@ -109,7 +109,7 @@ def test_unsolicited_reply_is_dropped(name):
     for answer in (event(7), tagged(7, [("a", 7)]), tagged(8)):
         core.receive_routed((2, LOCAL), wire.GossipAnswer(0, answer))
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, wire.GossipRequest(())))
-    assert core.drops == ["unasked"] * 3 + ["misplaced"]
+    assert core.drops == ["unsolicited"] * 3 + ["misplaced"]
     assert not core.delivered and not core.records and not len(core.recovery.cache)
 
 
@@ -121,7 +121,7 @@ def test_pull_drops_a_reply_after_the_timeout():
     core.time = 6.0
     assert not core.recovery.start_round()
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, tagged(2, [("a", 2)])))
-    assert core.drops == ["unasked"] and not core.delivered
+    assert core.drops == ["unsolicited"] and not core.delivered
 
 
 def test_push_drops_a_reply_after_the_timeout():
@@ -129,7 +129,7 @@ def test_push_drops_a_reply_after_the_timeout():
     core.receive(2, wire.PushGossip((2,), A, digest_of(1)))
     core.time = 6.0
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, event(0)))
-    assert core.drops == ["unasked"] and not core.delivered
+    assert core.drops == ["unsolicited"] and not core.delivered
 
 
 # ---- floods
@@ -142,7 +142,7 @@ def test_replies_are_paced():
     for k in range(20 * MAX_MESSAGES):  # all at once, by the same neighbor
         core.receive_routed((100 + k, 2, LOCAL), wire.GossipRequest(digest_of(100)))
     assert len(core.recovery._replies._queue) == MAX_QUEUED_REPLIES
-    assert set(core.drops) == {"flooded"} and core.drops.count("flooded") > 18 * MAX_MESSAGES
+    assert set(core.drops) == {"recovery_limit"} and core.drops.count("recovery_limit") > 18 * MAX_MESSAGES
     core.run(1.0)
     assert len(core.relayed) <= 8 * 51, "8 in 20 ms"
     assert len(core.recovery._replies._replied_at) <= MAX_RECENT_REPLIES
@@ -156,7 +156,7 @@ def test_reply_bytes_are_rate_limited():
         core.run(0.01)
     burst, rate = LIMITS["gossip_reply_bytes"].total
     assert burst + rate < 32000 * len(core.relayed) <= burst + 2 * rate
-    assert set(core.drops) == {"flooded"}
+    assert set(core.drops) == {"recovery_limit"}
 
 
 def test_repeated_request_gets_one_reply_per_interval():

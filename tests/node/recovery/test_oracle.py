@@ -112,7 +112,7 @@ def test_recovery_is_limited_by_the_cache(recovery):
     world = partitioned(recovery, cache_bytes=4000)
     assert 5 < len(world.missing()) < 55
     recovered = [record for record in world.records if record["kind"] == "event_recovered"]
-    assert all(record["giver"] != record["node"] and record["rounds"] >= 1 for record in recovered)
+    assert all(record["received_from"] != record["node"] and record["rounds"] >= 1 for record in recovered)
     assert all(broker.recovery.cache.store.bytes <= 4000 for broker in world.brokers.values())
 
 

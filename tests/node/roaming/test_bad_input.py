@@ -103,7 +103,7 @@ def test_the_token_takes_over_a_session():
     fake.attach(attach_sequence=9, previous_brokers=[(0, held, 0)], filters=['kind = "a"'])
     world.run(0.3)
     assert one(world, "handed_over", to=3) and DEVICE in world.sim.brokers[3].sessions.by_device
-    assert one(world, "moved_out", broker=0)["reason"] == "reset"
+    assert one(world, "device_detached", broker=0)["reason"] == "reset"
     world.run(3.0)
     assert broker_of(world) == 0 and world.drops()["late"] >= 1
     events = published(world, 5)
@@ -143,7 +143,7 @@ def test_served_from_another_node_is_ignored():
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     for _ in range(50):
         fake.send(wire.Served(link_token, ()))
-    assert one(world, "moved_out")["reason"] == "unanswered"
+    assert one(world, "device_detached")["reason"] == "unanswered"
 
 
 def test_a_neighboring_broker_cannot_attach():
@@ -163,7 +163,7 @@ def test_a_device_cannot_publish_under_another_id():
     for source, epoch, hops in ((3, 1, 0), (5, 2, 0), (5, 1, 3)):
         fake.send_on_channel(wire.Publish(wire.Event(source, epoch, 1, 0.0, hops, {"kind": "mine"}, b"")))
     fake.send_on_channel(wire.Publish(wire.Ready(False)))
-    assert world.drops()["not_its_own"] == 3 and world.drops()["misplaced"] == 1 and not world.got(3)
+    assert world.drops()["wrong_publisher"] == 3 and world.drops()["misplaced"] == 1 and not world.got(3)
 
 
 def test_a_flood_of_filters_is_bounded():
@@ -188,7 +188,7 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
     world.run(8.0)
     session = world.sim.brokers[0].sessions.by_device[5]
     assert session.link is None and session.buffer.bytes <= 8192
-    assert one(world, "session_away")["reason"] == "channel"
+    assert one(world, "session_suspended")["reason"] == "channel"
     dropped = {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")}
     assert len(dropped) + len(session.buffer) == 100
     world.run(world.sim.brokers[0].config.client_age + 20.0)
@@ -252,7 +252,7 @@ def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeyp
     held = world.sim.brokers[0].sessions.by_device
     assert not held[DEVICE].filters and one(world, "limit_reached", limit=value)
     world.run(12.0)
-    assert held[DEVICE].filters and one(world, "session_closed", device=5)["reason"] == "room"
+    assert held[DEVICE].filters and one(world, "session_closed", device=5)["reason"] == "evicted"
 
 
 def test_max_devices():
@@ -290,9 +290,9 @@ def test_unrequested_handed_is_dropped():
     world.run(0.5)
     broker.link_message(link, handed(asked + 7, 3, events=[forged()]))
     broker.link_message(link, handed(asked, 1, events=[forged()]))
-    assert world.drops()["unasked"] == 3
+    assert world.drops()["unsolicited"] == 3
     # broker 3 has answered that it has no session; the handoff is over
-    assert one(world, "handoff")["outcome"] == "unknown" and one(world, "handoff_waited")["seconds"] < 0.5
+    assert one(world, "handoff")["outcome"] == "unknown" and one(world, "handoff_wait_ended")["seconds"] < 0.5
     assert not len(broker.sessions.by_device[5].buffer)
 
 
@@ -314,7 +314,7 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
         part = handed(asked, 1, events=events, serial=serial)._replace(last=False)
         broker.link_message(link, part)
-    assert world.drops()["too_much"] == 1 and one(world, "handoff_waited")["holders"] == 1
+    assert world.drops()["handoff_too_large"] == 1 and one(world, "handoff_wait_ended")["previous_brokers"] == 1
     assert broker.sessions.by_device[5].buffer.bytes <= broker.config.client_buffer
 
 
@@ -334,10 +334,10 @@ def test_stop_is_validated_and_rate_limited():
     assert world.drops()["bad_route"] == 10
     for request in range(500):
         broker.link_message(link, stop(request, (0,)))
-    refused = world.drops()["too_often"]
+    refused = world.drops()["handoff_rate_limit"]
     assert refused == 500 - LIMITS["handoff_requests"].per_neighbor.burst
     broker.link_message(next(one for one in broker.routing.links if one.other_end(1) == 2), stop(1000, (2,)))
-    assert world.drops()["too_often"] == refused, "another neighbor has done nothing"
+    assert world.drops()["handoff_rate_limit"] == refused, "another neighbor has done nothing"
     assert all(
         faults == []
         for faults in (

@@ -17,7 +17,7 @@ def test_a_device_moves_to_a_better_broker():
     world.hear(DEVICE, [0, 2])
     world.run(15.0)
     assert broker_of(world) == 2
-    assert one(world, "moved_out", reason="better")["announced"]
+    assert one(world, "device_detached", reason="better_broker")["announced"]
 
 
 def test_no_flapping_between_lossy_brokers():
@@ -29,7 +29,7 @@ def test_no_flapping_between_lossy_brokers():
     world.run(5.0)
     world.hear(2, [0, 1])
     world.run(600.0)
-    assert len(world.kinds("moved_out")) <= 6
+    assert len(world.kinds("device_detached")) <= 6
 
 
 def test_an_unresponsive_broker_is_avoided():
@@ -85,4 +85,4 @@ def test_a_device_leaves_a_restarted_broker_immediately():
     incarnation = device._attachment.broker
     device._selector.accept(incarnation._replace(epoch=incarnation.epoch + 1), 1, world.sim.sources[incarnation.node])
     device._poll()
-    assert world.kinds("moved_out")[-1][3]["reason"] == "restarted"
+    assert world.kinds("device_detached")[-1][3]["reason"] == "restarted"

@@ -22,8 +22,8 @@ def test_an_announced_move(monkeypatch):
     before = published(world, 5)
     world.sim.brokers[DEVICE].move_out()
     world.run(0.5)
-    assert broker_of(world) is None and one(world, "moved_out")["announced"]
-    assert one(world, "session_away")["reason"] == "moved_out"
+    assert broker_of(world) is None and one(world, "device_detached")["announced"]
+    assert one(world, "session_suspended")["reason"] == "device_detached"
     during = published(world, 20)
     world.hear(DEVICE, [2])
     world.sim.brokers[DEVICE].move_in()
@@ -31,7 +31,7 @@ def test_an_announced_move(monkeypatch):
     after = published(world, 5)
     world.run(1.0)
     assert broker_of(world) == 2 and world.got(DEVICE) == [*before, *during, *after]
-    done = one(world, "handoff", device=DEVICE, holder=0)
+    done = one(world, "handoff", device=DEVICE, previous_broker=0)
     assert (done["outcome"], done["events"], done["late"]) == ("fetched", 20, False)
     assert one(world, "handed_over", to=2)["events"] == 20
     assert DEVICE not in world.sim.brokers[0].sessions.by_device  # no subscription is left behind
@@ -66,7 +66,7 @@ def test_a_restarted_broker_has_lost_its_buffer():
     world.run(1.0)
     assert world.got(DEVICE) == [*first, *after]
     assert set(lost) <= {event for device, event in world.crashed_with} <= {*first, *lost}
-    assert one(world, "let_in")["seconds"] < 0.5
+    assert one(world, "device_admitted")["seconds"] < 0.5
 
 
 def test_events_from_a_partitioned_broker_arrive_late():
@@ -80,15 +80,15 @@ def test_events_from_a_partitioned_broker_arrive_late():
     world.run(8.0)
     world.hear(DEVICE, [3])
     world.run(6.0)
-    waited = one(world, "handoff_waited")
-    assert waited["waited"] and waited["seconds"] == pytest.approx(1.5, abs=0.01)
-    assert one(world, "let_in")["waited"]
+    waited = one(world, "handoff_wait_ended")
+    assert waited["timed_out"] and waited["seconds"] == pytest.approx(1.5, abs=0.01)
+    assert one(world, "device_admitted")["timed_out"]
     there = published(world, 5, host=3)
     assert set(there[:4]) <= set(world.got(DEVICE)) and not set(kept) & set(world.got(DEVICE))
     world.restore((1, 2))
     world.run(30.0)
     assert set(kept) <= set(world.got(DEVICE)) and len(set(world.got(DEVICE))) == len(world.got(DEVICE))
-    assert one(world, "handoff", holder=0)["late"]
+    assert one(world, "handoff", previous_broker=0)["late"]
     late = {
         fields["event"] for _, host, _, fields in world.kinds("delivered") if host == DEVICE and fields["recovered"]
     }
@@ -123,10 +123,10 @@ def test_a_handoff_gives_up_on_an_unreachable_old_broker():
     world.run(6.0)
     world.hear(DEVICE, [3])
     world.run(40.0)
-    assert one(world, "handoff", holder=0)["outcome"] == "abandoned"
+    assert one(world, "handoff", previous_broker=0)["outcome"] == "abandoned"
     assert world.sim.brokers[DEVICE]._sessions == [world.sim.brokers[DEVICE]._attachment.remote]
     assert one(world, "session_closed", reason="expired")
-    asked = one(world, "handoff", holder=0)["asked"]
+    asked = one(world, "handoff", previous_broker=0)["stop_requests"]
     assert asked <= 6  # with backoff
 
 
@@ -278,7 +278,7 @@ def test_a_stopping_broker_resets_its_devices():
     first = broker_of(world)
     world.sim.stop(first)
     world.run(1.5)
-    assert one(world, "moved_out")["reason"] == "reset" and broker_of(world) == 1 - first
+    assert one(world, "device_detached")["reason"] == "reset" and broker_of(world) == 1 - first
 
 
 def test_a_link_with_held_filters_is_not_synchronized():
@@ -386,7 +386,7 @@ def test_a_late_attached_is_ignored():
     at = device._attachment
     device.move_out()
     device._hop_handlers[wire.Attached](at.broker, wire.Attached(at.link_token, at.remote.session, "", ()))
-    assert device.broker is None and len(world.kinds("moved_in")) == 1
+    assert device.broker is None and len(world.kinds("device_attached")) == 1
     world.run(2.0)
     assert device.broker is None and device._attachment is None
 

@@ -25,7 +25,7 @@ def test_the_broker_answers_each_alive():
     world.run(60.0)
     asked, answered = sent_by(world, DEVICE, "ALIVE"), sent_by(world, 0, "SERVED")
     assert asked == answered and 28 <= asked <= 34  # every 2 s since it attached
-    assert not world.kinds("moved_out")
+    assert not world.kinds("device_detached")
 
 
 @pytest.mark.parametrize("beacons", [1, 2, 4, 12, 60])
@@ -41,7 +41,7 @@ def test_a_device_promptly_leaves_a_broker_that_is_out_of_range(beacons):
     gone = world.clock.time
     world.run(3.0)
     assert broker_of(world) == 1
-    left = next(record for record in world.kinds("moved_out") if record[0] > gone)
+    left = next(record for record in world.kinds("device_detached") if record[0] > gone)
     assert left[3]["reason"] == "unanswered" and left[0] - gone < 0.5 * 1.35 + 0.25 + 1.0
 
 
@@ -55,9 +55,11 @@ def test_a_device_leaves_a_broker_with_a_one_way_link():
     cut = world.clock.time
     world.run(2 * ALIVE_BEACONS * 0.5)
     assert broker_of(world) == 1 - at
-    left = one(world, "moved_out", broker=at)
+    left = one(world, "device_detached", broker=at)
     assert left["reason"] == "unanswered"
-    assert next(t for t, _, kind, _ in world.records if kind == "moved_out") - cut < 1.1 * ALIVE_BEACONS * 0.5 + 1.4
+    assert (
+        next(t for t, _, kind, _ in world.records if kind == "device_detached") - cut < 1.1 * ALIVE_BEACONS * 0.5 + 1.4
+    )
     world.run(60.0)
     assert broker_of(world) == 1 - at  # the device does not return to a broker that cannot hear it
 
@@ -70,7 +72,7 @@ def test_retries_are_bounded(monkeypatch):
     world.sim.medium._lossless = False
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     world.run(8.0)
-    assert one(world, "moved_out")["reason"] == "unanswered"
+    assert one(world, "device_detached")["reason"] == "unanswered"
     assert sent_by(world, DEVICE, "ALIVE") - before == MAX_TRIES
 
 
@@ -83,4 +85,4 @@ def test_a_device_stays_despite_lost_replies(loss):
     world.run(2.0)
     world.hear(1, [0])
     world.run(600.0)
-    assert len([record for record in world.kinds("moved_out") if record[3]["reason"] == "unanswered"]) <= 1
+    assert len([record for record in world.kinds("device_detached") if record[3]["reason"] == "unanswered"]) <= 1

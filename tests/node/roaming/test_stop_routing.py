@@ -50,7 +50,7 @@ TERNARY = [((n - 1) // 3, n) for n in range(1, 40)]
 @pytest.mark.extended_after(2)
 def test_stop_follows_the_tree_path(count, links, start, goal, way):
     world, stops = moved(count, links, start, goal)
-    assert len(stops) == way and one(world, "handoff", holder=start)["asked"] == 1
+    assert len(stops) == way and one(world, "handoff", previous_broker=start)["stop_requests"] == 1
 
 
 def test_stop_is_flooded_without_a_path():
@@ -73,8 +73,8 @@ def rewired(world, device):
 def test_stop_is_flooded_at_once_if_the_path_is_broken():
     world, stops = moved(6, start=5, goal=3, meanwhile=rewired)
     assert [bool(stop.tree_path) for stop in stops] == [True] + [False] * 5
-    done = one(world, "handoff", holder=5)
-    assert done["asked"] == 2 and done["seconds"] < world.sim.brokers[3].config.handoff_wait / 2
+    done = one(world, "handoff", previous_broker=5)
+    assert done["stop_requests"] == 2 and done["seconds"] < world.sim.brokers[3].config.handoff_wait / 2
 
 
 def test_keepalives_update_the_root_path():

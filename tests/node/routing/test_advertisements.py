@@ -178,7 +178,7 @@ def test_a_journal_with_advertisements_replays(tmp_path):
         world.run(WINDOW + 1)
         world.stop(0)
     made = [record for record in world.records if record["node"] == 0]
-    assert {"advertised", "unadvertised", "replayed"} <= {record["kind"] for record in made}
+    assert {"advertised", "unadvertised", "backfilled"} <= {record["kind"] for record in made}
     assert json.loads(json.dumps(list(replay(tmp_path / "journal")))) == json.loads(json.dumps(made))
 
 

@@ -58,15 +58,15 @@ def test_a_missed_event_is_delivered_once_and_flagged(apart, publish_after, prot
     world, received = partition_and_merge(apart, publish_after, reconcile=protocol)
     assert received in ([(1, False), (2, True)], [(1, False), (2, False)])
     assert (2, True) in received or apart < 1, "a link that was back before its loss was noticed sends again by itself"
-    (record,) = world.of_kind("replayed") or [None]
-    assert record is None or record["left"] == 0
+    (record,) = world.of_kind("backfilled") or [None]
+    assert record is None or record["skipped"] == 0
 
 
 def test_events_older_than_the_window_are_not_sent():
     _, received = partition_and_merge(8.0, 0.0, replay_window=4)
     assert received == [(1, False)]
     world, received = partition_and_merge(4.0, 2.0, replay_window=0)
-    assert received == [(1, False)] and not world.of_kind("replayed")
+    assert received == [(1, False)] and not world.of_kind("backfilled")
 
 
 def test_a_new_subscriber_gets_no_earlier_events():
@@ -162,7 +162,7 @@ def sent_sequences(core):
 
 
 def batches(core):
-    return [(len(record["events"]), record["left"]) for record in core.env.of_kind("replayed")]
+    return [(len(record["events"]), record["skipped"]) for record in core.env.of_kind("backfilled")]
 
 
 def test_each_batch_waits_for_the_answer_to_its_offer():
@@ -191,17 +191,17 @@ def test_only_the_ids_of_events_that_the_peer_has_seen_are_sent():
 
 def test_batches_have_a_byte_limit_but_hold_at_least_one_event():
     world, link = repaired_tree(20, size=30000)
-    until(world, lambda world: world.cores[0].env.of_kind("replayed"))
-    assert [len(record["events"]) for record in world.cores[0].env.of_kind("replayed")] == [1]
+    until(world, lambda world: world.cores[0].env.of_kind("backfilled"))
+    assert [len(record["events"]) for record in world.cores[0].env.of_kind("backfilled")] == [1]
     world, link = repaired_tree(20, size=5000)
-    until(world, lambda world: world.cores[0].env.of_kind("replayed"))
-    assert [len(record["events"]) for record in world.cores[0].env.of_kind("replayed")] == [3]
+    until(world, lambda world: world.cores[0].env.of_kind("backfilled"))
+    assert [len(record["events"]) for record in world.cores[0].env.of_kind("backfilled")] == [3]
 
 
 def test_events_evicted_while_waiting_are_recorded():
     world, link = repaired_tree(100)
     core = world.cores[0]
-    until(world, lambda world: core.env.of_kind("replayed"))
+    until(world, lambda world: core.env.of_kind("backfilled"))
     core.env.time += 60.0
     until(world, lambda world: False)
     assert batches(core) == [(32, 0), (32, 0), (0, 36)], "the second batch had been offered"
@@ -221,7 +221,7 @@ def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
 def test_a_closed_links_events_are_recorded_and_use_the_next_link():
     world, link = repaired_tree(100)
     core = world.cores[0]
-    until(world, lambda world: core.env.of_kind("replayed"))
+    until(world, lambda world: core.env.of_kind("backfilled"))
     lost = world.cut(0, 1)
     until(world, lambda world: False)
     assert batches(core) == [(32, 0), (0, 68)]
@@ -244,7 +244,7 @@ def test_hundreds_of_events_arrive_over_radio_after_a_long_outage():
         world.run(0.01)
     world.link(0, 1)
     world.run(10.0)
-    assert received == list(range(1, 301)) and sum(record["left"] for record in world.of_kind("replayed")) == 0
+    assert received == list(range(1, 301)) and sum(record["skipped"] for record in world.of_kind("backfilled")) == 0
 
 
 def test_the_cache_has_a_byte_limit():

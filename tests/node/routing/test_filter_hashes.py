@@ -64,7 +64,7 @@ def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
     world.run(12)
     world.brokers[0].publish("c", {"x": 5})
     world.run(0.5)
-    assert len(got) == 1 and world.of_kind("table_healed", 0)
+    assert len(got) == 1 and world.of_kind("table_resynced", 0)
 
 
 @pytest.mark.parametrize("count", [2048, MAX_FILTERS_PER_LINK - 1])

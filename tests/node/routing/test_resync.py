@@ -36,7 +36,7 @@ def test_a_digest_mismatch_is_repaired_by_a_snapshot():
     world.settle()
     held = world.cores[1].routing.table.filters_of(link)
     assert sorted(map(str, held.values())) == sorted(f"x = {i}" for i in range(100))
-    assert world.cores[1].env.of_kind("table_healed") == [{"link": str(link), "added": 1, "removed": 1}]
+    assert world.cores[1].env.of_kind("table_resynced") == [{"link": str(link), "added": 1, "removed": 1}]
     kinds = [name for _, name, _ in world.cores[0].take_sent()]
     assert kinds.count("Snapshot") > 1
     hello(world, 0, 1)

@@ -148,16 +148,16 @@ COMMON = {"t": 1.5, "node": 3}
 @pytest.mark.parametrize(
     "record",
     [
-        {"kind": "tree_state", "leader": 1, "depth": 0, "parent": None, "seeking": False},
+        {"kind": "tree_state", "leader": 1, "depth": 0, "parent": None, "repairing": False},
         {
             "kind": "repair_ended",
-            "rid": None,
+            "reconfiguration_id": None,
             "cause": "repair",
             "outcome": "joined",
             "attempts": 1,
             "seconds": 2,
         },
-        {"kind": "identity_conflict", "other": 3, "epochs": [1, 2]},
+        {"kind": "identity_conflict", "peer": 3, "epochs": [1, 2]},
         {
             "kind": "published",
             "client": "c",
@@ -175,20 +175,20 @@ def test_valid_records(record):
     ("record", "fault"),
     [
         ({"kind": "nonsense"}, "kind: 'nonsense' is not in records.toml"),
-        ({"kind": "link_abandoned"}, "link_abandoned.rid: is missing"),
-        ({"kind": "link_abandoned", "rid": None}, "link_abandoned.rid: must not be null"),
-        ({"kind": "link_abandoned", "rid": 3}, "link_abandoned.rid: 3 is not text"),
-        ({"kind": "link_abandoned", "rid": "x", "why": 1}, "link_abandoned.why: no such field"),
+        ({"kind": "link_abandoned"}, "link_abandoned.reconfiguration_id: is missing"),
+        ({"kind": "link_abandoned", "reconfiguration_id": None}, "link_abandoned.reconfiguration_id: must not be null"),
+        ({"kind": "link_abandoned", "reconfiguration_id": 3}, "link_abandoned.reconfiguration_id: 3 is not text"),
+        ({"kind": "link_abandoned", "reconfiguration_id": "x", "why": 1}, "link_abandoned.why: no such field"),
         (
-            {"kind": "link_abandoned", "rid": "x", "t": None},
+            {"kind": "link_abandoned", "reconfiguration_id": "x", "t": None},
             "link_abandoned: t (a number) and node (an int) belong in every record",
         ),
         (
-            {"kind": "identity_conflict", "other": True, "epochs": []},
-            "identity_conflict.other: True is not int",
+            {"kind": "identity_conflict", "peer": True, "epochs": []},
+            "identity_conflict.peer: True is not int",
         ),
         (
-            {"kind": "identity_conflict", "other": 1, "epochs": [1, "2"]},
+            {"kind": "identity_conflict", "peer": 1, "epochs": [1, "2"]},
             "identity_conflict.epochs[1]: '2' is not int",
         ),
         (

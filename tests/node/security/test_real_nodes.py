@@ -41,7 +41,9 @@ def test_replay_is_rejected():
 
 def test_replay_does_not_revive_an_absent_node():
     check(
-        "replay_of_absent_node", True, lambda result: not result["false_neighbors"] and all_dropped(result, "unproven")
+        "replay_of_absent_node",
+        True,
+        lambda result: not result["false_neighbors"] and all_dropped(result, "unverified_sender"),
     )
     check("replay_of_absent_node", False, lambda result: result["false_neighbors"])
 

@@ -400,7 +400,7 @@ def test_over_radio_brokers_join_again_after_a_break_a_restart_of_the_root_and_c
     world.check_delivery()
     world.crash(0)
     world.run(3)
-    assert all(broker.tree_status().seeking for broker in world.brokers.values())
+    assert all(broker.tree_status().repairing for broker in world.brokers.values())
     world.boot(0)
     world.attach(0)
     world.run(6)

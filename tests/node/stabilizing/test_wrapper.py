@@ -163,7 +163,7 @@ def test_a_new_root_switches_one_lease_after_the_last_switch():
 
 def test_an_orphan_that_is_looking_for_a_parent_does_not_switch():
     world = chain()
-    world.cores[0].status = lambda: TreeStatus(0, 0, None, seeking=True)
+    world.cores[0].status = lambda: TreeStatus(0, 0, None, repairing=True)
     world.run(2 * world.config.lease)
     assert not world.sent
 
@@ -306,7 +306,7 @@ def test_events_published_during_a_repair_are_backfilled():
     world.link(0, 3)
     world.run(3)
     world.unlink(2, 3)
-    assert world.delivers_all(4) and world.of_kind("replayed")
+    assert world.delivers_all(4) and world.of_kind("backfilled")
 
 
 def test_tables_heal_after_a_flood_of_switches():

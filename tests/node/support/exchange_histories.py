@@ -239,9 +239,9 @@ class History:
         duplicates = {(record["node"], record["event"]) for record in world.of_kind("duplicate")}
         assert duplicates <= recovered, "an event reached a broker twice over the tree"
         if world.config.recovery != "none":  # surplus answers, and gossip whose route the exchange has changed
-            for reason in ("late", "unasked", "exchanged", "bad_route"):
+            for reason in ("late", "unsolicited", "exchanged", "bad_route"):
                 del world.drops[reason]
-        assert not world.of_kind("order_given_up") and not world.drops, f"no fault, but {dict(world.drops)}"
+        assert not world.of_kind("ordering_abandoned") and not world.drops, f"no fault, but {dict(world.drops)}"
         assert all(outcome[0] in ("done", "busy", "no_path") for outcome in self.outcomes)
 
 

@@ -138,7 +138,7 @@ class Core:
             "replaced without lost"
         )
         self.listener.append(("replaced", reconfiguration_id, new, path, role))
-        self.record("link_replaced", rid=reconfiguration_id, new=new, path=path, role=role)
+        self.record("link_replaced", reconfiguration_id=reconfiguration_id, new_link=new, path=path, role=role)
 
     def abandoned(self, reconfiguration_id):
         self.listener.append(("abandoned", reconfiguration_id))
@@ -162,7 +162,7 @@ class Core:
                 heard_count=len(self.heard),
                 leader=status.leader,
                 depth=status.depth,
-                seeking=status.seeking,
+                seeking=status.repairing,
                 digests=(),
             )
         )

@@ -18,7 +18,7 @@ PROPHET = ROOT / "docs/examples/prophet/roamcast_prophet.py"
 def loaded(path):
     """Make the strategies of a file available to `NodeConfig` and `Broker`."""
     try:
-        with patch.dict(os.environ, ROAMCAST_PARTS=str(path)):
+        with patch.dict(os.environ, ROAMCAST_ROUTING_PLUGINS=str(path)):
             config.keys.cache_clear()
             with patch.object(broker, "STRATEGIES", implementations("strategy")):
                 yield

@@ -50,11 +50,11 @@ def walk(
     for node in incarnations:
         add(node, 0, "node_started", epoch=1, version="1")
         for t in range(0, until, 30):
-            add(node, t, "clock", wall=WALK + t + set_by(node, t))
+            add(node, t, "clock", unix_time=WALK + t + set_by(node, t))
             add(node, t + 2, "datagram_sent", counter=t)
             for other in incarnations:
                 if other != node and awake(t, node) and near(min(node, other), max(node, other), t):
-                    add(other, t + 2.001, "datagram_heard", other=node, epoch=1, counter=t)
+                    add(other, t + 2.001, "datagram_heard", peer=node, epoch=1, counter=t)
         add(node, until, "node_stopped", epoch=1)
     for t in range(7, until, 30):
         event = {"client": "a", "event": f"0.1.{t}"}
@@ -182,7 +182,7 @@ def test_every_incarnation_has_its_clock_in_the_manifest(tmp_path):
         for k in range(1, 71)
         for t, kind, fields in (
             (0, "node_started", {"epoch": k, "version": "1"}),
-            (0, "clock", {"wall": WALK + 10 * k}),
+            (0, "clock", {"unix_time": WALK + 10 * k}),
             (5, "node_stopped", {"epoch": k}),
         )
     ]
@@ -217,6 +217,6 @@ def test_a_thinned_segment_is_not_taken_for_a_cut_one(tmp_path):
     *before, stop = node_records(0, None, until=20)
     cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None)])
     segment = (cards / "0.jsonl").rename(cards / "0.jsonl.1")
-    write(cards, n0=[record(30, 0, "continued", piece=2, carried=1), before[0], stop])
+    write(cards, n0=[record(30, 0, "segment_started", segment=2, repeated_lines=1), before[0], stop])
     list(compact(segment))
     assert collect([cards], tmp_path / "run", NodeConfig()).notes == []

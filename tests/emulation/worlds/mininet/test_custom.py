@@ -61,7 +61,7 @@ def test_attach_finds_its_driver_and_launcher_with_only_the_standard_library(tmp
         lose_symlinks(checkout, links)
     code = "from roamcast import mininet; print(mininet._load_driver().SOCKET, *mininet._command())"
     output = subprocess.check_output([sys.executable, "-SE", "-c", code], cwd=checkout / "src", text=True)
-    assert output == f"ROAMCAST_MININET {checkout / 'roamcast'}\n"
+    assert output == f"ROAMCAST_MININET_SOCKET {checkout / 'roamcast'}\n"
 
 
 def test_a_station_that_jumps_is_not_shown_walking():

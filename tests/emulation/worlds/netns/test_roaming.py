@@ -118,7 +118,7 @@ def check(came: list[str], *owed: list[str]) -> None:
 @pytest.mark.extended
 def test_the_host_that_roams_loses_nothing(walk):
     directory, _ = walk
-    assert len({r["broker"] for r in runs.of_kind(directory, "moved_in") if r["node"] == 4}) >= 2
+    assert len({r["broker"] for r in runs.of_kind(directory, "device_attached") if r["node"] == 4}) >= 2
     assert any(
         r["device"] == 4 and r["outcome"] == "fetched" and r["events"] > 0 for r in runs.of_kind(directory, "handoff")
     )
@@ -135,7 +135,7 @@ def test_the_host_that_roams_loses_nothing(walk):
 def test_a_program_with_a_device_of_its_own_loses_nothing(walk, program):
     directory, _ = walk
     came, records, began = program
-    assert len({r["broker"] for r in records if r["kind"] == "moved_in"}) >= 2
+    assert len({r["broker"] for r in records if r["kind"] == "device_attached"}) >= 2
     check([event for event, _ in came], owed(directory, 0), owed(directory, 3))
     assert (
         came

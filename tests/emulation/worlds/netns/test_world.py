@@ -169,7 +169,7 @@ def test_faults_strike_at_their_times_and_records_survive_a_crash(tmp_path):
     fidelity = runs.manifest(ours)["fidelity"]
     assert fidelity["invalid_because"] == [] and fidelity["nodes"]["worst"] < 1.4  # not what was frozen for 1.5 s
     happened = [r for r in runs.of_kind(ours, "host_up", "host_down", "host_frozen", "host_thawed") if r["t"] > 0]
-    assert [(r["kind"], r["host"], r.get("how")) for r in happened] == [
+    assert [(r["kind"], r["host"], r.get("cause")) for r in happened] == [
         ("host_down", 0, "crash"),
         ("host_down", 2, "stop"),
         ("host_frozen", 1, None),
@@ -261,7 +261,7 @@ def test_a_host_killed_from_outside_is_reported(tmp_path):
         assert re.search(r"^roamcast: expected load: about 0\.\d of", stderr, re.MULTILINE)
         watched = [line.split()[:2] for line in stderr.splitlines() if line.endswith(" 0")]
         assert ["0", "up"] in watched and any(state == "down" for _, state in watched)
-    assert [r["how"] for r in runs.of_kind(out, "host_down")] == ["died"]
+    assert [r["cause"] for r in runs.of_kind(out, "host_down")] == ["died"]
     assert not runs.manifest(out)["fidelity"]["valid"]
 
 
@@ -369,7 +369,7 @@ def test_addresses_are_resolved_on_the_air_or_known_from_the_start(tmp_path, nei
 
 @pytest.mark.extended
 def test_other_programs_beside_and_instead_of_the_node(tmp_path):
-    say = "echo I am $ROAMCAST_HOST at $ROAMCAST_ADDRESS; test -S ${ROAMCAST_CONTROL:-none} || echo no node; "
+    say = "echo I am $ROAMCAST_HOST at $ROAMCAST_ADDRESS; test -S ${ROAMCAST_CONTROL_SOCKET:-none} || echo no node; "
     text = (
         CHAIN
         + f"""
@@ -465,7 +465,7 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
         60.0,
     )
     mobility.write(walk, tmp_path / "walk.movements", "bonnmotion")
-    babeld = "exec babeld -w -h 0.5 -H 0.5 -I $ROAMCAST_RUN/$ROAMCAST_HOST.pid -S '' wlan0"
+    babeld = "exec babeld -w -h 0.5 -H 0.5 -I $ROAMCAST_RUN_DIR/$ROAMCAST_HOST.pid -S '' wlan0"
     scenario = runs.scenario_file(
         tmp_path,
         f"""
@@ -507,8 +507,8 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
 def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     """TCP by iperf3 from Debian. The bound: a segment, the gap before it and the MAC's acknowledgement, no back-off."""
     # With --json iperf3 exits with 0 even if the server does not listen yet, so only its report shows success.
-    attempt = f"iperf3 --client {addresses.ipv4(0)} --time 3 --json > $ROAMCAST_RUN/flow.json"
-    client = f"until {attempt}; grep -q sum_received $ROAMCAST_RUN/flow.json; do sleep 0.2; done"
+    attempt = f"iperf3 --client {addresses.ipv4(0)} --time 3 --json > $ROAMCAST_RUN_DIR/flow.json"
+    client = f"until {attempt}; grep -q sum_received $ROAMCAST_RUN_DIR/flow.json; do sleep 0.2; done"
     scenario = runs.scenario_file(
         tmp_path,
         f"""
@@ -524,7 +524,7 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     [hosts.0]
     command = ["sh", "-c", "sleep 0.5; exec iperf3 --server --one-off"]
     [hosts.1]
-    command = ["sh", "-c", "{client}; touch $ROAMCAST_RUN/done"]
+    command = ["sh", "-c", "{client}; touch $ROAMCAST_RUN_DIR/done"]
     """,
     )
     out = tmp_path / "run"
