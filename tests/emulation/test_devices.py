@@ -1,4 +1,4 @@
-"""Hosts that roam, in whole runs of the simulator: the scenario of the library, its records, and their replay."""
+"""Roaming hosts in the simulator: the shipped scenario, its records, and their replay."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def run(tmp_path_factory):
     return scenario, runner.run(scenario, tmp_path_factory.mktemp("fair") / "run")
 
 
-def test_every_device_moves_in_and_gets_its_events(run):
+def test_every_device_attaches_and_gets_its_events(run):
     scenario, directory = run
     assert {r["node"] for r in runs.of_kind(directory, "device_attached")} == set(scenario.workload.roam)
     assert {r["node"] for r in runs.of_kind(directory, "delivered")} == set(range(18))
@@ -32,7 +32,7 @@ def test_every_device_moves_in_and_gets_its_events(run):
     assert len(every) == len(set(every))
 
 
-def test_records_are_as_the_schema_says(run):
+def test_records_match_the_schema(run):
     _, directory = run
     for file in [*(directory / "nodes").iterdir(), directory / "world.jsonl"]:
         for record in records.read(file):
@@ -40,7 +40,7 @@ def test_records_are_as_the_schema_says(run):
 
 
 def test_a_broker_with_devices_is_replayed_exactly(run):
-    """Sessions and handoffs come in by the doors that the journal writes down; devices have no journal."""
+    """The broker's journal covers all inputs of sessions and handoffs. Devices have no journal."""
     scenario, directory = run
     assert {int(file.stem) for file in (directory / "journals").iterdir()} == set(range(18)) - set(
         scenario.workload.roam

@@ -1,5 +1,4 @@
-"""A scenario's table [node], a field node's file and the node judge a configuration alike, from
-node/schema/config.toml."""
+"""Scenarios, node files and the node itself validate settings identically, from node/schema/config.toml."""
 
 from __future__ import annotations
 
@@ -21,7 +20,7 @@ from roamcast.node.host import settings
 from roamcast.node.schema import config
 from roamcast.topologies.schema.node import Node
 
-EXACT = {  # how a number with a fraction may be written, and whether that is what the nearest double holds
+EXACT = {  # decimal literal -> whether a double preserves its digits
     "0.1": True,
     "2.500": True,
     "1e23": True,
@@ -75,8 +74,7 @@ DEFAULT_TREES = dict.fromkeys(TREELESS, "none") | {"colored": "colored"}
 
 
 def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
-    """What a scenario's reader and a field node's say of a table [node], behind the file's name; the latter the first
-    only."""
+    """Return a scenario's errors and a node file's first error for a [node] table, without the file names."""
     text = "[node]\n" + "".join(f"{key} = {config._shown(value)}\n" for key, value in table.items())
     (folder / "x.toml").write_text(SCENARIO + text)
     (folder / "node.toml").write_text(text)
@@ -112,17 +110,17 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
         {"hello_interval": 2.0},
     ],
 )
-def test_both_judge_a_table_alike(table, tmp_path):
+def test_scenario_and_node_file_validate_a_table_alike(table, tmp_path):
     faults = [key for key, _, _ in NodeConfig(**table).errors()]
     problems, problem = verdicts(table, tmp_path)
     assert [said.split(":")[0] for said in problems] == [f"node.{key}" for key in faults]
     assert problem.split(":")[0] == "".join(f"node.{key}" for key in faults[:1])
 
 
-def sound(
+def is_compatible(
     tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, advertisements: str, **others: str
 ) -> bool:
-    """Whether these go together, as the design has it."""
+    """Return whether the design allows this combination."""
     tables = strategy == "subscription"
     exchanges = others.get("make_before_break") == "on" or others.get("optimize", "none") != "none"
     return (
@@ -142,24 +140,24 @@ def sound(
 
 
 @pytest.mark.extended
-def test_every_combination_is_judged_as_the_design_has_it():
+def test_validation_of_every_combination_matches_the_design():
     """The other keys are covered in pairs; their product would take hours."""
     parts = "tree", "reconcile", "strategy", "forwarding", "recovery", "advertisements"
     for names in product(*(CHOICES[key] for key in parts)):
         chosen = dict(zip(parts, names), diameter=4)
-        assert (not any(NodeConfig(**chosen).conflicts())) == sound(**chosen), chosen
-        for more in ({"make_before_break": "on"}, {"optimize": "ci"}) if sound(**chosen) else ():
-            assert (not any(NodeConfig(**chosen | more).conflicts())) == sound(**chosen | more), chosen | more
+        assert (not any(NodeConfig(**chosen).conflicts())) == is_compatible(**chosen), chosen
+        for more in ({"make_before_break": "on"}, {"optimize": "ci"}) if is_compatible(**chosen) else ():
+            assert (not any(NodeConfig(**chosen | more).conflicts())) == is_compatible(**chosen | more), chosen | more
 
 
 @pytest.mark.extended_after(13)
 @pytest.mark.parametrize(("one", "other"), list(combinations(CHOICES, 2)))
-def test_every_pair_is_judged_alike_by_both_files_and_the_node(one, other, tmp_path):
+def test_both_files_and_the_node_validate_every_pair_alike(one, other, tmp_path):
     for pair in product(CHOICES[one], CHOICES[other]):
         table = dict(zip((one, other), pair))
         problems, problem = verdicts(table, tmp_path)
         tree = DEFAULT_TREES.get(table.get("strategy"), "maodv")
-        assert bool(problems) != sound(**config.defaults() | {"tree": tree} | table), table
+        assert bool(problems) != is_compatible(**config.defaults() | {"tree": tree} | table), table
         assert problem == (problems[0] if problems else "")
         if problems:
             with pytest.raises(ValueError, match=re.escape(problems[0].removeprefix("node."))):
@@ -168,8 +166,7 @@ def test_every_pair_is_judged_alike_by_both_files_and_the_node(one, other, tmp_p
 
 @pytest.mark.extended
 @pytest.mark.extended
-def test_what_a_mismatch_names_would_do():
-    """Each choice that a finding offers mends it."""
+def test_suggested_alternatives_resolve_a_mismatch():
     offered = 0
     for names in product(*(CHOICES[key] for key in ("tree", "reconcile", "strategy", "forwarding", "recovery"))):
         chosen = config.defaults() | dict(zip(("tree", "reconcile", "strategy", "forwarding", "recovery"), names))

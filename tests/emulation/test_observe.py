@@ -25,8 +25,8 @@ def scenario(**node):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("watched", [False, True])
-def test_the_records_are_those_of_a_run_directory(tmp_path, watched):
-    """Also under the eyes of who looks for the involved: to be watched changes nothing."""
+def test_observed_records_equal_those_of_a_run_directory(tmp_path, watched):
+    """Tracking the involved brokers must not change the records either."""
     path = runner.run(scenario(reconcile="path"), tmp_path / "run")
     heard: dict[int, list] = {}
     observe(
@@ -45,7 +45,7 @@ def line(hosts: int, gap: float = 100.0):
 
 @pytest.mark.extended
 def test_brokers_involved_in_a_permanent_link_loss():
-    """A line of six, each wanting what nobody else wants, is cut in the middle: with strawman all unsubscribe."""
+    """Cut a line of six hosts with distinct subscriptions in the middle. With strawman, all of them unsubscribe."""
     tables = {
         "run": {"duration": 30, "warm_up": 10},
         "mobility": {"model": "static", "positions": line(6)},
@@ -69,7 +69,7 @@ def test_brokers_involved_in_a_permanent_link_loss():
 
 
 def test_a_repair_is_one_change_with_its_new_link():
-    """Two ways lead around a ring: the tree replaces the link that is cut, and its new link is no change of its own."""
+    """In a ring, the tree replaces the cut link. The new link does not count as a separate change."""
     ring = [[0, 0], [100, 0], [100, 100], [0, 100]]
     tables = {
         "run": {"duration": 30},

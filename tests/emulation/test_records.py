@@ -52,7 +52,7 @@ def test_a_torn_last_line_is_left_out(tmp_path):
         assert [record["number"] for record in records.read(path)] == list(range(whole[:size].count(b"\n")))
 
 
-def test_nothing_is_written_through_a_link_that_took_the_files_place(tmp_path):
+def test_nothing_is_written_through_a_symlink_that_replaced_the_file(tmp_path):
     (tmp_path / "victim").write_text("mine")
     writer = RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
     writer.record("n")
@@ -86,13 +86,13 @@ def test_files_are_not_held_open(tmp_path):
     for writer in writers:
         writer.record("n")
         writer.flush()
-    # not their number: what earlier tests left open may be collected at any time
+    # counting them would be flaky: files of earlier tests may be garbage-collected at any time
     assert not [name for name in open_files(os.getpid()) if name.startswith(f"{tmp_path.resolve()}/")]
 
 
 @pytest.mark.usefixtures("no_bytecode")
-def test_a_full_disk_keeps_what_fits_and_says_so_once(tmp_path):
-    """The limit is a process's largest file, which ends in the same way as a full disk."""
+def test_a_full_disk_keeps_what_fits_and_is_reported_once(tmp_path):
+    """A file size limit stands in for the full disk."""
     program = textwrap.dedent("""
         import resource, sys
         from pathlib import Path

@@ -1,4 +1,4 @@
-"""The commit that a run names: read from the checkout, without git."""
+"""The commit in a run's manifest, which is read from the checkout without git."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from roamcast.emulation.scheduler import Clock
 
 
 @given(st.lists(st.floats(0.0, 100.0)))
-def test_actions_run_in_order_of_time_and_then_of_asking(times):
+def test_actions_run_in_time_order_with_ties_in_scheduling_order(times):
     clock, ran = Clock(), []
     for number, time in enumerate(times):
         clock.call_at(time, lambda number=number: ran.append((clock.now(), number)))
@@ -36,7 +36,7 @@ def test_an_action_scheduled_in_the_past_runs_now():
     assert ran == [5.0]
 
 
-def test_cancelled_timers_and_those_of_the_dead_do_nothing():
+def test_cancelled_timers_and_timers_of_stopped_nodes_do_not_fire():
     clock, ran = Clock(), []
     living, dying = SimpleNamespace(alive=True), SimpleNamespace(alive=True)
     clock.timer(living, 1.0, lambda: ran.append("kept"))

@@ -25,7 +25,7 @@ def test_a_kill_of_the_whole_process_group_is_recorded(tmp_path):
     assert (manifest["outcome"], manifest["world"]) == ("killed", "sim")
 
 
-def test_leaving_in_order_is_not_a_kill(tmp_path):
+def test_a_clean_exit_is_not_a_kill(tmp_path):
     (tmp_path / "manifest.json").write_text('{"outcome": "running"}')
     with pytest.raises(KeyError), watchdog.watch(tmp_path):
         raise KeyError

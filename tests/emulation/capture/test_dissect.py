@@ -1,4 +1,4 @@
-"""Captures of our datagrams opened with scapy and with tshark: every message by its name, with its fields."""
+"""The scapy and tshark dissectors show every message with its name and fields."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ MESSAGES = [HELLO, wire.Data(((18, 99, 1),), EVENT), ACK, wire.Data((), SUB)]
 
 
 def sample(kind: schema.Type) -> object:
-    """A value of a type, so that every message can be made."""
+    """Return a sample value of a schema type."""
     match kind.kind:
         case "list" | "tuple":
             return tuple(map(sample, kind.items))
@@ -75,7 +75,7 @@ def every_message() -> list[bytes]:
 
 @pytest.fixture
 def capture(tmp_path):
-    """(pcap file, Lua file) of these datagrams."""
+    """Return a function that writes datagrams to a capture, and returns (pcap file, Lua dissector)."""
 
     def write(*datagrams: bytes):
         wrpcap(str(tmp_path / "air.pcap"), [frame(one) for one in datagrams])
@@ -145,7 +145,7 @@ def test_dissect_prints_one_line_per_frame(capture):
 
 @pytest.mark.parametrize("packed", [False, True], ids=["plain", "gzip"])
 @pytest.mark.parametrize("write", [wrpcap, wrpcapng])
-def test_a_capture_that_ends_within_a_frame_shows_the_others_and_says_so(tmp_path, write, packed):
+def test_a_truncated_capture_shows_its_complete_frames_and_a_warning(tmp_path, write, packed):
     path, kept = tmp_path / "air.pcap", gzip.compress if packed else bytes
     write(str(path), [frame(wire.encode(ME, number, MESSAGES)) for number in range(3)])
     whole = kept(path.read_bytes())
@@ -160,7 +160,7 @@ def test_a_capture_that_ends_within_a_frame_shows_the_others_and_says_so(tmp_pat
         list(dissect_lines(path))
 
 
-def test_a_frame_that_was_snapped_or_garbled_says_so(tmp_path):
+def test_a_snapped_or_corrupt_frame_is_marked(tmp_path):
     whole = captures.ethernet(1, captures.hello(1, 1))
     head = struct.pack("<IIII", 1, 0, 50, len(whole))
     (tmp_path / "snapped").write_bytes(file_header(ETHERNET) + head + whole[:50])
@@ -177,7 +177,7 @@ def test_a_capture_without_a_frame_is_reported(tmp_path):
         list(dissect_lines(tmp_path / "air.pcap"))
 
 
-def test_the_page_shows_how_scapy_reads_a_capture(tmp_path, monkeypatch, capsys):
+def test_the_scapy_example_in_the_docs_works(tmp_path, monkeypatch, capsys):
     example, *_ = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
     (tmp_path / "captures").mkdir()
     frames = [frame(wire.encode(Peer(sender, 1), 1, MESSAGES)) for sender in (1, 2)]
@@ -198,7 +198,7 @@ def test_scapy_reads_every_message_of_the_schema():
         assert all(field.name in shown for field in table.fields)
 
 
-def test_scapy_makes_datagrams_too():
+def test_scapy_builds_datagrams():
     made = dissect.Roamcast(
         sender=17,
         epoch=3,
@@ -217,7 +217,7 @@ def test_scapy_makes_datagrams_too():
     )
 
 
-def test_scapy_makes_the_same_bytes_of_what_it_read():
+def test_scapy_rebuilds_a_parsed_datagram_byte_for_byte():
     for datagram in [
         *every_message(),
         wire.encode(ME, 12, MESSAGES, MAC_CONTEXT),
@@ -240,7 +240,7 @@ def test_scapy_makes_the_same_bytes_of_what_it_read():
         wire.encode(ME, 1, MESSAGES)[:60],
     ],
 )
-def test_scapy_leaves_what_it_cannot_read(payload):
+def test_scapy_preserves_an_undecodable_payload(payload):
     packet = Ether(bytes(frame(payload)))
     assert bytes(packet[UDP].payload) == payload
     packet.show(dump=True)
@@ -311,7 +311,7 @@ def test_tshark_reads_every_message_of_the_schema(capture):
 
 @pytest.mark.extended
 @pytest.mark.needs("tshark")
-def test_tshark_marks_the_malformed_and_leaves_the_foreign(capture):
+def test_tshark_marks_malformed_datagrams_and_ignores_foreign_ones(capture):
     valid = wire.encode(ME, 1, MESSAGES)
     head = valid[:16]
     broken = [valid[:size] for size in range(16, len(valid), 7)]
@@ -349,13 +349,13 @@ SHOWN = r"a\u001b[31m\u009b2J\u202e\u2066\u200b\u2028\u000a\u0000\u007f\u061c\uf
 
 
 def evil_datagram() -> bytes:
-    """Texts as a hostile neighbor may send them, in names, values and filters."""
+    """Return a datagram with hostile strings in its names, values and filters."""
     event = wire.Event(17, 3, 9, 12.5, 2, {EVIL: EVIL, "b": 1}, b"")
     wanted = wire.Sub((filters.Filter([filters.Constraint(EVIL, "=", [EVIL])]),), None)
     return wire.encode(ME, 1, [wire.Data((), event), wire.Data((), wanted)])
 
 
-def test_scapy_shows_no_text_that_a_terminal_would_obey(capture):
+def test_scapy_escapes_terminal_control_characters(capture):
     shown = rdpcap(str(capture(evil_datagram())[0]))[0][dissect.Roamcast].show(dump=True)
     assert all(c.isprintable() or c == "\n" for c in shown) and r"\u001b[31m\u009b2J\u202e" in shown
 
@@ -365,15 +365,15 @@ def test_scapy_shows_no_text_that_a_terminal_would_obey(capture):
 @pytest.mark.parametrize(
     "how", [(), ("-V",), ("-T", "fields", "-e", "roamcast.event.attributes", "-e", "roamcast.sub.filters")]
 )
-def test_tshark_shows_no_text_that_a_terminal_would_obey(capture, how):
+def test_tshark_escapes_terminal_control_characters(capture, how):
     shown = tshark(capture(evil_datagram()), *how)
     assert all(c.isprintable() or c in "\n\t" for c in shown) and (SHOWN in shown or not how)
 
 
-# ---- nothing passes for something else ---------------------------------------------------------------
+# ---- encapsulation ---------------------------------------------------------------------------------
 
 _PACKET = captures.udp(1, captures.hello(1, 1))
-_QOS = bytes.fromhex("0000") + captures.mac(None) + captures.mac(1) * 2 + bytes(2)  # behind the frame control
+_QOS = bytes.fromhex("0000") + captures.mac(None) + captures.mac(1) * 2 + bytes(2)  # after the frame control field
 _SNAP = bytes.fromhex("aaaa030000000800")
 
 
@@ -392,12 +392,12 @@ def line_of(tmp_path: Path, link: int, data: bytes) -> str:
     ],
     ids=["mesh", "padded", "HT control"],
 )
-def test_a_datagram_is_shown_behind_every_header_that_frames_reads(tmp_path, flags, head):
+def test_datagrams_are_shown_for_every_supported_link_header(tmp_path, flags, head):
     data = struct.pack("<BBHIB", 0, 0, 9, 2, flags) + head + _SNAP + _PACKET
     assert line_of(tmp_path, 127, data) == "10.0.0.2 > 10.255.255.255 Roamcast 1.1 #1 HELLO"
 
 
-def test_an_error_that_quotes_a_datagram_does_not_pass_for_it(tmp_path):
+def test_an_icmp_error_is_not_mistaken_for_the_datagram_it_quotes(tmp_path):
     error = frame(b"")[Ether].copy()
     error.payload = IP(src="10.0.0.9", dst="10.0.0.2", proto=1) / (b"\3\3" + bytes(6) + _PACKET)
     assert "ICMP" in line_of(tmp_path, 1, bytes(error))
@@ -405,7 +405,7 @@ def test_an_error_that_quotes_a_datagram_does_not_pass_for_it(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.needs("tshark")
-def test_tshark_finds_events_that_are_handed_over_and_rounds_no_number(capture):
+def test_tshark_finds_events_inside_a_handoff_and_keeps_large_integers_exact(capture):
     handed = wire.Data((), wire.Handed(1, 2, "events", 3, True, (wire.Late(1, EVENT),), (1, 2)))
     attach = wire.Attach(1, 1, bytes(16), ((1, 2, 2**53 + 1),), ())
     files = capture(wire.encode(ME, 1, [handed, attach, wire.Data((), wire.Owned((), SUB))]))

@@ -1,4 +1,4 @@
-"""The captures: valid for other people's programs, complete, and readable when they were cut."""
+"""Captures are valid for other tools, complete, and readable after truncation."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_times_are_virtual_and_exact(captured):
 
 @settings(max_examples=examples(50), deadline=None)
 @given(st.binary(max_size=1200), st.integers(0, 2**24 - 3), st.none() | st.integers(0, 2**24 - 3))
-def test_checksums_are_those_that_scapy_computes(datagram, sender, destination):
+def test_checksums_match_scapy(datagram, sender, destination):
     frame = Ether(pcap.ethernet_frame(sender, destination, PORT, datagram))
     again = frame.copy()
     del again[IP].chksum, again[UDP].chksum
@@ -97,7 +97,7 @@ def test_tshark_finds_nothing_wrong(captured):
     assert shown.stdout.split("\n")[:2] == ["10.0.0.2\t14\t1\t1\t", "10.0.0.2\t11\t1\t1\t"]  # 1 = good
 
 
-def test_whole_packets_of_a_cut_file_are_read(captured):
+def test_complete_packets_of_a_truncated_file_are_read(captured):
     path = captured / "1.pcap"
     whole = path.read_bytes()
     packets = list(pcap.read(path))
@@ -113,7 +113,7 @@ def test_whole_packets_of_a_cut_file_are_read(captured):
         list(pcap.read(path))
 
 
-def test_a_capture_that_reaches_its_cap_ends_with_a_whole_frame_and_the_run_says_so(tmp_path):
+def test_a_capture_at_its_size_limit_ends_with_a_complete_frame_and_is_reported(tmp_path):
     text = (
         "[run]\nduration = 20\ndeadline = 5\n[hosts]\ncount = 3\n[mobility]\npositions = [[0, 0], [50, 0], "
         "[100, 0]]\n"

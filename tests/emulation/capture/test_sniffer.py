@@ -1,4 +1,4 @@
-"""Captures of the kernel's interfaces: nothing lost, nothing added, what is lost counted, devices that come and go."""
+"""Capturing on kernel interfaces: completeness, drop counts, and interfaces that disappear and return."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.support.namespace import elsewhere
 
 ROOT = Path(__file__).resolve().parents[3]
 PATIENCE = 300.0  # s
-TUNSETLINK, RADIOTAP = 0x400454CD, 803  # of a TAP: the kind of its frames
+TUNSETLINK, RADIOTAP = 0x400454CD, 803  # the ioctl that sets a TAP's link type, and that type
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to listen to an interface")
 
 
@@ -39,7 +39,7 @@ def device() -> int:
     return tap
 
 
-def test_every_frame_is_in_the_file_once_in_order_and_whole(tmp_path):
+def test_every_frame_is_captured_once_in_order_and_in_full(tmp_path):
     def job() -> None:
         tap = device()
         sniffer = Sniffer(addresses.INTERFACE, tmp_path / "all.pcap")
@@ -68,7 +68,7 @@ def test_ring_overflow_is_counted(tmp_path):
         sniffer.close()
         kept = seen(tmp_path / "some.pcap")
         assert kept == list(range(len(kept))) and most // 3 < len(kept) < most  # the first ones
-        assert most - len(kept) <= sniffer.dropped <= most - len(kept) + 20  # the kernel has words of its own
+        assert most - len(kept) <= sniffer.dropped <= most - len(kept) + 20  # the kernel sends a few frames of its own
 
     assert elsewhere(job) == ""
 
@@ -85,7 +85,7 @@ def follow(sniffer: Sniffer, steps: Iterator[None]) -> None:
 @pytest.mark.extended
 @pytest.mark.needs("ip")
 @pytest.mark.parametrize("how", ["away", "down, then away", "away between two turns"])
-def test_an_interface_may_go_down_and_away_and_return(tmp_path, how):
+def test_capturing_continues_after_the_interface_goes_down_or_is_recreated(tmp_path, how):
     def steps(tap: int) -> Iterator[None]:
         os.write(tap, frame(1))
         if how == "down, then away":
@@ -112,8 +112,8 @@ def test_an_interface_may_go_down_and_away_and_return(tmp_path, how):
 @pytest.mark.extended
 @pytest.mark.needs("ip")
 @pytest.mark.parametrize("turns", [0, 1])
-def test_frames_of_another_kind_end_the_capture(tmp_path, turns):
-    """As when a radio goes to monitor mode, however long it is down: the file's head says what frames are in it."""
+def test_a_change_of_link_type_ends_the_capture(tmp_path, turns):
+    """This happens when a radio switches to monitor mode. The pcap header allows only one link type."""
 
     def steps(tap: int) -> Iterator[None]:
         os.write(tap, frame(1))
@@ -144,7 +144,7 @@ def test_an_unusable_interface_is_refused(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.needs("ip")
-def test_the_command(tmp_path):
+def test_the_capture_command(tmp_path):
     def command(*words: str) -> subprocess.CompletedProcess:
         return subprocess.run(
             [sys.executable, "-P", "-m", "roamcast.cli", "capture", "record", *words],

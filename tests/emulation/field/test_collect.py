@@ -123,7 +123,7 @@ def test_an_invalid_record_is_left_out_and_changes_no_time(tmp_path, spoiled):
 @pytest.mark.extended_after(4)
 @pytest.mark.parametrize("event", ["1.100.20", "1.100.4294967295", "4294967295.4294967295.1"])
 @pytest.mark.parametrize("claimed", [-1.7e308, -1e7, 3000.0, 1e7, 1.7e308])
-def test_the_time_that_a_forged_event_claims_changes_no_time(tmp_path, event, claimed):
+def test_the_timestamp_of_a_forged_event_does_not_affect_alignment(tmp_path, event, claimed):
     bad = node_records(0, 1)
     bad.insert(43, bad[42] | {"event": event, "published": claimed})
     collect([write(tmp_path / "sound", n0=node_records(0, 1), n1=node_records(1, 0))], tmp_path / "a", NodeConfig())
@@ -169,18 +169,18 @@ def test_an_unparsable_line_is_left_out_and_changes_no_time(tmp_path, raw):
 @pytest.mark.extended_after(6)
 @pytest.mark.parametrize("t", [-5000.0, 7200.0, 1e7])
 @pytest.mark.parametrize("place", [0, 1, 40, -1])
-def test_one_time_that_is_wrong_makes_no_incarnation_longer(tmp_path, place, t):
+def test_one_wrong_timestamp_does_not_lengthen_an_incarnation(tmp_path, place, t):
     incarnation = node_records(0, 1)
     incarnation[place] |= {"t": t}
     result = collect([write(tmp_path / "in", n0=incarnation, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
     assert result.duration == pytest.approx(75.0, abs=0.5) and result.skipped_lines in (
         1,
         2,
-    )  # with the start it contradicts
+    )  # 2 if the start record that it contradicts is skipped too
     assert [r["kind"] for r in written(tmp_path / "run")[0]][0] == "node_started"
 
 
-def test_a_disk_that_was_full_for_hours_makes_no_record_wrong(tmp_path):
+def test_records_after_hours_of_a_full_disk_stay_valid(tmp_path):
     incarnation = node_records(0, None, until=30)[:-1]
     incarnation += [record(9000, 0, "records_lost", records=700), record(8999.5, 0, "clock", unix_time=WALK + 8999.5)]
     incarnation += [record(9001 + k, 0, "clock", unix_time=WALK + 9001 + k) for k in range(12)]
@@ -189,7 +189,7 @@ def test_a_disk_that_was_full_for_hours_makes_no_record_wrong(tmp_path):
 
 
 def interleaved(apart: float) -> list[dict]:
-    """What two incarnations of node 2 wrote into one file, the second of which began `apart` s after the first."""
+    """Return the interleaved records of two incarnations of node 2 that started `apart` s apart."""
     both = [
         (r["t"] + shift, r)
         for shift, incarnation in ((0.0, node_records(2, 0)), (apart, node_records(2, 0, epoch=101)))
@@ -199,7 +199,7 @@ def interleaved(apart: float) -> list[dict]:
 
 
 @pytest.mark.parametrize("apart", [0.25, 7.0, 40.0])
-def test_incarnations_that_two_nodes_wrote_into_one_file_are_noticed_and_left_out(tmp_path, apart):
+def test_interleaved_incarnations_in_one_file_are_reported_and_excluded(tmp_path, apart):
     cards = write(tmp_path / "in", n0=node_records(0, 1), n1=node_records(1, 0), n2=interleaved(apart))
     result = collect([cards], tmp_path / "run", NodeConfig())
     assert result.nodes == [0, 1] and result.excluded.keys() == {(2, 100), (2, 101)}
@@ -232,7 +232,7 @@ def test_unread_logs_in_subfolders_are_reported(tmp_path):
     ]
 
 
-def test_a_subfolder_that_was_given_too_is_not_called_unread(tmp_path):
+def test_an_explicitly_given_subfolder_is_not_reported_as_unread(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1))
     assert not collect([cards, write(cards / "more", n1=node_records(1, 0))], tmp_path / "run", NodeConfig()).notes
 
@@ -241,7 +241,7 @@ def test_a_subfolder_that_was_given_too_is_not_called_unread(tmp_path):
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_leaves_no_directory(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1)[:-1], n1=node_records(1, 0))
-    longest = 24_000  # bytes of a file: the manifest fits, what follows does not
+    longest = 24_000  # file size limit in bytes: only the manifest fits
     with (cards / "0.jsonl").open("ab") as file:
         while file.tell() < 4 * longest:
             file.write(b'{"t":1e4,"node":0,"kind":"clock","unix_time":%d}\n' % (1.7e9 - file.tell()))
@@ -294,7 +294,7 @@ def test_a_log_that_ends_early_is_reported(tmp_path):
 
 
 def two_days() -> tuple[list[dict], list[dict]]:
-    """Of nodes 0 and 1: a long test on a desk, and the walk of the day after."""
+    """Return logs of nodes 0 and 1 with a long desk test, and a walk on the next day."""
 
     def days(node: int, other: int) -> list[dict]:
         return node_records(node, other, until=300) + node_records(
@@ -325,7 +325,7 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
 
 
 @pytest.mark.extended
-def test_undated_walks_come_last_and_can_be_taken(tmp_path):
+def test_undated_walks_come_last_and_can_be_selected(tmp_path):
     zero, one = ([r for r in day if r["kind"] != "clock" or r["unix_time"] > WALK + 1] for day in two_days())
     cards = write(tmp_path / "in", n0=zero, n1=one)
     result = collect([cards], tmp_path / "a", NodeConfig())
@@ -335,7 +335,7 @@ def test_undated_walks_come_last_and_can_be_taken(tmp_path):
     assert result.period == "315 s at an unknown time (no wall clock can be trusted)"
 
 
-def test_a_delivery_tells_when_by_the_publishers_clock_where_that_is_on_no_record(tmp_path):
+def test_an_unrecorded_publication_time_is_converted_from_the_publisher_clock(tmp_path):
     """The clock of node 0 began 100 s before that of node 1."""
     zero = [
         r for r in (r | {"t": r["t"] + 100.0} for r in node_records(0, 1, wall=WALK)) if r.get("event") != "0.100.30"

@@ -25,7 +25,7 @@ def heard(node: int, other: int, first: float, last: float) -> History:
     return history(node, (first, "contact_up", {"peer": other}), (last + 2.25, "contact_down", down))
 
 
-def test_contacts_are_found_to_a_beacon_interval_even_if_too_brief_for_the_neighbor_table(tmp_path):
+def test_contacts_too_brief_for_the_neighbor_table_are_found_within_a_beacon_interval(tmp_path):
     spans = [(2.0, 8.0), (14.0, 14.7), (20.0, 25.0)]
     (tmp_path / "a.contacts").write_text("".join(f"0 1 {up} {down}\n" for up, down in spans))
     scenario = walks.scenario(tmp_path, text='[run]\nduration = 25\n[mobility]\ntrace = "a.contacts"')

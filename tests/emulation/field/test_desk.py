@@ -61,7 +61,7 @@ def test_a_scenario_that_a_schedule_cannot_express_is_refused(tmp_path, key, val
         (None, 3, "NOT VALID: node 1 ran without a contact schedule"),
     ],
 )
-def test_collect_reports_the_skew_and_keeps_only_the_scenarios_time(tmp_path, capsys, start, code, message):
+def test_collect_reports_the_skew_and_clips_to_the_scenario_duration(tmp_path, capsys, start, code, message):
     def log(node, start):
         loaded = record(2, node, "schedule_loaded", start=start, duration=40.0, scenario_host=node)
         return with_records(node_records(node, 1 - node), *([loaded] if start else []))
@@ -74,7 +74,7 @@ def test_collect_reports_the_skew_and_keeps_only_the_scenarios_time(tmp_path, ca
     assert next(r["t"] for r in records if r.get("event") == "0.100.30") == pytest.approx(20, abs=0.1)
 
 
-def test_two_merges_before_the_start_are_not_taken_for_a_bad_copy(tmp_path):
+def test_two_merges_before_the_start_are_not_mistaken_for_duplicated_lines(tmp_path):
     def log(node):
         loaded = record(2, node, "schedule_loaded", start=10.0, duration=40.0, scenario_host=node)
         merges = [

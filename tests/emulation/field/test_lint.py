@@ -17,7 +17,7 @@ from tests.support.command import here
 from tests.support.field_logs import WALK, node_records, notes, record, reporting, with_traffic, write
 
 
-def test_a_shared_id_is_that_which_the_record_names(tmp_path):
+def test_an_identity_conflict_is_reported_for_the_id_in_the_record(tmp_path):
     incarnation = node_records(0, None)
     incarnation.insert(2, record(0, 0, "identity_conflict", peer=7, epochs=[1, 2]))
     assert "node 7: node 0 found two running nodes with this id" in notes(tmp_path, n0=incarnation)
@@ -30,14 +30,14 @@ def test_all_missing_segments_are_reported(tmp_path):
 
 
 @pytest.mark.extended
-def test_captures_count_from_the_very_start_and_the_nodes_version_is_reported(tmp_path):
+def test_the_run_epoch_is_exact_and_the_node_version_is_reported(tmp_path):
     notes(tmp_path, n0=node_records(0, None, wall=WALK + 0.9, until=3))
     run = runs.read(tmp_path / "run")
     assert run.epoch == pytest.approx(WALK + 0.9, abs=1e-3)
     assert any(note.startswith("the nodes ran version 1;") for note in analyse_run(run).notes)
 
 
-def test_an_incarnation_that_only_an_event_places_is_reported_and_has_no_bound(tmp_path):
+def test_an_incarnation_aligned_only_by_an_event_is_reported_and_has_no_bound(tmp_path):
     assert "aligned by events alone" in notes(tmp_path, n0=node_records(0, None), n1=node_records(1, 0))
     assert [clock["error"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
 
@@ -72,14 +72,14 @@ def set_up(node: int, **values) -> list[dict]:
         ({}, {"leader_interval": 2, "lease": 99, "optimize_filter": 999, "channel_queue": 5000}, ""),
     ],
 )
-def test_settings_that_nodes_do_not_share_are_reported_by_collect_and_the_analysis(tmp_path, first, second, output):
+def test_mismatched_settings_are_reported_by_collect_and_the_analysis(tmp_path, first, second, output):
     lines = notes(tmp_path, n0=set_up(0, **first), n1=set_up(1, **second)).splitlines()
     for recorded in (lines, analyse_run(runs.read(tmp_path / "run")).notes):
         assert [output in note for note in recorded if "the same value" in note] == [True] * bool(output)
 
 
 @pytest.mark.parametrize("given", ["mst", "ci", "none"])
-def test_given_settings_are_held_against_the_recorded_ones(tmp_path, given):
+def test_given_settings_are_checked_against_the_recorded_ones(tmp_path, given):
     folder = write(tmp_path / "in", n0=set_up(0, optimize="mst"), n1=set_up(1, optimize="mst"))
     output = "\n".join(collect([folder], tmp_path / "run", NodeConfig(optimize=given)).notes)
     assert (f"node.optimize was mst at nodes 0, 1, but --config says {given}" in output) == (given != "mst")
@@ -101,7 +101,7 @@ def with_neighbor(incarnation: list[dict], other: int, epoch: int = 100) -> list
 
 
 @pytest.mark.extended
-def test_a_device_that_others_heard_and_whose_card_is_not_here_is_reported(tmp_path):
+def test_the_missing_log_of_a_device_that_others_heard_is_reported(tmp_path):
     output = "heard by nodes 0, 1, but its records of that time are missing; add its log"
     both = {
         "n0": with_neighbor(with_traffic(node_records(0, 1)), 2),
@@ -109,12 +109,12 @@ def test_a_device_that_others_heard_and_whose_card_is_not_here_is_reported(tmp_p
     }
     assert notes_with_config(tmp_path / "a", **both) == [f"node 2: {output}"]
     old = notes_with_config(tmp_path / "b", **both, n2=node_records(2, None, epoch=90, wall=1_600_000_000.0))
-    assert f"node 2: {output}" in old  # its file is there, of another day
+    assert f"node 2: {output}" in old  # its file exists, but is from another day
     assert not notes_with_config(tmp_path / "c", **both, n2=with_neighbor(with_traffic(node_records(2, None)), 0))
 
 
 @pytest.mark.extended
-def test_a_device_that_was_heard_on_another_walk_alone_is_not_missed(tmp_path):
+def test_a_device_heard_only_on_another_walk_is_not_reported_missing(tmp_path):
     def days(node: int, other: int) -> list[dict]:
         return with_neighbor(node_records(node, other), 2) + node_records(
             node, other, epoch=200, wall=1_700_086_400.0, until=300
@@ -128,7 +128,7 @@ def test_a_device_that_was_heard_on_another_walk_alone_is_not_missed(tmp_path):
 
 
 def continued(incarnation: list[dict], at: float, segment: int) -> list[dict]:
-    """The last segment of records that were rotated at `at`: it begins with what still stands."""
+    """Return the last segment of a log rotated at `at`. It starts with the state that was carried over."""
     return [
         record(at, incarnation[0]["node"], "segment_started", segment=segment, repeated_lines=3),
         *incarnation[:3],
@@ -169,7 +169,7 @@ def test_a_wall_clock_that_jumps_ahead_without_datagrams_around_it_may_mean_slee
     )
 
 
-def test_a_copy_that_is_dated_does_not_make_billions_of_missing_segments(tmp_path):
+def test_a_date_suffix_is_reported_as_one_range_of_missing_segments(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, None))
     for number in (1, 202405011030):
         (cards / f"0.jsonl.{number}").touch()

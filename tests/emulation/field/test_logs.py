@@ -126,7 +126,7 @@ def test_consistent_segments_get_no_note(tmp_path):
 @pytest.mark.parametrize(
     "lines", [[head(2, EARLY, 7), *STATE], [head(2, EARLY), STATE[0], b"\0" * 300 + b"\n"], [head(2, EARLY), STATE[2]]]
 )
-def test_a_head_with_fewer_lines_than_it_says_swallows_no_records(tmp_path, lines):
+def test_a_short_segment_header_swallows_no_records(tmp_path, lines):
     assert collected(tmp_path, SEGMENTS | {"2": [*lines, *MIDDLE]})[1] == UNROTATED
 
 
@@ -134,11 +134,11 @@ def test_concatenated_segments_are_read(tmp_path):
     assert collected(tmp_path, {"": SEGMENTS["1"] + SEGMENTS["2"] + SEGMENTS[""]}) == ("", UNROTATED)
 
 
-def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
+def test_the_known_exchange_outcomes_match_the_node():
     assert set(enumerations()["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
 
 
-AGAIN = record(4.5, 0, "duplicate", event="1.100.4", link=None)  # a sound node may write it twice
+AGAIN = record(4.5, 0, "duplicate", event="1.100.4", link=None)  # a correct node may write this record twice
 LIFE = with_records(
     node_records(0, None, until=8), *reporting(0, range(1, 9))[2:], delivery(4.2, "1.100.4", 4), AGAIN, AGAIN
 )
@@ -163,7 +163,7 @@ def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[
 
 
 @pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)
-def test_collect_leaves_copies_out_and_counts_them(tmp_path, lines):
+def test_collect_drops_and_counts_duplicated_lines(tmp_path, lines):
     result, copies = collect([write(tmp_path / "in", n0=lines)], tmp_path / "run"), len(lines) - len(LIFE)
     assert list(records.read(tmp_path / "run" / "nodes" / "0.jsonl")) == LIFE and result.skipped_lines == copies
     assert any("left out: duplicate" in note for note in result.notes) == bool(copies)
@@ -172,7 +172,7 @@ def test_collect_leaves_copies_out_and_counts_them(tmp_path, lines):
 @pytest.mark.extended_after(2)
 @pytest.mark.parametrize("tasks", [1, 5])
 @pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)
-def test_the_analysis_leaves_copies_out_and_counts_them(tmp_path, monkeypatch, lines, tasks):
+def test_the_analysis_drops_and_counts_duplicated_lines(tmp_path, monkeypatch, lines, tasks):
     result, tables = ingested(tmp_path, lines, tasks, monkeypatch)
     assert tables == {one["kind"]: [r["t"] for r in LIFE if r["kind"] == one["kind"]] for one in LIFE}
     assert (
@@ -184,7 +184,7 @@ def test_the_analysis_leaves_copies_out_and_counts_them(tmp_path, monkeypatch, l
 
 
 @pytest.mark.parametrize("tasks", [1, 2])
-def test_a_copy_is_found_if_a_task_ends_between_the_two(tmp_path, monkeypatch, tasks):
+def test_a_duplicated_line_is_found_across_a_split_boundary(tmp_path, monkeypatch, tasks):
     result, tables = ingested(tmp_path, [LIFE[TRAFFIC]] * 2, tasks, monkeypatch)
     assert result.duplicates == {"0.jsonl": 1} and tables == {"traffic": [1]}
 
@@ -199,16 +199,16 @@ def test_two_deliveries_in_one_instant_both_count_and_are_reported(tmp_path, mon
     assert "as after a bad copy, were left out: 0.jsonl (1)" in output
 
 
-def test_equal_lines_of_two_incarnations_are_no_copies(tmp_path):
+def test_equal_lines_of_two_incarnations_are_not_duplicates(tmp_path):
     incarnations = node_records(0, None, until=8) + node_records(0, None, epoch=101, until=8)
     assert not collect([write(tmp_path / "in", n0=incarnations)], tmp_path / "run").skipped_lines
 
 
-def test_a_second_incarnation_with_the_same_epoch_is_no_copy(tmp_path):
+def test_a_second_incarnation_with_the_same_epoch_is_not_a_duplicate(tmp_path):
     incarnations = node_records(0, None, until=8) + node_records(0, None, wall=WALK + 100, until=8)
     result = collect([write(tmp_path / "in", n0=incarnations, n1=node_records(1, None))], tmp_path / "run")
     assert result.excluded == {(0, 100): "the node started twice with this epoch"}
 
 
-def test_the_kinds_exist():
+def test_the_deduplicated_record_kinds_are_in_the_schema():
     assert schema.records().keys() >= UNIQUE_KINDS | DELIVERY_KINDS

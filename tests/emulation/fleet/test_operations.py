@@ -85,7 +85,7 @@ def test_mixed_versions_and_a_device_that_joins_late(bed):
 
 
 @pytest.mark.parametrize(("folder", "verbs"), [("/opt", "deploy"), ("/var/lib", "deploy start status")])
-def test_a_full_card(bed, folder, verbs):
+def test_a_full_sd_card(bed, folder, verbs):
     bed.devices[1].shell(f"mount -t tmpfs -o size=1M card {folder}; ! cat /dev/zero > {folder}/video; true")
     try:
         for verb in verbs.split():

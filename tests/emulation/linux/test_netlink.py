@@ -7,7 +7,7 @@ import struct
 from roamcast.emulation.linux import netlink
 
 
-def test_messages_for_the_kernel_are_cut_between_messages():
+def test_batches_are_split_at_message_boundaries():
     whole = netlink.permanent_neighbors(500)
     pieces = list(netlink._batches(whole))
     assert len(pieces) > 1 and sum(map(len, pieces)) == len(whole)

@@ -16,7 +16,7 @@ NANOSECOND = 1e-9
 @pytest.mark.extended_after(6)
 @pytest.mark.parametrize("start", [0.0, 1e6])  # late in a run, times are rounded more coarsely
 @pytest.mark.parametrize("senders", [1, 2, 5, 20])
-def test_a_saturated_channel_carries_what_the_standard_does(senders, start):
+def test_saturation_throughput_matches_the_standard(senders, start):
     ours, standard = on_the_medium(senders, 2.0, 1, start), in_the_standard(senders, 5.0, 1)
     assert ours.frames == pytest.approx(standard.frames, rel=0.025)
     assert ours.collided == pytest.approx(standard.collided, abs=0.025)
@@ -64,7 +64,7 @@ def slots_waited(seed: int, interrupted: bool) -> float:
     return (sent.start - 1.0 - busy) / SLOT
 
 
-def test_a_back_off_goes_on_after_a_frame_with_the_slots_that_were_left():
+def test_backoff_resumes_with_the_remaining_slots_after_a_frame():
     drawn = {seed: round(slots_waited(seed, False)) for seed in range(60)}
     assert set(drawn.values()) >= {0, 2, 3, 15}
     for seed, slots in drawn.items():

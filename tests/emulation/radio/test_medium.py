@@ -1,4 +1,4 @@
-"""What the air does to frames: who hears them, when, how often, and what the records say."""
+"""The medium: who receives a frame, when and how often, and how that is recorded."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_a_unicast_reaches_only_its_addressee():
 
 
 @pytest.mark.parametrize("size, to, rate", [(100, None, 6e6), (1200, None, 6e6), (100, 1, 24e6), (0, 1, 24e6)])
-def test_airtime_is_that_of_the_standard(size, to, rate):
+def test_airtime_follows_the_standard(size, to, rate):
     """IEEE 802.11-2020, 17.4.3: TXTIME = preamble and signal 20 us + 4 us a symbol, bits rounded up."""
     air = Air(line(2))
     air.at(1.0, 0, to, b"x" * size)
@@ -80,7 +80,7 @@ def test_a_host_cannot_hear_while_it_sends():
     assert air.run().got == [] and air.medium.counts["collided"] == 2
 
 
-def test_retries_bring_a_unicast_through_a_collision():
+def test_retries_deliver_a_unicast_despite_a_collision():
     air = Air(line(3))
     air.at(1.0, 0, 1, b"a" * 1000)
     air.at(1.0001, 2, 1, b"b" * 1000)
@@ -88,7 +88,7 @@ def test_retries_bring_a_unicast_through_a_collision():
     assert air.medium.counts["retries"] > 0 and air.medium.counts["gave_up"] == 0
 
 
-def test_a_unicast_to_nobody_is_given_up_after_its_retries():
+def test_an_unacknowledged_unicast_is_dropped_after_its_retries():
     air = Air(line(4), retries=5)
     air.at(1.0, 0, 3)
     assert air.run().got == []
@@ -113,7 +113,7 @@ def test_links_are_lossy_in_one_direction():
 
 
 @pytest.mark.parametrize("loss", [0.1, 0.5, 0.9])
-def test_loss_is_as_asked_for(loss):
+def test_the_loss_rate_matches_the_setting(loss):
     air = Air(line(2), loss=loss)
     for frame in range(2000):
         air.at(frame / 100, 0, None)
@@ -133,7 +133,7 @@ def test_the_transmit_queue_is_bounded_and_its_overflow_recorded():
     assert kinds["radio_overflow"] == {"host": 0, "frames": 11}
 
 
-def test_an_idle_report_is_not_repeated_at_its_instant_because_that_would_pass_for_a_bad_copy():
+def test_an_idle_report_is_not_recorded_twice_at_the_same_time():
     air = Air(line(2))
     for at in (1.0, 2.0, 2.0):  # in real time, the last second and the run end together
         air.clock.call_at(at, air.medium.record_traffic)
@@ -190,7 +190,7 @@ def test_a_host_that_leaves_sends_what_it_has_queued_and_no_more():
 @pytest.mark.extended
 @settings(max_examples=examples(20), deadline=None)
 @given(st.integers(0, 2**32), st.integers(2, 12), st.floats(30.0, 200.0))
-def test_the_truth_of_the_unit_disk_is_the_contacts(seed, hosts, reach):
+def test_unit_disk_link_records_equal_the_contacts(seed, hosts, reach):
     """Checked against positions, apart from the instants at which a contact begins or ends."""
     movement = random_waypoint(hosts, (300.0, 300.0), (1.0, 9.0), (0.0, 5.0), 60.0, seed=seed)
     air = Air(movement, range=reach)
@@ -207,7 +207,7 @@ def test_the_truth_of_the_unit_disk_is_the_contacts(seed, hosts, reach):
         assert {(a, b) for a in range(hosts) for b in air.medium.neighborhood.of[a]} - edge == near - edge
 
 
-def test_truth_records_stand_at_the_instants_of_the_contacts():
+def test_link_records_have_the_exact_contact_times():
     movement = random_waypoint(10, (300.0, 300.0), (1.0, 9.0), (0.0, 5.0), 60.0, seed=3)
     air = Air(movement, range=80.0).run(60.0)
     reported = {(time, kind, fields["from"], fields["to"]) for time, kind, fields in air.records}
@@ -241,7 +241,7 @@ def test_shadowing_is_log_normal_symmetric_and_drifts():
     assert 0 < max(map(abs, steps)) < 1.5
 
 
-def test_log_distance_truth_is_its_reception_probability():
+def test_log_distance_link_records_follow_the_reception_probability():
     movement = random_waypoint(15, (600.0, 600.0), (1.0, 5.0), (0.0, 5.0), 30.0, seed=2)
     air = Air(movement, model="log_distance").run(29.6)
     reported = air.links()
@@ -253,7 +253,7 @@ def test_log_distance_truth_is_its_reception_probability():
     assert len(reported) > 10
 
 
-def test_the_channel_depends_on_the_moment_and_not_on_what_was_sent_before():
+def test_the_channel_depends_on_time_and_not_on_earlier_traffic():
     def heard(extra: bool) -> set[tuple[float, int]]:
         air = Air(line(6, step=20.0), loss=0.5)
         for frame in range(200):

@@ -14,7 +14,7 @@ def test_actions_run_in_order_at_their_own_times_and_lateness_is_reported():
         scheduler.call_at(at, lambda at=at: ran.append((at, scheduler.now())))
     scheduler.call_at(0.02, lambda: scheduler.call_at(0.025, lambda: ran.append((0.025, scheduler.now()))))
     assert scheduler.now() == 0.0 and scheduler.due() == 0.01
-    scheduler.began = time.monotonic() - 1.0  # all is due for a second
+    scheduler.began = time.monotonic() - 1.0  # everything is a second overdue
     scheduler.advance()
     assert ran == [(0.01, 0.01), (0.01, 0.01), (0.02, 0.02), (0.025, 0.025), (0.03, 0.03)]
     assert len(late) == 6 and all(0.96 < seconds < 30 for seconds in late)
@@ -28,7 +28,7 @@ def test_time_never_goes_back_and_nothing_is_early():
     scheduler.call_at(1000.0, lambda: ran.append("early"))
     scheduler.advance()
     now = scheduler.now()
-    scheduler.call_at(now - 5.0, lambda: ran.append(scheduler.now()))  # the past is now
+    scheduler.call_at(now - 5.0, lambda: ran.append(scheduler.now()))  # an action in the past runs now
     scheduler.advance()
     assert ran == [now]
     scheduler.began -= 10.0

@@ -27,7 +27,7 @@ pytestmark = NETNS_MARKS
 
 @pytest.mark.extended
 @pytest.mark.needs("ip")
-def test_a_host_whose_node_is_deaf_makes_the_run_not_valid(tmp_path):
+def test_a_node_that_receives_nothing_invalidates_the_run(tmp_path):
     ours = runs.run(
         clique(
             tmp_path,
@@ -57,9 +57,8 @@ with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as end:
 
 @pytest.mark.extended
 @pytest.mark.needs("ip")
-def test_what_hosts_do_is_not_taken_for_lateness_and_one_hides_no_other(tmp_path):
-    """Frames of a protocol that no kernel knows, and an interface that goes down again and again with frames on their
-    way."""
+def test_host_misbehavior_is_reported_per_host_and_not_as_lateness(tmp_path):
+    """Hosts send frames of an unknown protocol, or flap their interface while frames are in flight."""
     (tmp_path / "strange.py").write_text(STRANGE)
     ours = runs.run(
         clique(
@@ -69,7 +68,7 @@ def test_what_hosts_do_is_not_taken_for_lateness_and_one_hides_no_other(tmp_path
                 2: "sleep 2; for k in $(seq 40); do ip link set wlan0 mtu $((1400 + k)); ip link set wlan0 down; "
                 "ip link set wlan0 up; sleep 0.02; done",
                 3: "sleep 2; ip link set wlan0 down",
-                4: "ip link set wlan0 mtu 100",  # what is longer comes in fragments, and IPv6 is none
+                4: "ip link set wlan0 mtu 100",  # fragments longer packets, and disables IPv6
             },
         ),
         tmp_path / "run",
@@ -107,7 +106,7 @@ def test_a_node_that_stalls_is_named(tmp_path, goes_on):
 
 
 @pytest.mark.extended
-def test_what_the_scenario_freezes_may_stand_still(tmp_path):
+def test_a_host_frozen_by_the_scenario_is_not_a_stall(tmp_path):
     faults = "".join(
         f'[[faults]]\nat = {at}\nhost = {host}\naction = "{action}"\n'
         for at, host, action in ((1.5, 4, "freeze"), (4, 4, "thaw"), (3, 5, "freeze"))

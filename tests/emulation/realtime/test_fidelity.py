@@ -14,7 +14,7 @@ from roamcast.topologies.schema.worlds import Fidelity
 
 
 @given(st.lists(st.floats(2e-6, 100.0), min_size=1, max_size=200))
-def test_percentiles_are_known_to_a_tenth(values):
+def test_percentiles_are_accurate_to_ten_percent(values):
     processes = fidelity.allocate_stats(2)
     for k, value in enumerate(values):
         processes[k % 2].late(value)
@@ -43,7 +43,7 @@ def test_statistics_are_shared_by_forked_processes():
     }
 
 
-def test_that_the_scenario_froze_a_host_does_not_make_it_late():
+def test_a_scheduled_freeze_does_not_count_as_lateness():
     (stats,) = fidelity.allocate_stats(1)
     stats.counters[fidelity.THAWED] = 30 * 10**9
     stats.late_at(30.5, 10.0)  # due at 20.5 s, while it was frozen
@@ -52,7 +52,7 @@ def test_that_the_scenario_froze_a_host_does_not_make_it_late():
     assert stats.worst == pytest.approx(2.0) and stats.worst_from == pytest.approx(48.0)
 
 
-def test_one_process_that_stalls_or_is_always_late_is_named_whatever_the_others_did():
+def test_one_stalled_or_slow_process_is_reported_regardless_of_the_others():
     calm = {"median": 0.001, "p99": 0.002, "worst": 0.1, "samples": 9}
     measured = {
         "medium": calm,
@@ -85,7 +85,7 @@ def test_one_process_that_stalls_or_is_always_late_is_named_whatever_the_others_
     assert fidelity.violations(measured, Fidelity(), [], parts)[-1] == "and 2 more hosts were as late"
 
 
-def test_datagrams_that_a_host_takes_are_counted():
+def test_datagrams_lost_inside_a_host_are_counted():
     counters = fidelity.allocate_stats(1)[0].counters
     for k, count in (
         (fidelity.INTERFACE_RECEIVED, 1000),
@@ -103,7 +103,7 @@ def test_datagrams_that_a_host_takes_are_counted():
     assert came.startswith("500 of 1000 datagrams that reached host 3's interface did not reach its node")
 
 
-def test_judgement_names_what_is_past_its_limit():
+def test_the_verdict_names_each_exceeded_limit():
     calm = {"median": 0.001, "p99": 0.002, "worst": 0.1, "samples": 9}
     measured = {
         "medium": calm,

@@ -14,7 +14,7 @@ FRAMES = 400
 
 
 @pytest.mark.parametrize("radio", [{}, {"loss": 0.3, "retries": 2}, {"links": [(1, 2, 1.0)], "loss": 0.1}])
-def test_every_try_is_accounted_for_and_every_frame_done_once(tmp_path, radio):
+def test_every_attempt_is_logged_and_every_frame_completes_once(tmp_path, radio):
     decisions, done = FrameLog(tmp_path / "medium.jsonl"), []
     air = Air(line(5), tried=decisions.tried, done=done.append, **radio)  # hidden terminals, and hosts out of reach
     for k in range(FRAMES):
@@ -35,7 +35,7 @@ def test_every_try_is_accounted_for_and_every_frame_done_once(tmp_path, radio):
             assert "out_of_range" not in row and set(fates) <= {row["from"] - 1, row["from"] + 1}
         arrived.update((row["from"], to) for to in row["delivered"])
     got = Counter((sender, receiver) for _, receiver, sender, _ in air.got)
-    # what comes again after a lost acknowledgement is handed up once
+    # a retransmission after a lost acknowledgement is delivered only once
     assert got <= arrived and (got < arrived if "retries" in radio else radio or got == arrived)
     assert any(row["lost"] for row in tries) == bool(radio) and sum(row["collided"] != [] for row in tries) > 5
     payloads = Counter(frame.payload for frame in done)
@@ -43,7 +43,7 @@ def test_every_try_is_accounted_for_and_every_frame_done_once(tmp_path, radio):
     assert {frame.sender for frame in done} == set(range(5))
 
 
-def test_a_radio_that_goes_off_is_done_with_what_it_had_queued():
+def test_switching_a_radio_off_completes_its_queued_frames():
     done = []
     air = Air(line(2), done=done.append, queue=3)
     for k in range(6):

@@ -18,7 +18,7 @@ def test_expected_reception_of_a_row():
     assert found == pytest.approx(np.array([[0, 0, 0, 0], [0.9, 0, 0.9, 0], [0, 0.9, 0, 0], [0, 0, 0, 0]]))
 
 
-def test_a_pair_at_the_very_edge_is_asked_nothing():
+def test_a_pair_exactly_at_the_range_is_not_checked():
     radio, movement = UnitDiskRadio(range=100.0), line(2)
     found = probe.reception(movement, radio, propagation_of(radio, movement, 1), off=set())
     assert np.isnan(found[0, 1])

@@ -12,7 +12,7 @@ def frame(to: bytes) -> bytes:
     return to + bytes(20)
 
 
-def test_the_plan_holds_until_a_host_gives_itself_another_address():
+def test_the_planned_address_holds_until_a_host_changes_it():
     stations = Stations(3, {})
     assert [stations.owner(frame(mac(host))) for host in range(4)] == [0, 1, 2, NOBODY]
     assert stations.owner(frame(b"\xff" * 6)) is None and stations.owner(frame(OTHER)) == NOBODY
@@ -25,13 +25,13 @@ def test_the_plan_holds_until_a_host_gives_itself_another_address():
     assert stations.owner(frame(mac(1))) == 1 and stations.owner(frame(OTHER)) == NOBODY
 
 
-def test_a_port_has_the_device_that_was_heard_last():
+def test_a_port_learns_the_most_recent_source_address():
     stations = Stations(3, {2: "eth7"})
     assert stations.owner(frame(OTHER)) == NOBODY
     assert stations.disturbances() == ["no frame came from host 2's device behind eth7"]
     stations.heard(2, OTHER)
     assert stations.owner(frame(OTHER)) == 2
-    stations.heard(2, b"\xff" * 6)  # no address of one device
+    stations.heard(2, b"\xff" * 6)  # not a unicast address
     stations.heard(2, THIRD)
     assert stations.owner(frame(THIRD)) == 2 and stations.owner(frame(OTHER)) == NOBODY
     stations.went_down(2, 3.25)
@@ -40,7 +40,7 @@ def test_a_port_has_the_device_that_was_heard_last():
     assert stations.disturbances() == ["host 2's interface eth7 went down at 3.2 s"]
 
 
-def test_names_and_what_was_ever_disturbed():
+def test_interface_renames_and_past_disturbances_are_tracked():
     stations = Stations(2, {})
     stations.unplug(1)
     stations.plug(1)

@@ -27,7 +27,7 @@ def faults(*rows: tuple[float, int, str]) -> str:
     return "".join(f'[[faults]]\nat = {at}\nhost = {host}\naction = "{action}"\n' for at, host, action in rows)
 
 
-def strike(monkeypatch, action) -> None:
+def inject_action(monkeypatch, action) -> None:
     """Have a timer of host 2's first node call `action` after a second."""
     attach = Client.attach
 
@@ -55,7 +55,7 @@ with socket.socket(socket.AF_UNIX) as end:
 """
 
 
-def test_a_fault_strikes_only_its_node(tmp_path, one_worker):
+def test_a_fault_affects_only_its_node(tmp_path, one_worker):
     (tmp_path / "greet.py").write_text(GREET)
     more = faults(
         *((2, 2, "crash"), (2.0001, 2, "start")),
@@ -84,7 +84,7 @@ def test_a_frozen_node_may_end_with_unread_datagrams(tmp_path, one_worker):
 
 
 def test_an_error_ends_only_its_node(tmp_path, one_worker, monkeypatch):
-    strike(monkeypatch, lambda: 1 / 0)
+    inject_action(monkeypatch, lambda: 1 / 0)
     out = runs.run(clique(tmp_path, {}, duration=5), tmp_path / "run")
     [reason] = runs.manifest(out)["fidelity"]["invalid_because"]
     assert reason.startswith("host 2's node ended (exit code 1; see hosts.log)")
@@ -93,7 +93,7 @@ def test_an_error_ends_only_its_node(tmp_path, one_worker, monkeypatch):
 
 
 def test_a_killed_worker_is_reported_for_each_node_and_replaced(tmp_path, one_worker, monkeypatch):
-    strike(monkeypatch, lambda: os.kill(os.getpid(), signal.SIGKILL))
+    inject_action(monkeypatch, lambda: os.kill(os.getpid(), signal.SIGKILL))
     out = runs.run(clique(tmp_path, {}, faults((0.5, 0, "crash"), (2, 0, "start")), 4), tmp_path / "run")
     reasons = runs.manifest(out)["fidelity"]["invalid_because"]
     assert [reason.split("'")[0] for reason in reasons if "killed" in reason] == [f"host {k}" for k in range(1, 6)]

@@ -14,7 +14,7 @@ from roamcast.emulation.reproduction.points import Point, Tables
 @pytest.mark.extended
 @pytest.mark.parametrize("evaluation", [DYNAMIC_TOPOLOGY, EPIDEMIC, MOBILE], ids=lambda one: one.name)
 def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
-    """One panel for each label of the axis, that of the longest title, and each with all its curves."""
+    """For each axis label, check the panel with the longest title, with all its curves."""
     panels = {
         panel.ylabel: panel for panel in sorted(evaluation.panels, key=lambda panel: len(panel.title)) if panel.drawn
     }

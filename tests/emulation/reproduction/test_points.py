@@ -10,7 +10,7 @@ from scipy import stats
 from roamcast.emulation.reproduction.points import MISSING, mean, reduction
 
 
-def test_intervals_are_students():
+def test_intervals_use_the_t_distribution():
     values = [3.0, 5.0, 4.0, 8.0]
     low, high = stats.t.interval(0.95, 3, loc=5.0, scale=stats.sem(values))
     assert mean(values) == pytest.approx((5.0, low, high, 4))

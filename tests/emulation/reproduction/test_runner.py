@@ -39,7 +39,7 @@ def found_page(out: Path) -> str:
 
 
 @pytest.mark.extended
-def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
+def test_a_resumed_sweep_repeats_runs_with_damaged_results(tmp_path):
     first = reproduce(SMALL_ONE, tmp_path, (14,), seeds=2)
     assert (first.done, first.damaged, first.tables.runs, first.tables.wrong) == (8, 0, 8, 0)
     files = sorted((tmp_path / "results").iterdir())
@@ -53,8 +53,8 @@ def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
     files[1].write_bytes(before[files[1].name].replace(b'"SUB":{"messages":', b'"SUB":{"messages":1', 1))  # altered
     files[2].unlink()
     kept = files[3].stat().st_mtime_ns
-    files[4].write_bytes(before[files[5].name])  # another run's, and whole
-    for path, body in ((files[6], ""), (files[7], "[1]")):  # nothing, and JSON that is no result
+    files[4].write_bytes(before[files[5].name])  # intact, but from another run
+    for path, body in ((files[6], ""), (files[7], "[1]")):  # an empty file, and JSON that is not a result
         digest = hashlib.sha256(body.encode()).hexdigest()
         path.write_text(f"{store.FORMAT} {digest}\n{body}\n" if body else "")
     (tmp_path / "results" / ".0123.part").write_text("left by a killed process")
@@ -98,8 +98,8 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
 
 
 @pytest.mark.extended
-def test_where_results_cannot_be_written_the_sweep_ends_with_a_line(tmp_path, monkeypatch):
-    """As on a full disk: no run is to blame, none is marked as failed, and the next ones are not tried."""
+def test_unwritable_results_end_the_sweep_with_a_one_line_error(tmp_path, monkeypatch):
+    """As on a full disk: no run is marked as failed, and the remaining runs are not started."""
     (tmp_path / "results").mkdir()
     for one in required_runs(SMALL_ONE, TINY, 1, SMALL_ONE.options):
         (tmp_path / "results" / f"{store.key(one)}.json").mkdir()
@@ -109,7 +109,7 @@ def test_where_results_cannot_be_written_the_sweep_ends_with_a_line(tmp_path, mo
     assert all(path.is_dir() for path in (tmp_path / "results").iterdir())
 
 
-def test_a_folder_is_of_one_evaluation_and_of_one_process_at_a_time(tmp_path):
+def test_a_folder_belongs_to_one_evaluation_and_one_process_at_a_time(tmp_path):
     out = tmp_path / "out"
     out.mkdir()
     with (out / "evaluation").open("w") as other:
@@ -141,7 +141,7 @@ def slow():
 
 
 @pytest.mark.extended
-def test_an_interrupted_sweep_keeps_what_is_done(tmp_path):
+def test_an_interrupted_sweep_keeps_finished_runs(tmp_path):
     out = tmp_path / "out"
     program = f"""
 from roamcast.emulation.reproduction.runner import reproduce
@@ -171,7 +171,7 @@ reproduce(slow(), __import__("pathlib").Path({str(out)!r}), (14,), seeds=30)
     assert (len(todo), damaged) == (120 - len(done), 0)
 
 
-def test_figures_and_seeds_that_are_not_there_are_reported(tmp_path):
+def test_unknown_figures_and_invalid_seeds_are_reported(tmp_path):
     with pytest.raises(AnalysisError, match="figure 11: section V has 12 to 29"):
         reproduce(DYNAMIC_TOPOLOGY, tmp_path, (11,))
     with pytest.raises(AnalysisError, match="figure fourteen: section V has 12 to 29"):

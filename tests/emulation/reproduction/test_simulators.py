@@ -8,6 +8,6 @@ from roamcast.emulation.reproduction import simulators
 
 
 @pytest.mark.parametrize("given", [{}, {"hosts.count": 3}, {"seed": 1, "run.seed": 1}])
-def test_parameters_that_do_not_say_what_does_the_run_are_refused(given):
+def test_parameters_without_a_backend_are_refused(given):
     with pytest.raises(ValueError):
         simulators.backend_for(given)

@@ -10,7 +10,7 @@ from roamcast.topologies.schema.workload import Publish, Subscribe
 from tests.support.workloads import diary, table
 
 
-def test_explicit_entries_happen_when_they_say():
+def test_explicit_entries_happen_at_their_times():
     plan = table(
         subscribe=(Subscribe(hosts=(1,), filter="n exists", at=3.0, until=7.0),),
         publish=(Publish(hosts=(0,), at=1.0, every=0.5, until=2.5, event={"n": 1}), Publish(at=50.0, event={"n": 2})),
@@ -42,7 +42,7 @@ def test_one_host_that_is_down_changes_nothing_for_the_others():
     assert [line for line in diary(plan, hosts=3) if line[1] != 1] == diary(plan, hosts=3, down=(1,))
 
 
-def test_spread_hosts_begin_one_after_the_other_whoever_drives_them():
+def test_spread_hosts_start_in_sequence_regardless_of_the_driver():
     workload = table(publish=(Publish(hosts=(2, 0, 1), at=10, every=6, spread=6, until=20, event={"a": 2}),))
     for only in (None, [2], [0], [1]):
         clock, seen = Clock(), []

@@ -27,7 +27,7 @@ WARNINGS = [
 
 
 @pytest.mark.parametrize(("code", "key", "overrides", "fix"), WARNINGS)
-def test_a_warning_appears_alone_and_ends_with_its_cause(code, key, overrides, fix):
+def test_a_warning_appears_alone_and_disappears_when_its_cause_is_fixed(code, key, overrides, fix):
     assert [(warning.code, warning.key) for warning in runner.warnings(chain(overrides))] == [(code, key)]
     assert codes(chain(overrides | fix)) == []
 

@@ -79,7 +79,7 @@ def simulate(scenario: topologies.Scenario) -> list[dict[str, Any]]:
     return records.all
 
 
-def holdings(records: list[dict[str, Any]], table: int) -> list[tuple[int, float, float]]:
+def subscription_intervals(records: list[dict[str, Any]], table: int) -> list[tuple[int, float, float]]:
     """(host, from, until) of each subscription of a table."""
     found, since, wanted = [], dict[int, float](), parse(FILTERS[table]).hash.hex()
     for one in records:
@@ -109,7 +109,7 @@ def test_the_records_and_the_warnings_account_for_every_table(seed):
     for k in range(3):
         unserved = not any(
             table == k % 2 and publisher != host and begin + run.grace <= t <= end - run.deadline
-            for host, begin, end in holdings(records, k)
+            for host, begin, end in subscription_intervals(records, k)
             for table, publisher, t in measured
         )
         assert (f"workload.subscribe[{k}]" in warnings) == (unserved and bool(measured))

@@ -25,7 +25,7 @@ def times(end: float = 10_000.0, hosts: int = 1, host: int = 0, seed: int = 1, *
     return [event[0] for event in table_events(row, 0, host, host, hosts, seed, end)]
 
 
-def test_the_generator_serves_some_hosts_for_a_while_with_more_attributes():
+def test_the_generator_can_be_limited_in_hosts_and_time_and_add_attributes():
     keys = {"kinds": 5, "subscriptions": 1, "publish_interval": 1.0}
     plain = diary(table(**keys), hosts=3)
     some = diary(
@@ -73,7 +73,7 @@ def test_the_expected_count_is_the_mean_of_the_drawn_counts(keys):
     assert found / seeds == pytest.approx(row.expected_events(hosts, end), rel=0.02)
 
 
-def test_check_counts_as_the_run_draws(tmp_path, capsys):
+def test_check_counts_the_events_that_the_run_draws(tmp_path, capsys):
     from roamcast.cli import main
 
     (tmp_path / "x.toml").write_text(
@@ -87,7 +87,7 @@ def test_check_counts_as_the_run_draws(tmp_path, capsys):
     assert count == pytest.approx(scenario.expected_events, rel=0.2)
 
 
-def test_every_example_of_the_page_is_a_workload_that_runs(tmp_path):
+def test_every_documented_workload_example_runs(tmp_path):
     text = PAGE.read_text()
     (tmp_path / "monday.csv").write_text(re.search(r"```\n(time,.*?)```", text, re.S)[1])
     examples = re.findall(r"```toml\n(.*?)```", text, re.S)

@@ -16,7 +16,7 @@ from roamcast.topologies.schema.distributions import Walk
 from roamcast.topologies.schema.workload import Publish
 from tests.support.workloads import diary, table
 
-SIGMAS = 4.5  # of a count: a seed that was chosen before the code stays within
+SIGMAS = 4.5  # tolerance in standard deviations; the seed was not tuned
 
 
 def values(value, count: int = 20_000, host: int = 0) -> list:
@@ -25,7 +25,7 @@ def values(value, count: int = 20_000, host: int = 0) -> list:
 
 
 def near(count: float, mean: float) -> bool:
-    """Whether a count of independent things is what the mean makes likely."""
+    """Return whether a count of independent events is within SIGMAS of its mean."""
     return abs(count - mean) <= SIGMAS * math.sqrt(mean)
 
 
@@ -49,7 +49,7 @@ def test_values_follow_their_distributions():
 
 
 @pytest.mark.parametrize("exponent", [0.0, 1.0, 2.0])
-def test_ranks_of_zipf_fall_as_their_exponent_says(exponent):
+def test_zipf_frequencies_follow_the_exponent(exponent):
     seen = Counter(values({"zipf": 50, "exponent": exponent}))
     total = sum(k**-exponent for k in range(1, 51))
     for rank in (1, 2, 5, 20):
@@ -57,7 +57,7 @@ def test_ranks_of_zipf_fall_as_their_exponent_says(exponent):
     assert set(values({"zipf": ["x", "y"]}, 100)) == {"x", "y"}
 
 
-def test_a_walk_goes_in_small_steps_by_itself_and_within_its_bounds():
+def test_a_random_walk_has_its_step_size_and_bounds_and_differs_per_host():
     walk = values({"walk": [20, 0.5], "within": [18, 23]})
     assert walk[0] == 20 and 18 <= min(walk) and max(walk) <= 23 and max(walk) > 22.5 and min(walk) < 18.5
     steps = [later - earlier for earlier, later in pairwise(values({"walk": [0.0, 0.5]}))]

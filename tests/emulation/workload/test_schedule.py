@@ -15,7 +15,7 @@ from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.schema.workload import Publish, Subscribe
 from tests.support.workloads import diary, table
 
-SIGMAS = 4.5  # of a count: a seed that was chosen before the code stays within
+SIGMAS = 4.5  # tolerance in standard deviations; the seed was not tuned
 
 
 def times(end: float = 10_000.0, hosts: int = 1, host: int = 0, seed: int = 1, **keys) -> list[float]:
@@ -24,7 +24,7 @@ def times(end: float = 10_000.0, hosts: int = 1, host: int = 0, seed: int = 1, *
 
 
 def near(count: float, mean: float) -> bool:
-    """Whether a count of independent things is what the mean makes likely."""
+    """Return whether a count of independent events is within SIGMAS of its mean."""
     return abs(count - mean) <= SIGMAS * math.sqrt(mean)
 
 
@@ -36,16 +36,16 @@ def test_several_hosts_are_never_in_lockstep_unless_asked():
         found = times(hosts=20, host=host, every=10.0, end=100.0)
         assert all(later - earlier == pytest.approx(10.0) for earlier, later in pairwise(found)) and len(found) == 10
     assert {times(hosts=20, host=host, every=10.0, spread=0.0)[0] for host in range(20)} == {0.0}
-    assert times(every=10.0, at=3.0)[:2] == [3.0, 13.0]  # one host begins when it is told to
+    assert times(every=10.0, at=3.0)[:2] == [3.0, 13.0]  # a single host starts exactly at `at`
 
 
-def test_jitter_shifts_each_event_and_adds_up_to_nothing():
+def test_jitter_shifts_each_event_without_accumulating():
     found = times(every=10.0, jitter=0.2, end=10_000.0)
     off = [time - 10.0 * k for k, time in enumerate(found)]
     assert max(map(abs, off)) <= 2.0 and statistics.pstdev(off) == pytest.approx(4.0 / math.sqrt(12), rel=0.1)
 
 
-def test_poisson_has_its_rate_and_gaps_without_memory():
+def test_poisson_has_its_rate_and_memoryless_gaps():
     found = times(process="poisson", every=2.0)
     gaps = [later - earlier for earlier, later in pairwise(found)]
     assert near(len(found), 5000) and near(sum(gap > 2.0 for gap in gaps), len(gaps) / math.e)
@@ -64,7 +64,7 @@ def test_bursts_have_their_size_and_gap():
 
 
 @pytest.mark.extended
-def test_on_and_off_leave_silence():
+def test_nothing_is_published_during_off_periods():
     found = times(every=1.0, on=10.0, off=20.0, end=300.0)
     assert len(found) == 100 and all(time % 30.0 < 10.0 for time in found)
     drawn = times(process="poisson", every=0.5, on={"exponential": 30.0}, off={"exponential": 60.0}, end=100_000.0)
@@ -110,11 +110,11 @@ def test_a_day_has_its_highest_rate_at_noon():
     assert near(by_hour[1] + by_hour[2], 2 * day) and near(by_hour[0] + by_hour[3], 2 * night)
     shifted = Counter(int(time % 1000 // 500) for time in times(end=20_000.0, noon=250.0, **row))
     assert shifted[0] > 2 * shifted[1]
-    # a periodic one has the mean, too
+    # a periodic process has the same mean
     assert len(times(end=20_000.0, every=1.0, day=1000.0)) == pytest.approx(20_000, abs=2)
 
 
-def test_an_attribute_more_changes_no_time_and_another_host_no_draw():
+def test_extra_attributes_change_no_times_and_other_hosts_change_no_draws():
     plain = Publish(event={"a": 1}, every=5.0, process="poisson")
     more = Publish.model_validate(
         {"event": {"a": 1, "b": {"normal": [0, 1]}}, "every": 5.0, "process": "poisson", "payload": {"uniform": [1, 9]}}
@@ -164,5 +164,5 @@ def test_times_do_not_drift_over_many_short_spans(every, on, off):
     ({"burst": 9, "gap": 0.3, "until": 0.9}, [0, 0.3, 0.6]),
     ({"every": 0.3, "on": 0.9, "off": 1.2}, [0, 0.3, 0.6, 2.1, 2.4, 2.7]),
 ])  # fmt: skip
-def test_rounding_puts_no_event_before_the_end_at_which_it_is_due(keys, times):
+def test_rounding_does_not_admit_an_event_due_exactly_at_the_end(keys, times):
     assert list(schedule.publication_times(Publish(event={"a": 1}, **keys), 0, 0, 0, 1, 1, 4.0)) == times

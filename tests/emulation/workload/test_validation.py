@@ -29,13 +29,13 @@ def test_an_invalid_filter_or_event_is_named_with_its_key(keys, place):
         check_tables(table(**keys))
 
 
-def test_the_tables_bounds_are_the_nodes():
+def test_workload_limits_equal_the_node_limits():
     assert table(payload=MAX_PAYLOAD).payload == MAX_PAYLOAD and MAX_FILTERS == capacity.FILTERS_PER_CLIENT
     with pytest.raises(ValidationError, match=f"less than or equal to {MAX_PAYLOAD}"):
         table(payload=MAX_PAYLOAD + 1)
 
 
-def test_all_problems_are_reported_at_once_a_line_each():
+def test_all_problems_are_reported_at_once_one_per_line():
     plan = table(subscribe=(Subscribe(filter="value\n>"), Subscribe(filter="(")), publish=(Publish(event={"": 1}),))
     with pytest.raises(WorkloadError) as error:
         check_tables(plan)
@@ -95,7 +95,7 @@ def test_bad_tables_are_refused_with_key_and_hint(tmp_path, value, keys, message
     assert message in str(error.value) and str(error.value).startswith(f"{tmp_path / 'x.toml'}: workload"), error.value
 
 
-def test_a_value_that_may_be_drawn_and_no_node_takes_is_refused():
+def test_a_distribution_that_can_yield_an_invalid_value_is_refused():
     row = Publish.model_validate({"event": {"a": {"choice": ["x", "y" * 70_000]}}})
     with pytest.raises(WorkloadError, match=r"workload\.publish\[0\]\.event: "):
         check_tables(table(publish=(row,)))

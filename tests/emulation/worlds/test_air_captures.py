@@ -25,7 +25,7 @@ from tests.support.runs import times
 
 pytestmark = pytest.mark.wifi
 DURATION = 20  # s
-WAYS = [  # host 1 drives out of range, and host 2 comes late and takes a break
+WAYS = [  # host 1 drives out of range; host 2 arrives late and is absent for a while
     mobility.Trajectory([0], [[0, 0]]),
     mobility.Trajectory([0, DURATION], [[60, 0], [260, 0]]),
     mobility.Trajectory([0], [[0, 20]], [2, 8, 11, math.inf]),

@@ -1,4 +1,4 @@
-"""The table of worlds: every name that a scenario may give, each loaded only when it is asked for."""
+"""The registry of worlds is complete, and loads each world lazily."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from roamcast.emulation.field.clocks.suspend import Suspensions
 from tests.support.clocks import WALL_CLOCK, A, B, C, Field, field_of, meet, random_walk
 
 
-def test_two_clocks_that_drift_apart_are_brought_together():
+def test_two_drifting_clocks_are_aligned():
     field = Field({(0, 5): (0.0, 1.0), (1, 9): (300.0, 1 + 40e-6)}, until=3600)  # 130 ms apart at the end
     field.talk((0, 5), (1, 9))
     field.talk((1, 9), (0, 5))
@@ -40,7 +40,7 @@ def test_over_several_hops_and_incarnations_the_most_accurate_path_is_taken():
         field.talk(b, a, jitter=jitter)
     clocks = align(field.incarnations).clocks
     assert all(clock.method in (REFERENCE, DATAGRAMS) for clock in clocks.values())
-    assert max(field.errors(clocks).values()) < 0.01  # and not by the way that is 500 ms unsure
+    assert max(field.errors(clocks).values()) < 0.01  # avoids the path with 500 ms of uncertainty
 
 
 def test_one_way_and_isolated_nodes_are_aligned():
@@ -68,14 +68,14 @@ def test_events_align_where_no_datagram_was_recorded():
 
 @given(
     st.dictionaries(
-        st.integers(0, 9).map(lambda node: (node, 1 + node % 3)),  # no node incarnations twice at once
+        st.integers(0, 9).map(lambda node: (node, 1 + node % 3)),  # a node never has two incarnations at once
         st.tuples(st.floats(0, 500), st.floats(-5e-5, 5e-5)),
         min_size=1,
         max_size=6,
     ),
     st.integers(0, 10**6),
 )
-def test_time_zero_is_the_first_start_and_no_clock_is_further_off_than_it_says(result, seed):
+def test_time_zero_is_the_first_start_and_clock_errors_are_within_their_bounds(result, seed):
     field = Field({name: (start, 1 + drift) for name, (start, drift) in result.items()}, until=1000, seed=seed)
     for name, (start, _) in field.clocks.items():
         field.incarnations[name].wall_offsets = [WALL_CLOCK + start]
@@ -94,7 +94,7 @@ def test_time_zero_is_the_first_start_and_no_clock_is_further_off_than_it_says(r
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_hosts_that_meet_and_part_agree_as_well_as_they_say_while_they_are_in_touch(seed):
+def test_error_bounds_hold_during_intermittent_contacts(seed):
     rng = random.Random(seed)
     field = Field({(node, 1): (0.0, 1 + rng.uniform(-2e-5, 2e-5)) for node in range(5)}, until=3600, seed=seed)
     meetings = [(a, b, rng.uniform(0, 3000)) for a, b in combinations(field.clocks, 2)]
@@ -110,7 +110,7 @@ def test_hosts_that_meet_and_part_agree_as_well_as_they_say_while_they_are_in_to
 
 @pytest.mark.extended
 @pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 1000), marks=pytest.mark.slow)])
-def test_no_delay_is_further_off_than_its_two_clocks_say(seeds):
+def test_latency_errors_are_within_the_bounds_of_both_clocks(seeds):
     bounds = []
     for seed in seeds:
         incarnations, events = random_walk(seed)
@@ -150,7 +150,7 @@ def test_bounds_from_two_meetings_allow_for_the_drift_between_them():
     assert align(field.incarnations).clocks[1, 1].error > 0.1
 
 
-def test_an_incarnation_that_heard_an_earlier_incarnation_with_the_same_epoch_is_not_of_the_walk():
+def test_an_incarnation_that_heard_an_earlier_use_of_an_epoch_is_excluded():
     incarnations = two_node_walk().incarnations
     incarnations[0, 7] = Observations(first=0.0, last=590.0, heard={(1, 1): list(incarnations[0, 1].heard[1, 1])})
     assert align(incarnations).excluded.keys() == {(0, 7)}
@@ -160,11 +160,11 @@ def test_empty_input_gives_no_clocks():
     assert align({}) == ({}, {}, {}, [], 0, {})
 
 
-# ---- records that are wrong
+# ---- corrupt records
 
 
 def two_node_walk(seed: int = 1, until: float = 600.0, both: bool = True) -> Field:
-    """Two that hear each other all the time."""
+    """Return a walk of two nodes that are always in range."""
     field = Field({(0, 1): (0.0, 1.0), (1, 1): (5.0, 1 + 20e-6)}, until=until, seed=seed)
     field.talk((0, 1), (1, 1))
     if both:
@@ -173,7 +173,7 @@ def two_node_walk(seed: int = 1, until: float = 600.0, both: bool = True) -> Fie
 
 
 def corrupt_sample(field: Field, receiver, sender, error: float, share: float = 0.5) -> Field:
-    """One record of what `hearer` heard of `sender` is `wrong` s off."""
+    """Shift one of `receiver`'s samples of `sender` by `error` s."""
     heard = field.incarnations[receiver].heard[sender]
     at = int(len(heard) * share)
     counter, t = heard[at]
@@ -183,13 +183,13 @@ def corrupt_sample(field: Field, receiver, sender, error: float, share: float = 
 
 @pytest.mark.parametrize("error", [-1e6, -3600.0, -30.0, -1.0, -0.2, 0.2, 30.0, 1e6])
 @pytest.mark.parametrize("who", [0, 1])
-def test_one_record_that_is_wrong_moves_no_clock(error, who):
+def test_a_single_outlier_does_not_shift_any_clock(error, who):
     sound = align(two_node_walk().incarnations).clocks
     receiver, sender = ((0, 1), (1, 1))[:: 1 if who else -1]
     result = align(corrupt_sample(two_node_walk(), receiver, sender, error).incarnations)
     for name, clock in sound.items():
         assert all(abs(clock.run_time(t) - result.clocks[name].run_time(t)) < 0.02 for t in range(0, 600, 10))
-    if -1000 < error < 0:  # what comes too late contradicts nothing, nor what was heard at a time without others
+    if -1000 < error < 0:  # late samples, and samples far from all others, contradict nothing
         ((pair, (count, worst)),) = result.outliers.items()
         assert pair == ((0, 1), (1, 1)) and count == 1 and worst == pytest.approx(-error, abs=0.3)
 
@@ -202,7 +202,7 @@ def test_a_one_way_outlier_moves_no_clock(error):
     assert result.clocks[1, 1].run_time(300.0) == pytest.approx(sound[1, 1].run_time(300.0), abs=0.02)
 
 
-def test_several_that_are_wrong_are_thrown_out_as_long_as_most_are_right():
+def test_a_minority_of_outliers_is_discarded():
     field = two_node_walk(until=1800.0)
     for share in (0.1, 0.3, 0.31, 0.6, 0.9):
         corrupt_sample(field, (1, 1), (0, 1), -30.0, share)
@@ -210,7 +210,7 @@ def test_several_that_are_wrong_are_thrown_out_as_long_as_most_are_right():
     assert result.outliers[(0, 1), (1, 1)][0] == 5 and max(field.errors(result.clocks).values()) < 0.03
 
 
-def test_clocks_that_drift_for_days_agree_with_themselves():
+def test_days_of_drift_produce_no_outliers():
     field = Field({(0, 1): (0.0, 1.0), (1, 1): (0.0, 1 + 80e-6)}, until=2 * 86400.0)  # 14 s apart at the end
     for a, b in (((0, 1), (1, 1)), ((1, 1), (0, 1))):
         field.talk(a, b, every=30.0)
@@ -263,7 +263,7 @@ def test_an_isolated_node_is_excluded_even_if_it_ran_longest():
     assert align(incarnations).excluded.keys() == {(2, 7)}
 
 
-def test_an_isolated_node_is_placed_by_a_clock_that_puts_it_into_the_walk():
+def test_an_isolated_node_is_aligned_by_a_plausible_wall_clock():
     result = align(with_isolated_node(WALL_CLOCK + 60.0))
     assert result.clocks[2, 7].method == WALL and result.excluded == {}
     assert result.clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.02)
@@ -283,12 +283,12 @@ def test_isolated_nodes_with_overlapping_wall_clocks_are_kept():
     assert result.excluded.keys() == {(0, 1), (3, 1)} and result.clocks[2, 1].run_time(0.0) == 50.0
 
 
-def test_a_clock_that_stood_still_confirms_no_other_that_did():
+def test_two_unset_wall_clocks_do_not_confirm_each_other():
     result = align({name: Observations(first=0.0, last=300.0, wall_offsets=[12.0]) for name in ((0, 1), (1, 1))})
     assert len(result.clocks) == len(result.excluded) == 1
 
 
-def test_one_look_at_the_wall_clock_that_is_wrong_changes_no_time():
+def test_one_wrong_wall_clock_reading_changes_no_time():
     incarnations = with_isolated_node(WALL_CLOCK + 60.0)
     for place in range(4):
         wall_offsets = [WALL_CLOCK + 60.0] * 3
@@ -297,14 +297,14 @@ def test_one_look_at_the_wall_clock_that_is_wrong_changes_no_time():
         assert align(incarnations).clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.02)
 
 
-def test_a_clock_that_was_set_is_taken_as_it_was_set():
+def test_a_wall_clock_that_was_set_counts_with_its_new_value():
     incarnations = with_isolated_node(None)
     incarnations[2, 7].wall_offsets = [12.0, 12.0, WALL_CLOCK + 60.0, WALL_CLOCK + 60.1]
     assert align(incarnations).clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.2)
 
 
-def test_no_wall_clock_puts_an_incarnation_where_another_of_its_node_is():
-    """The second incarnation of node 0 heard nobody, and began with the clock as it stood when the first did."""
+def test_wall_clocks_never_make_two_incarnations_of_a_node_overlap():
+    """The second incarnation of node 0 heard nobody, and started with the same wall clock time as the first."""
     incarnations = with_isolated_node(None)
     del incarnations[2, 7]
     incarnations[0, 2] = Observations(first=0.0, last=50.0, wall_offsets=[WALL_CLOCK + 10.0] * 2)
@@ -355,7 +355,7 @@ def test_two_walks_on_one_machine_stay_apart():
     assert [walk.members for walk in align(incarnations).walks] == [[(0, 1), (1, 1)], [(0, 2), (1, 2)]]
 
 
-def test_a_slow_event_alone_in_its_minute_does_not_move_a_clock_that_earlier_minutes_place():
+def test_a_single_delayed_event_does_not_shift_an_aligned_clock():
     a, b = (0, 1), (1, 1)
     field = Field({a: (0.0, 1.0), b: (5.0, 1 + 20e-6)}, until=300)
     field.talk(a, b, jitter=0.001, span=(0, 170))
@@ -367,7 +367,7 @@ def test_a_slow_event_alone_in_its_minute_does_not_move_a_clock_that_earlier_min
     assert max(field.errors(clocks).values()) < 0.01 and clocks[b].error < 0.02
 
 
-def test_a_meeting_that_only_a_replayed_event_bounds_does_not_override_an_earlier_good_one():
+def test_a_replayed_event_does_not_override_an_earlier_accurate_contact():
     a, b, c = (0, 1), (1, 1), (2, 1)
     field = Field({a: (0.0, 1.0), b: (5.0, 1 + 20e-6), c: (9.0, 1 - 20e-6)}, until=600)
     for one, other in ((a, b), (b, a)):
@@ -400,7 +400,7 @@ def test_an_event_that_is_replayed_late_moves_no_clock(meetings, a, b):
     assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05 and not notes(field.incarnations)
 
 
-def test_a_listener_is_placed_by_datagrams_rather_than_by_a_late_event():
+def test_a_receive_only_node_is_aligned_by_datagrams_rather_than_a_late_event():
     field = field_of(A, B, C)
     meet(field, A, B)
     replay(field, A, C, 100, 300)
@@ -431,7 +431,7 @@ def test_a_host_that_stalls_and_then_reads_its_datagrams_has_a_consistent_clock(
     assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05 and not notes(field.incarnations)
 
 
-def test_all_who_met_are_left_out_if_their_wall_clock_is_disproved():
+def test_a_whole_group_is_excluded_if_its_wall_clock_is_disproved():
     field = field_of(A, B, C, (0, 2), (3, 2))
     for a, b in ((A, B), (B, C), ((0, 2), (3, 2))):
         meet(field, a, b)
@@ -441,5 +441,5 @@ def test_all_who_met_are_left_out_if_their_wall_clock_is_disproved():
     assert excluded.keys() == {(0, 2), (3, 2)} and "node 0 would run twice" in excluded[3, 2]
 
 
-def test_consistent_walks_get_no_note_but_for_incarnations_that_only_events_place():
+def test_consistent_walks_get_notes_only_for_alignment_by_events_alone():
     assert [note for seed in range(20) for note in notes(random_walk(seed)[0]) if "events alone" not in note] == []

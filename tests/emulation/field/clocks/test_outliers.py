@@ -12,7 +12,10 @@ from tests.support.clocks import A, B, C, Field, field_of, meet, random_walk
 
 
 def forge(field: Field, a, b, late, span=(0, math.inf), times: int = 1, instead: bool = False) -> None:
-    """`b` hears the counters that `a` sends within `span`, each `late()` s after that. `instead` of the true ones."""
+    """Make `b` receive the counters that `a` sends within `span`, each delayed by `late()` s.
+
+    With `instead`, the forged samples replace the genuine ones.
+    """
     start, rate = field.clocks[a]
     sent = {
         counter: at
@@ -24,16 +27,16 @@ def forge(field: Field, a, b, late, span=(0, math.inf), times: int = 1, instead:
     field.incarnations[b].heard[a] = sorted(heard, key=lambda one: one[1])
 
 
-def unheard(field: Field, *names, span=(0, math.inf)) -> None:
-    """They send, and nobody is near."""
+def send_unheard(field: Field, *names, span=(0, math.inf)) -> None:
+    """Make the nodes send datagrams that nobody receives."""
     for name in names:
         sent = field.incarnations[name].sent
         for t in range(max(span[0], 20), min(span[1], 900), 10):
             sent[len(sent) + 1] = field.local_time(name, t)
 
 
-def worst(field: Field) -> float:
-    """The largest error (s), after a check that the bounds cover it and that a large one is in doubt."""
+def max_error(field: Field) -> float:
+    """Return the largest clock error in s. Assert that a large error is within its bound and reported as a conflict."""
     result = align(field.incarnations)
     errors = field.errors(result.clocks)
     for name, clock in result.clocks.items():
@@ -51,70 +54,70 @@ def test_a_counter_that_is_sent_many_times_has_one_vote(a, b, lead):
     field = field_of(A, B)
     meet(field, A, B)
     forge(field, a, b, lambda: -lead, span=(400, 415), times=200)
-    assert worst(field) < 0.05
+    assert max_error(field) < 0.05
 
 
 @pytest.mark.parametrize(("a", "b"), [(A, B), (B, A)])
 @pytest.mark.parametrize("scatter", [0.0, 5.0])
-def test_predicted_counters_lose_against_a_few_datagrams_that_went_both_ways(a, b, scatter):
+def test_a_few_two_way_samples_outweigh_predicted_counters(a, b, scatter):
     field = field_of(A, B)
     meet(field, A, B, span=(400, 460))
-    unheard(field, a)
+    send_unheard(field, a)
     forge(field, a, b, lambda: -10 - field.rng.uniform(0, scatter))
-    assert worst(field) < 0.05
+    assert max_error(field) < 0.05
 
 
-def test_guesses_in_place_of_the_true_datagrams_lose_against_those_that_agree():
+def test_consistent_samples_outweigh_forged_ones_that_replace_one_direction():
     field = field_of(A, B)
     field.talk(A, B, every=3.0)
     field.talk(B, A, every=20.0)
     forge(field, A, B, lambda: -field.rng.uniform(5, 60), instead=True)
-    assert worst(field) < 0.05 and align(field.incarnations).conflicts.keys() == {(A, B)}
+    assert max_error(field) < 0.05 and align(field.incarnations).conflicts.keys() == {(A, B)}
 
 
 @pytest.mark.parametrize("shift", [0.3, 20.0])
 @pytest.mark.parametrize("span", [(100, 300), (700, 900)], ids=["meanwhile", "long after"])
-def test_a_forged_meeting_that_is_consistent_in_itself_widens_the_bound(shift, span):
+def test_a_self_consistent_forged_contact_widens_the_bound(shift, span):
     field = field_of(A, B)
     meet(field, A, B, span=(20, 60))
-    unheard(field, A, B, span=span)
+    send_unheard(field, A, B, span=span)
     forge(field, A, B, lambda: -shift, span)
     forge(field, B, A, lambda: shift, span)
-    worst(field)
+    max_error(field)
     result = align(field.incarnations)
     assert result.conflicts[A, B] >= shift and not result.clocks[B].error < shift
 
 
 @pytest.mark.parametrize("span", [(20, 200), (700, 900)], ids=["meanwhile", "long after"])
-def test_a_forged_meeting_of_two_that_never_met_is_held_against_the_others(span):
+def test_a_forged_contact_between_strangers_is_checked_against_other_contacts(span):
     field = field_of(A, B, C)
     meet(field, A, C, span=(0, 200))
     meet(field, C, B, span=(0, 200))
-    unheard(field, A, B, span=span)
+    send_unheard(field, A, B, span=span)
     forge(field, A, B, lambda: -0.8, span)
     forge(field, B, A, lambda: 0.8, span)
-    assert worst(field) > 0.5
+    assert max_error(field) > 0.5
 
 
-def test_one_way_alone_cannot_tell_early_from_late():
+def test_one_way_samples_cannot_distinguish_early_from_late():
     field = field_of(A, B)
     field.talk(A, B)
     forge(field, A, B, lambda: -20.0, span=(400, 440))
-    assert worst(field) > 19
+    assert max_error(field) > 19
 
 
 @pytest.mark.parametrize("seed", range(25))
-def test_whatever_is_forged_beside_a_true_meeting_the_bounds_hold(seed):
+def test_bounds_hold_for_any_forgery_beside_a_genuine_contact(seed):
     rng, field = random.Random(seed), field_of(A, B, C)
     for pair in ((A, B), (B, C)):
         meet(field, *pair, span=(start := rng.uniform(20, 700), start + rng.choice((70, 600))))
-    unheard(field, A, B, C)
+    send_unheard(field, A, B, C)
     shift, scatter = rng.choice((0.5, 3.0, 100.0)), rng.choice((0.0, 0.2, 10.0))
     span, (a, b) = (start := rng.uniform(0, 700), start + rng.choice((30, 900))), rng.sample((A, B, C), 2)
     forge(field, a, b, lambda: -shift - rng.uniform(0, scatter), span, rng.choice((1, 5)), rng.random() < 0.3)
     if rng.random() < 0.6:
         forge(field, b, a, lambda: shift + scatter, span)
-    worst(field)
+    max_error(field)
 
 
 def test_one_wrong_record_among_many_true_ones_costs_no_accuracy():

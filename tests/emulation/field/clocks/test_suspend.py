@@ -33,8 +33,10 @@ def walk(
     asleep: Mapping[int, list[tuple[int, int]]] = {},
     set_by: Callable[[int, float], float] = lambda node, t: 0.0,
 ) -> CollectResult:
-    """Node 0 publishes, and node 1 gets that if they are `near`, directly or over node 2. `set_by`: s that a wall
-    clock is ahead."""
+    """Collect a walk in which node 1 receives node 0's events while they are `near`, directly or via node 2.
+
+    `set_by` gives the seconds by which a wall clock is ahead.
+    """
     incarnations: dict[int, list[dict]] = {node: [] for node in range(len(rates))}
 
     def own(node: int, t: float) -> float:
@@ -70,7 +72,7 @@ def delays(result: CollectResult) -> list[float]:
 
 
 @pytest.mark.parametrize("drift", [3e-5, -3e-5])
-def test_a_pair_that_parts_is_followed_over_its_relay(tmp_path, drift):
+def test_a_pair_that_separates_stays_aligned_through_its_relay(tmp_path, drift):
     result = walk(tmp_path, 1800, [1, 1 + drift, 1 - 1e-5], lambda a, b, t: (a, b) != (0, 1) or t < 100)
     assert delays(result) == pytest.approx([DELAY] * 60, abs=0.002) and result.notes == []
 
@@ -85,7 +87,7 @@ def test_a_pair_that_parts_is_followed_over_its_relay(tmp_path, drift):
         {0: [(300, 600)], 1: [(390, 510)]},
     ],
 )
-def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
+def test_the_times_of_a_suspended_host_are_corrected(tmp_path, asleep):
     result = walk(tmp_path, 1200, [1, 1], asleep=asleep)
     assert result.duration == pytest.approx(1200, abs=0.01)
     assert delays(result) == pytest.approx([DELAY] * len(delays(result)), abs=0.002)
@@ -100,7 +102,7 @@ def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
 
 @pytest.mark.parametrize("sleeper", [0, 1, 2])
 @pytest.mark.parametrize("off", [-0.9, 0.02, 0.5])
-def test_datagrams_measure_a_sleep_that_the_wall_clock_has_rounded(tmp_path, sleeper, off):
+def test_datagrams_measure_a_suspend_that_the_wall_clock_has_rounded(tmp_path, sleeper, off):
     asleep, relayed = {sleeper: [(300, 330)]}, lambda a, b, t: b == 2
     result = walk(tmp_path, 600, [1] * 3, relayed, asleep, lambda node, t: off * (node == sleeper and t >= 330))
     assert delays(result) == pytest.approx([DELAY] * len(delays(result)), abs=0.002)
@@ -108,27 +110,27 @@ def test_datagrams_measure_a_sleep_that_the_wall_clock_has_rounded(tmp_path, sle
 
 
 @pytest.mark.parametrize("off", [-0.9, 0.5])
-def test_the_bound_covers_a_sleep_that_no_clock_has_measured(tmp_path, off):
+def test_the_bound_covers_a_suspend_that_no_clock_has_measured(tmp_path, off):
     asleep = {0: [(300, 390)], 1: [(330, 360)]}
     result = walk(tmp_path, 600, [1, 1], asleep=asleep, set_by=lambda node, t: off * node * (t >= 360))
     assert sum(clock.error for clock in result.clocks.values()) >= abs(off)
 
 
 @pytest.mark.parametrize("seconds", [0.3, 1.9])
-def test_a_short_sleep_is_corrected_too(tmp_path, seconds):
+def test_a_short_suspend_is_corrected_too(tmp_path, seconds):
     result = walk(tmp_path, 600, [1, 1], asleep={1: [(300 - seconds, 300)]})
     assert delays(result) == pytest.approx([DELAY] * 20, abs=0.002)
     assert [note[:12] for note in result.notes] == ["node 1 slept"]
 
 
-def test_events_that_waited_for_a_sleeper_do_not_rule_its_sleep_out():
+def test_events_queued_for_a_suspended_host_do_not_rule_out_the_suspend():
     sleeper, other, jump = Observations(wall_offsets=[WALK, WALK + 4], zero=3600), Observations(), Jump(12.0, 4.0)
     sleeper.deliveries[0, 1] = [(t / 5, t / 5) for t in range(60)] + [(12 + k / 5, 12.0) for k in range(20)]
     sleeps = Suspensions({(0, 1): other, (1, 1): sleeper}, {(1, 1): [jump]})
     assert jump in sleeps.confirmed[1, 1] + sleeps.undecided[1, 1]
 
 
-def test_a_neighbors_sleep_between_two_samples_does_not_hide_a_sleep():
+def test_a_suspend_is_not_hidden_by_that_of_a_neighbor_between_two_samples():
     sleeper, other = (
         Observations(wall_offsets=[WALK, WALK + 4.4], zero=3600),
         Observations(wall_offsets=[WALK, WALK + 5.7], zero=3600),
@@ -139,17 +141,17 @@ def test_a_neighbors_sleep_between_two_samples_does_not_hide_a_sleep():
     assert sleeps.confirmed[0, 1] + sleeps.undecided[0, 1] == [Jump(20, 4.4)]
 
 
-def test_a_sleep_before_the_first_meeting_is_reported(tmp_path):
+def test_a_suspend_before_the_first_contact_is_reported(tmp_path):
     [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {1: [(120, 600)]}).notes
     assert note.startswith("node 1: its wall clock jumped ahead by 480.0 s at 600.0 s; if the host slept")
 
 
-def test_a_sleep_in_the_first_minute_is_reported_after_a_publication(tmp_path):
+def test_a_suspend_in_the_first_minute_is_reported_after_a_publication(tmp_path):
     [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {0: [(40, 600)]}).notes
     assert note.startswith("node 0: its wall clock jumped ahead by 560.0 s")
 
 
-def test_a_clock_that_is_set_from_1970_after_a_publication_is_no_sleep(tmp_path):
+def test_setting_the_clock_from_1970_after_a_publication_is_not_a_suspend(tmp_path):
     result = walk(tmp_path, 600, [1, 1], lambda a, b, t: t >= 100, set_by=lambda node, t: -WALK * (t < 30))
     assert result.notes == []
 
@@ -160,7 +162,7 @@ def test_a_jump_in_the_first_minute_is_reported_long_after_booting(uptime, doubt
     assert bool(Suspensions({(0, 1): incarnation}, {(0, 1): [Jump(40, 500)]}).undecided) == doubted
 
 
-def test_hosts_that_sleep_equally_long_do_not_vouch_for_each_other(tmp_path):
+def test_equal_suspends_of_two_hosts_are_both_reported(tmp_path):
     result = walk(tmp_path, 1200, [1] * 3, lambda a, b, t: b < 2 or t > 900, {0: [(300, 600)], 1: [(300, 600)]})
     assert [note.partition(" by ")[0] for note in result.notes] == [
         f"node {node}: its wall clock jumped ahead" for node in (0, 1)
@@ -168,7 +170,7 @@ def test_hosts_that_sleep_equally_long_do_not_vouch_for_each_other(tmp_path):
 
 
 @pytest.mark.parametrize(("at", "met"), [(300, 0), (30, 100)])
-def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, at, met):
+def test_setting_the_clock_during_a_contact_or_after_boot_is_not_a_suspend(tmp_path, at, met):
     result = walk(tmp_path, 600, [1, 1], lambda a, b, t: t >= met, set_by=lambda node, t: -900.0 * node * (t < at))
     assert result.notes == []
     assert result.duration == pytest.approx(600, abs=0.01)
@@ -176,7 +178,7 @@ def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, a
 
 @pytest.mark.extended
 def test_every_incarnation_has_its_clock_in_the_manifest(tmp_path):
-    """The analysis takes a node's worst incarnation, so one that is missing would flatter its bound."""
+    """The analysis uses a node's worst incarnation, so a missing one would understate the error bound."""
     incarnations = [
         record(t, 0, kind, **fields)
         for k in range(1, 71)
@@ -198,7 +200,7 @@ def test_records_that_are_added_to_a_collected_walk_are_reported(tmp_path):
     assert "nodes/5.jsonl" in changed_files(read(result.path))
 
 
-def test_each_walk_of_a_thinned_segment_knows_what_it_lost(tmp_path):
+def test_records_removed_by_compaction_are_counted_per_walk(tmp_path):
     def incarnation(node: int, epoch: int, day: int) -> list[dict]:
         *before, stop = node_records(node, 1 - node, epoch, WALK + 86400 * day, until=20)
         cheap = record(30, node, "duplicate", event=f"{1 - node}.{epoch}.1", link=None)
@@ -213,7 +215,7 @@ def test_each_walk_of_a_thinned_segment_knows_what_it_lost(tmp_path):
         assert [one["records"] for one in written(result.path)[0] if one["kind"] == "records_thinned"] == lost
 
 
-def test_a_thinned_segment_is_not_taken_for_a_cut_one(tmp_path):
+def test_a_compacted_segment_is_not_mistaken_for_a_truncated_one(tmp_path):
     *before, stop = node_records(0, None, until=20)
     cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None)])
     segment = (cards / "0.jsonl").rename(cards / "0.jsonl.1")

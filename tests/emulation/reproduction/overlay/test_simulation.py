@@ -37,13 +37,13 @@ def connected(graph: Graph, count: int) -> bool:
     seed=st.integers(0, 999),
     grow=st.sampled_from([balanced, scattered]),
 )
-def test_trees_are_trees_of_the_degree(count, degree, seed, grow):
+def test_generated_trees_respect_the_degree_limit(count, degree, seed, grow):
     graph = Graph(count, degree, renamed(grow(count, degree, random.Random(seed)), "chance", random.Random(seed)))
     assert connected(graph, count)
     assert max(map(len, graph.near)) <= degree
 
 
-def test_a_balanced_tree_is_as_flat_as_it_can_be():
+def test_a_balanced_tree_has_minimal_depth():
     graph = Graph(53, 4, balanced(53, 4, random.Random(1)))  # 1 + 4 + 12 + 36
     depth = {0: 0}
     for node, before in graph.part(0).items():
@@ -59,7 +59,7 @@ def test_a_balanced_tree_is_as_flat_as_it_can_be():
     tree=st.sampled_from(["balanced", "random"]),
     rate=st.sampled_from([3, 40, 150]),
 )
-def test_however_many_links_are_missing_the_replacements_make_a_tree(seed, rule, tree, rate):
+def test_replacement_links_restore_a_tree_after_any_number_of_breaks(seed, rule, tree, rate):
     parameters = Parameters(dispatchers=25, seed=seed, replacement=rule, tree=tree, rate=rate)
     script = write(parameters)
     assert len(script.reconfigurations) == 4 * rate
@@ -102,7 +102,7 @@ def test_a_tenth_of_the_dispatchers_gets_an_event():
 
 
 @given(seed=st.integers(0, 10**6))
-def test_the_table_of_patterns_matches_as_the_general_index(seed):
+def test_the_pattern_table_agrees_with_the_general_index(seed):
     chance = random.Random(seed)
     fast, general = PatternTable(), SubscriptionTable()
     hops = [LinkId(0, far, far) for far in range(1, 5)] + [CLIENT]
@@ -117,7 +117,7 @@ def test_the_table_of_patterns_matches_as_the_general_index(seed):
         assert fast.match(text) == general.match(text)
 
 
-def test_messages_that_led_nowhere_are_misrouted():
+def test_messages_that_reach_no_subscriber_are_misrouted():
     ends = [(0, 1), (1, 2), (1, 3), (3, 4)]
     text = Text(0.0, 0, [1])
     text.trail, text.got = [0, 1, 2, 3], 1 << 2
@@ -126,7 +126,7 @@ def test_messages_that_led_nowhere_are_misrouted():
     assert useful(text, ends) == 1
 
 
-def test_links_are_fifo_and_take_their_time():
+def test_links_are_fifo_and_delay_messages():
     network, heard = Network(1000.0, 100.0, 200.0, 10.0), []
     link = LinkId(0, 1, 1)
     end = network.connect(
@@ -145,7 +145,7 @@ def test_links_are_fifo_and_take_their_time():
     assert len(heard) == 2
 
 
-def test_an_event_meets_the_same_losses_whatever_else_is_drawn():
+def test_event_losses_are_independent_of_other_random_draws():
     chance = random.Random(5)
     salts = [chance.getrandbits(64) for _ in range(3000)]
     lost = np.array([[loses(salt, link, 0.1) for link in range(40)] for salt in salts]) - 0.1
@@ -158,8 +158,8 @@ def test_an_event_meets_the_same_losses_whatever_else_is_drawn():
 
 
 @pytest.mark.extended
-def test_lossy_links_deliver_what_the_distances_say():
-    """Nobody repeats an event: over d links of error rate 0.1 it comes with probability 0.9 ** d."""
+def test_delivery_over_lossy_links_follows_the_hop_count():
+    """Without retransmission, an event crosses d links of error rate 0.1 with probability 0.9 ** d."""
     due = made = said = 0
     for seed in range(4):
         result = overlay.run(Parameters(seed=seed, loss=0.1, publish=3.0, rate=0))
@@ -168,12 +168,12 @@ def test_lossy_links_deliver_what_the_distances_say():
         made += sum(result["made"][span])
         assert sum(result["distances"]) == sum(result["due"][span])
         said += sum(count * 0.9**links for links, count in enumerate(result["distances"]))
-    assert made == pytest.approx(said, rel=0.03)  # losses near the publisher are those of many
+    assert made == pytest.approx(said, rel=0.03)  # losses near the publisher are correlated
     assert 0.4 < made / due < 0.7
     assert overlay.run(Parameters(rate=0, publish=1.0, **SMALL))["distances"] == []
 
 
-def test_effects_have_the_cause_of_what_set_them_off():
+def test_scheduled_actions_inherit_their_cause():
     network, seen = Network(1e6, 1000.0, 1000.0, 100.0), []
     network.call_at(1.0, lambda: network.call_at(2.0, lambda: seen.append(network.cause), network.cause), 7)
     network.call_at(1.5, lambda: seen.append(network.cause), 3)
@@ -181,7 +181,7 @@ def test_effects_have_the_cause_of_what_set_them_off():
     assert seen == [3, 7]
 
 
-def test_a_storm_is_ended(monkeypatch):
+def test_a_message_storm_aborts_the_run(monkeypatch):
     monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MAX_ACTIONS", 50)
     with pytest.raises(Storm, match="never stop"):
         overlay.run(Parameters(**SMALL))
@@ -190,7 +190,7 @@ def test_a_storm_is_ended(monkeypatch):
 @pytest.mark.extended_after(2)
 @pytest.mark.parametrize("protocol", ["strawman", "timed", "notified", "informed", "path"])
 @pytest.mark.parametrize("rate", [3.0, 60.0])
-def test_tables_are_right_at_the_end_and_delivery_is_whole(protocol, rate):
+def test_tables_converge_and_delivery_is_complete(protocol, rate):
     result = overlay.run(Parameters(protocol=protocol, rate=rate, publish=2.0, **SMALL))
     assert result["wrong"] == 0
     settled = slice(72, 80)  # to the last event, however late it is published
@@ -198,7 +198,7 @@ def test_tables_are_right_at_the_end_and_delivery_is_whole(protocol, rate):
     assert sum(result["made"]) <= sum(result["due"])
 
 
-def test_a_wrong_table_is_seen():
+def test_a_wrong_table_is_detected():
     parameters = Parameters(protocol="timed", **SMALL)
     done = Run(parameters, write(parameters))
     done.network.run(parameters.duration)
@@ -218,8 +218,8 @@ def test_the_same_run_gives_the_same_result():
 
 
 @pytest.mark.extended
-def test_the_order_of_the_protocols_on_table_one():
-    """Figure 14: the deferred save much, informed and path more."""
+def test_protocol_ranking_with_the_parameters_of_table_one():
+    """Figure 14: deferred unsubscription saves much overhead, and the informed and path protocols save more."""
     costs = {}
     for protocol in ("strawman", "timed", "informed", "path"):
         costs[protocol] = 0
@@ -233,7 +233,7 @@ def test_the_order_of_the_protocols_on_table_one():
 
 
 @pytest.mark.extended
-def test_event_forwarding_reaches_all_and_tells_nobody_of_subscriptions():
+def test_event_forwarding_reaches_all_without_propagating_subscriptions():
     result = overlay.run(Parameters(strategy="event", publish=1.0, rate=0, duration=4, first=3, last=3, **SMALL))
     assert result["sent"] == {}
     assert sum(result["events"]) == pytest.approx(19 * sum(result["published"]), abs=40)
@@ -267,10 +267,10 @@ LOSSY = {
 
 @pytest.mark.extended
 @pytest.mark.parametrize("algorithm", RECOVERIES)
-def test_recovery_brings_back_what_lossy_links_lost_and_nothing_else(algorithm):
+def test_recovery_restores_only_events_lost_on_lossy_links(algorithm):
     alone, result = (overlay.run(Parameters.of(LOSSY | {"recovery": name})) for name in ("none", algorithm))
     assert result["published"] == alone["published"] and result["due"] == alone["due"]
-    # each link loses the same events, so what the tree brings is the same, and recovery comes on top of it
+    # each link loses the same events in both runs, so recovery only adds deliveries
     assert [made - came for made, came in zip(result["made"], result["recovered"])] == alone["made"]
     span = slice(10, 20)
     missing = sum(alone["due"][span]) - sum(alone["made"][span])
@@ -283,7 +283,7 @@ def test_recovery_brings_back_what_lossy_links_lost_and_nothing_else(algorithm):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("algorithm", RECOVERIES)
-def test_recovery_follows_links_that_break(algorithm):
+def test_recovery_works_across_link_breaks(algorithm):
     given = LOSSY | {"loss": 0.0, "rate": 8.0, "protocol": "timed"}
     alone, result = (overlay.run(Parameters.of(given | {"recovery": name})) for name in ("none", algorithm))
     missing = sum(alone["due"][10:]) - sum(alone["made"][10:])
@@ -293,7 +293,7 @@ def test_recovery_follows_links_that_break(algorithm):
 
 
 @pytest.mark.extended
-def test_where_nothing_is_lost_pull_is_quiet_and_push_is_not():
+def test_without_losses_pull_is_silent_and_push_is_not():
     said = {name: overlay.run(Parameters.of(LOSSY | {"loss": 0.0, "recovery": name})) for name in RECOVERIES}
     for name, result in said.items():
         assert sum(result["recovered"]) == 0
@@ -311,7 +311,7 @@ def test_the_cache_settings_affect_recovery(change):
     assert before["recovered"] != after["recovered"]
 
 
-def test_a_recovered_event_is_for_those_who_wanted_it_when_it_was_published():
+def test_a_recovered_event_goes_only_to_subscriptions_older_than_the_event():
     parameters = Parameters.of(LOSSY | {"recovery": "push"})
     dispatcher = Run(parameters, write(parameters)).dispatchers[0]
     event = Event(9, 1, 1, 0.5, 3, Text(0.5, 9, [3]), b"")
@@ -343,8 +343,8 @@ def test_every_message_of_recovery_has_a_size():
     assert network.messages == 1  # a tagged event was counted as an event
 
 
-def test_no_type_of_message_escapes_the_count():
-    """What carries patterns is known as such, so that a new message cannot be weighed as an empty one."""
+def test_every_message_type_is_counted():
+    """Every type that carries patterns must be listed, so that a new one is not weighted as an empty message."""
     from roamcast.emulation.reproduction.overlay.sizes import PATTERNS
     from roamcast.node import schema
 

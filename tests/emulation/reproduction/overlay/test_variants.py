@@ -1,4 +1,4 @@
-"""Readings of the paper: its figures to the letter, replacing links between any two parts, and how trees are grown."""
+"""Interpretations of the paper: its literal pseudocode, the choice of replacement links, and tree generation."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from roamcast.emulation.reproduction.overlay.schedule import Reconfiguration, Sc
 from roamcast.emulation.reproduction.overlay.simulation import Run
 from tests.support.examples import examples
 
-LINE = [(0, 1), (1, 2), (2, 3)]  # A, B, C, D; D subscribes, so C, B and A know it from the right
+LINE = [(0, 1), (1, 2), (2, 3)]  # A, B, C, D; only D subscribes
 SHARED = Reconfiguration(3.0, (1, 2), 3.1, (1, 3, 2), 0)  # B loses C and finds D
 OTHERS = Reconfiguration(3.0, (1, 2), 3.1, (1, 0, 3, 2), 1)  # B loses C, and A finds D
 LITERAL, KEPT, TIMERS = {"memory": "none"}, {"memory": "none", "entries": "kept"}, {"flush": "none"}
 
 
-def line(change: Reconfiguration, protocol: str, **reading: object) -> dict[str, int]:
+def count_messages_on_line(change: Reconfiguration, protocol: str, **reading: object) -> dict[str, int]:
     parameters = Parameters(protocol=protocol, dispatchers=4, degree=3, available=1, patterns=1, **reading)
     result = Run(parameters, Script(LINE, [change], [Subscription(1.0, 3, 0, True)], [0, 1, 2, 3])).result(0.0)
     assert result["wrong"] == 0
@@ -32,35 +32,34 @@ def line(change: Reconfiguration, protocol: str, **reading: object) -> dict[str,
 @pytest.mark.parametrize(
     "change, protocol, reading, sent",
     [
-        # B's entry goes at once: UNSUB to A. D tells B, for B it is a first subscription: SUB to A.
+        # B removes its entry at once and sends UNSUB to A. D sends SUB to B, which forwards it to A.
         (SHARED, "strawman", {}, {"SUB": 2, "UNSUB": 1}),
         (SHARED, "strawman", LITERAL, {"SUB": 2, "UNSUB": 1}),
-        # D tells B. A was told, and B remembers it; at T_u D was not, so nobody hears anything.
+        # D sends SUB to B. B remembers that it has announced p to A and not to D, so it sends nothing, even at T_u.
         (SHARED, "timed", {}, {"SUB": 1}),
-        # To the letter: with <C, p> pending D's is B's first one, so SUB to A; at T_u D's is the only one
-        # left, so UNSUB to D.
+        # Literal reading: with <C, p> pending, D's entry is B's first, so B sends SUB to A. At T_u it is the only one
+        # left, so B sends UNSUB to D.
         (SHARED, "timed", LITERAL, {"SUB": 2, "UNSUB": 1}),
-        # <C, p> is in B's table: B tells D, D tells B, and as C is gone the second subscription is told nobody; T_u as
-        # before.
+        # <C, p> stays in B's table, so B and D exchange SUBs. C is gone, so D's is not forwarded. T_u is as above.
         (SHARED, "timed", KEPT, {"SUB": 2, "UNSUB": 1}),
         # FLUSH from B to D and on to C, from D to B and on to A.
         (SHARED, "notified", LITERAL, {"SUB": 2, "UNSUB": 1, "FLUSH": 4}),
         (SHARED, "informed", {}, {"SUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 1}),  # C's; B would inform itself
         (SHARED, "informed", LITERAL, {"SUB": 2, "UNSUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 1}),
         (SHARED, "informed", LITERAL | TIMERS, {"SUB": 2, "UNSUB": 1, "INFORMED_ACTIVATE": 1}),
-        # p is wanted towards C only, so B does not tell D; nor later, when only D wants it.
+        # B's only entry for p points to C, and later only to D, so B never sends SUB to D.
         (SHARED, "informed", KEPT, {"SUB": 1, "UNSUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 1}),
         (SHARED, "informed", KEPT | TIMERS, {"SUB": 1, "UNSUB": 1, "INFORMED_ACTIVATE": 1}),
-        # UNSUB from B to A. D tells A, A tells B.
+        # UNSUB from B to A. SUB from D to A, and from A to B.
         (OTHERS, "strawman", LITERAL, {"SUB": 2, "UNSUB": 1}),
-        # A tells D what it has of B, D tells A, and A the first subscriber, B. At T_u B's UNSUB to A, and A's to D.
+        # SUB from A to D (for B's entry), from D to A, and from A to B. At T_u, UNSUB from B to A, and from A to D.
         (OTHERS, "timed", LITERAL, {"SUB": 3, "UNSUB": 2}),
         (OTHERS, "timed", KEPT, {"SUB": 3, "UNSUB": 2}),
-        # A holds p back. D was told nothing, and hears UNSUB only to the letter.
+        # A holds p back. D gets no SUB, and gets an UNSUB only in the literal reading.
         (OTHERS, "informed", {}, {"SUB": 2, "UNSUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 2}),
         (OTHERS, "informed", LITERAL, {"SUB": 2, "UNSUB": 2, "FLUSH": 4, "INFORMED_ACTIVATE": 2}),
         (OTHERS, "informed", LITERAL | TIMERS, {"SUB": 2, "UNSUB": 2, "INFORMED_ACTIVATE": 2}),
-        # T_s before T_u: what A held back is told after all, too early.
+        # T_s expires before T_u, so A announces the held-back subscription too early.
         (
             OTHERS,
             "informed",
@@ -69,8 +68,8 @@ def line(change: Reconfiguration, protocol: str, **reading: object) -> dict[str,
         ),
     ],
 )
-def test_messages_on_a_line_are_those_of_the_figures(change, protocol, reading, sent):
-    assert line(change, protocol, **reading) == sent
+def test_message_counts_on_a_line_follow_the_pseudocode(change, protocol, reading, sent):
+    assert count_messages_on_line(change, protocol, **reading) == sent
 
 
 SMALL = {
@@ -112,9 +111,10 @@ COMBINATIONS = [
     core=st.sampled_from([1.0, 0.5]),
     timers=st.tuples(*2 * [st.sampled_from([0.0, 0.04, 0.15, 0.4])]),
 )
-def test_however_the_figures_are_read_tables_are_right_at_the_end(how, seed, rate, replacement, tree, core, timers):
-    """Also where the same neighbor comes back while its entries wait; and with subscriptions that change, but for the
-    last second."""
+def test_tables_converge_under_every_interpretation(how, seed, rate, replacement, tree, core, timers):
+    """This includes neighbors that return while their entries are pending, and subscription changes until the last
+    second.
+    """
     protocol, reading = how
     parameters = Parameters.of(
         SMALL
@@ -138,7 +138,7 @@ def test_however_the_figures_are_read_tables_are_right_at_the_end(how, seed, rat
 @pytest.mark.extended
 @pytest.mark.parametrize("protocol, reading", COMBINATIONS[:9])
 @pytest.mark.parametrize("replacement", ["seeker", "end_any"])
-def test_once_all_has_settled_every_event_is_delivered(protocol, reading, replacement):
+def test_every_event_is_delivered_after_convergence(protocol, reading, replacement):
     result = overlay.run(
         Parameters.of(SMALL | reading | {"protocol": protocol, "rate": 60, "publish": 3.0, "replacement": replacement})
     )
@@ -151,7 +151,7 @@ def test_once_all_has_settled_every_event_is_delivered(protocol, reading, replac
 @given(seed=st.integers(0, 10**6), rate=st.sampled_from([3, 60, 300]), core=st.sampled_from([1.0, 0.5]))
 @settings(max_examples=examples(15))
 def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
-    """It has nothing pending, so whoever is told anything was not told before."""
+    """Strawman has no pending entries, so it never repeats an announcement."""
     ours, literal = (
         overlay.run(Parameters.of(SMALL | {"seed": seed, "rate": rate, "core": core, "memory": memory}))
         for memory in ("sent", "none")
@@ -168,7 +168,7 @@ def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
 @given(
     seed=st.integers(0, 10**6), rule=st.sampled_from(["any_two", "end_any"]), rate=st.sampled_from([3, 40, 150, 400])
 )
-def test_links_between_any_two_parts_make_a_tree_as_well(seed, rule, rate):
+def test_links_between_any_two_partitions_also_restore_a_tree(seed, rule, rate):
     parameters = Parameters(dispatchers=25, seed=seed, replacement=rule, rate=rate)
     script = write(parameters)
     graph, changes = Graph(25, 4, script.edges), []
@@ -191,7 +191,7 @@ def test_links_between_any_two_parts_make_a_tree_as_well(seed, rule, rate):
 
 
 @pytest.mark.parametrize("free, own", [("any_two", "uniform"), ("end_any", "seeker")])
-def test_where_one_link_is_missing_any_two_parts_are_its_own(free, own):
+def test_replacement_rules_differ_only_when_breaks_overlap(free, own):
     assert write(Parameters(seed=5, replacement=free)) == write(Parameters(seed=5, replacement=own))
     assert write(Parameters(seed=5, replacement=free, rate=60)) != write(Parameters(seed=5, replacement=own, rate=60))
 
@@ -202,7 +202,7 @@ def test_where_one_link_is_missing_any_two_parts_are_its_own(free, own):
     seed=st.integers(0, 999),
     grow=st.sampled_from([labelled, kruskal]),
 )
-def test_random_trees_are_trees_of_the_degree_and_numbered_from_a_root(count, degree, seed, grow):
+def test_random_trees_respect_the_degree_limit_and_are_numbered_from_a_root(count, degree, seed, grow):
     edges = grow(count, degree, random.Random(seed))
     graph = Graph(count, degree, edges)
     assert len(edges) == count - 1 and len(graph.part(0)) == count and max(map(len, graph.near)) <= degree
@@ -212,18 +212,19 @@ def test_random_trees_are_trees_of_the_degree_and_numbered_from_a_root(count, de
 
 @pytest.mark.extended
 @pytest.mark.parametrize("grow, stars", [(labelled, 4 / 16), (kruskal, 4 / 5 / 3), (scattered, 1 / 3)])
-def test_each_generator_has_its_own_chance_of_a_star(grow, stars):
-    """Of the 16 trees of four numbered dispatchers 4 are stars; the others' chances are those of their last steps."""
+def test_each_generator_yields_a_star_with_the_expected_probability(grow, stars):
+    """Of the 16 labeled trees on four nodes, 4 are stars. For non-uniform generators, the last step decides."""
     chance = random.Random(1)
     found = Counter(max(map(len, Graph(4, 3, grow(4, 3, chance)).near)) for _ in range(6000))
     assert found[3] / 6000 == pytest.approx(stars, abs=0.025)  # 4 standard deviations
 
 
 @pytest.mark.extended
-def test_the_limit_of_the_degree_leaves_the_other_labelled_trees_equally_likely():
+def test_labeled_trees_within_the_degree_limit_are_equally_likely():
     chance = random.Random(2)
     found = Counter(max(map(len, Graph(5, 3, labelled(5, 3, chance)).near)) for _ in range(4000))
-    assert found[2] / 4000 == pytest.approx(0.5, abs=0.035)  # of 125 trees 60 are lines, 60 forks, and 5 stars are none
+    # of 125 trees, 60 are lines, 60 forks, and 5 excluded stars
+    assert found[2] / 4000 == pytest.approx(0.5, abs=0.035)
 
 
 def test_random_is_the_older_name_of_recursive():
@@ -260,6 +261,6 @@ def test_random_is_the_older_name_of_recursive():
         ),
     ],
 )
-def test_readings_that_shut_each_other_out_are_reported(values, said):
+def test_incompatible_interpretations_are_reported(values, said):
     with pytest.raises(overlay.OverlayError, match=said):
         Parameters.of(values)

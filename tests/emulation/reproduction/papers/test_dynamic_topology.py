@@ -39,11 +39,11 @@ def result(**sent) -> dict:
     }
 
 
-def test_weights_are_table_two_and_name_messages_that_exist():
+def test_weights_match_table_two_and_name_existing_messages():
     weights = cost.WEIGHTS
     assert set(weights) <= set(schema.messages())
     assert [weights[name] for name in ("EVENT", "FLUSH", "REC_ACK")] == [(1, 0), (0.1, 0), (0.1, 0)]
-    assert weights["SUB"] == weights["UNSUB"] == (0, 1)  # the paper sends one a pattern
+    assert weights["SUB"] == weights["UNSUB"] == (0, 1)  # the paper sends one message per pattern
     assert weights["REC"] == weights["INFORMED_ACTIVATE"] == (0, 1)
     reconciling = {
         name
@@ -53,7 +53,7 @@ def test_weights_are_table_two_and_name_messages_that_exist():
     assert reconciling <= set(weights), "a message of a reconciler without a weight would be free"
 
 
-def test_normalized_cost_is_counted_by_hand():
+def test_normalized_cost_matches_a_hand_calculation():
     one = result(
         SUB={"messages": 7, "patterns": 7},
         FLUSH={"messages": 30, "patterns": 0},
@@ -86,12 +86,12 @@ def test_runs_are_shared_between_figures():
 
     assert len(runs(16, seeds=2)) == len(runs(28, seeds=2)) == len(runs(16, 28, seeds=2))
     assert len(runs(14, seeds=2)) == len(runs(14, 27, seeds=2))
-    # strawman has no timers: one run a seed serves all of a sweep over one
+    # strawman has no timers, so one run per seed serves a whole timer sweep
     timers = [run for run in runs(19) if run["protocol"] == "strawman"]
     assert len(timers) == 1
 
 
-def test_readings_are_of_the_runs_that_they_change():
+def test_an_interpretation_changes_only_the_runs_that_it_affects():
     def runs(memory):
         return required_runs(
             DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker", "memory": memory}
@@ -113,7 +113,7 @@ def test_readings_are_of_the_runs_that_they_change():
     assert baseline == {"protocol": "strawman", "rate": 30}
 
 
-def test_every_claim_of_the_issue_is_judged_or_says_what_is_missing():
+def test_every_claim_gets_a_verdict_or_names_the_missing_data():
     found = verdicts.judge(claims.CLAIMS, Tables())
     assert {one.verdict for one in found} == {"unmeasured"}
     about = " ".join(f"{one.figure} {one.says}" for one in found)
@@ -149,7 +149,7 @@ def filled(panel: str, **curves: dict) -> Tables:
     return found
 
 
-def test_verdicts_on_readings_can_go_either_way():
+def test_verdicts_on_interpretations_follow_the_data():
     two, ten = (
         {"recursive": 50.0, "balanced": 60.0, "labelled": 48.0},
         {"balanced": 60.0, "labelled": 59.0, "recursive": 50.0},
@@ -171,7 +171,7 @@ def test_verdicts_on_readings_can_go_either_way():
     assert gap(filled("14c", informed__kept={50: 70.0}, timed__sent={50: 66.0}))[1] == "differs"
 
 
-def test_only_rec_that_carry_patterns_are_counted_where_it_says_so():
+def test_the_rec_claim_can_count_only_messages_with_patterns():
     found = filled(
         "13a",
         **{
@@ -187,14 +187,14 @@ def test_only_rec_that_carry_patterns_are_counted_where_it_says_so():
     assert claims.rec("13a", "seeker")(found)[1] == "differs"
 
 
-def test_the_totals_of_a_run_are_its_events_and_what_is_sent_once_links_break():
+def test_totals_count_all_events_and_the_overhead_after_the_first_break():
     one = result(SUB={"messages": 7, "patterns": 7})
     scalar = DYNAMIC_TOPOLOGY.quantities.scalar
     assert scalar("good in all", one) == 80 * 10 - 80 and scalar("overhead in all", one) == 7 + 50
     assert scalar("good", one) == (40 * 10 - 40) / 4
 
 
-def test_verdicts_on_orders_can_go_either_way():
+def test_verdicts_on_rankings_follow_the_data():
     found = Tables()
     for name, value in zip(("strawman", "path", "informed", "notified", "timed"), (1, 2, 3, 4, 5)):
         found.points["22", name, 50.0] = Point(value, value, value, 3)

@@ -1,4 +1,4 @@
-"""The evaluation of recovery: its runs, quantities and claims, and the way from the command line to the page."""
+"""The evaluation of recovery: its runs, quantities and claims, from the command line to the generated page."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def runs(*names: str, seeds: int = 1) -> list[dict]:
     return required_runs(EPIDEMIC, EPIDEMIC.panels_of(names or EPIDEMIC.figures), seeds, {"replacement": "seeker"})
 
 
-def test_every_run_is_one_that_can_be():
+def test_every_run_has_valid_parameters():
     for given in runs():
         if simulators.backend_for(given) is simulators.OVERLAY:
             Parameters.of(given)
@@ -37,14 +37,14 @@ def test_every_run_is_one_that_can_be():
     assert len({panel.name for panel in EPIDEMIC.panels}) == len(EPIDEMIC.panels)
 
 
-def test_without_recovery_there_is_nothing_to_tune():
-    """One run a seed without recovery serves the sweeps over gossip interval and buffer, the middle of the others
-    too."""
+def test_runs_without_recovery_are_shared_across_sweeps():
+    """One such run per seed serves the gossip interval and buffer sweeps, and the midpoint of the others."""
     alone = [given for given in runs("gossip", "buffer", "loss", seeds=2) if given["recovery"] == "none"]
     assert len(alone) == 2 * len(figures.LOSS[1])
     assert len(runs("loss")) == len(figures.LOSS[1]) * len(figures.ALGORITHMS)
     radio = runs("radio")
-    assert len(radio) == len(figures.FRAMES[1]) * len(figures.ALGORITHMS)  # the bound is of the runs without recovery
+    # the bound comes from the runs without recovery
+    assert len(radio) == len(figures.FRAMES[1]) * len(figures.ALGORITHMS)
     assert all("replacement" not in given for given in radio)
 
 
@@ -60,7 +60,7 @@ RESULT = {
 }
 
 
-def test_quantities_are_counted_by_hand():
+def test_quantities_match_a_hand_calculation():
     found = {name: QUANTITIES.scalar(name, RESULT) for name in ("delivery", "overhead", "messages", "said", "late")}
     assert found == pytest.approx(
         {"delivery": 75, "overhead": 25, "messages": 3.0, "said": 100 * (9 + 24.3) / 40, "late": 0.4}
@@ -73,7 +73,7 @@ def test_quantities_are_counted_by_hand():
 
 
 def points(**series) -> Tables:
-    """For each panel its series, each with a mean a value of x."""
+    """Build points from {panel: {series: {x: mean}}}."""
     found = Tables()
     for panel, curves in series.items():
         for name, values in curves.items():
@@ -87,7 +87,7 @@ def verdict(says: str, found: Tables) -> verdicts.Verdict:
     return verdicts.judge([claim], found)[0]
 
 
-def test_every_claim_is_judged_or_says_what_is_missing():
+def test_every_claim_gets_a_verdict_or_names_the_missing_data():
     found = verdicts.judge(EPIDEMIC.claims, Tables())
     assert {one.verdict for one in found} == {"unmeasured"}
     assert {one.figure for one in found} <= set(EPIDEMIC.figures)
@@ -108,7 +108,7 @@ def test_every_claim_is_judged_or_says_what_is_missing():
     "pulls, push, both, said",
     [((66, 70), 80, 79, "agrees"), ((66, 78), 80, 79, "differs"), ((66, 70), 72, 79, "differs")],
 )
-def test_neither_pull_alone_can_go_either_way(pulls, push, both, said):
+def test_the_verdict_on_single_pull_variants_follows_the_data(pulls, push, both, said):
     found = points(
         loss_delivery={
             "none": {0.1: 55},
@@ -121,15 +121,15 @@ def test_neither_pull_alone_can_go_either_way(pulls, push, both, said):
     assert verdict("neither of the pull", found).verdict == said
 
 
-def test_similar_to_push_is_within_five_points_everywhere():
+def test_similar_to_push_means_within_five_points_everywhere():
     found = points(loss_delivery={"push": {0.05: 90, 0.1: 80}, "combined": {0.05: 92, 0.1: 76}})
     assert verdict("similarly to push (within", found).verdict == "agrees"
     found.points["loss-delivery", "combined", 0.1] = Point(74, 74, 74, 3)
     assert verdict("similarly to push (within", found).verdict == "differs"
 
 
-def test_what_suffers_is_measured_by_the_share_that_comes_back():
-    """Push falls from 80 to 40 % of the missing though it delivers more at the end than at the start."""
+def test_push_verdict_uses_recovered_fraction():
+    """Push's recovered fraction falls from 80 % to 40 %, although its delivery ratio rises."""
     found = points(
         patterns_delivery={"none": {18: 50, 280: 80}, "push": {18: 90, 280: 88}, "publisher_pull": {18: 75, 280: 90}}
     )
@@ -141,7 +141,7 @@ def test_what_suffers_is_measured_by_the_share_that_comes_back():
     assert verdict("push suffers", found).verdict == "differs"
 
 
-def test_the_gap_over_radio_is_that_to_the_bound():
+def test_the_gap_over_radio_is_measured_against_the_physical_bound():
     delivered = {
         "none": {0.1: 80},
         "bound": {0.1: 90},
@@ -160,7 +160,7 @@ def test_the_gap_over_radio_is_that_to_the_bound():
     assert "combined 50 % for +400 B" in one.measured
 
 
-def test_lossy_links_are_held_against_what_is_computed():
+def test_delivery_on_lossy_links_is_compared_with_the_analytic_value():
     found = points(loss_delivery={"none": {0.1: 55.0, 0.2: 33.0}}, loss_said={"none": {0.1: 54.0, 0.2: 31.0}})
     assert verdict("(1 - e) ^ distance", found).verdict == "agrees"
     found.points["loss-said", "none", 0.2] = Point(52.0, 52.0, 52.0, 3)
@@ -168,7 +168,7 @@ def test_lossy_links_are_held_against_what_is_computed():
 
 
 @pytest.mark.extended
-def test_from_the_runs_of_both_simulators_to_the_page(tmp_path):
+def test_runs_of_both_simulators_produce_the_page(tmp_path):
     small = figures.BASE | {"dispatchers": 12, "available": 6}
     names = figures.curves(names=("none", "push"))
     park = figures.PARK | {
@@ -212,7 +212,7 @@ def test_from_the_runs_of_both_simulators_to_the_page(tmp_path):
     assert (again.done, again.damaged, again.tables.points) == (1, 1, found.tables.points)
 
 
-def test_a_figure_that_is_none_is_reported_with_those_there_are(tmp_path):
+def test_an_unknown_figure_is_reported_with_the_known_ones(tmp_path):
     done = here("reproduce", "epidemic", "--figure", "14", "--out", tmp_path / "out", cwd=tmp_path)
     assert done.returncode == 2
     assert (
@@ -223,7 +223,7 @@ def test_a_figure_that_is_none_is_reported_with_those_there_are(tmp_path):
 
 
 @pytest.mark.extended
-def test_one_run_tells_what_came_back_and_what_it_cost(tmp_path):
+def test_a_single_run_reports_recovered_events_and_their_cost(tmp_path):
     done = here(
         "reproduce",
         "overlay",
@@ -242,7 +242,7 @@ def test_one_run_tells_what_came_back_and_what_it_cost(tmp_path):
     assert re.search(r"^recovered: [\d,]+, half of them within \d\.\d\d s$", done.stdout, re.M)
 
 
-def test_a_gossip_round_is_counted_by_hand():
+def test_the_cost_of_a_gossip_round_matches_a_hand_calculation():
     one = {
         "parameters": {"duration": 5.5, "first": 1.0, "gossip_interval": 0.05, "dispatchers": 100},
         "recovery": {

@@ -21,7 +21,7 @@ def test_a_small_run_of_each_panel_has_its_quantity():
 
 
 def verdicts(**changed):
-    """Of runs in which all goes as the thesis says, but for these (series, value) by panel."""
+    """Return the verdicts for results that match the thesis, except for the given (series, value) per panel."""
     tables, usual = Tables(), {"order-exchanges": ("none", 3), "order-fifo": ("none", 1)}
     for panel in LAYERED.panels:
         name, value = (usual | changed).get(panel.name, ("", 0))
@@ -43,6 +43,6 @@ def verdicts(**changed):
         ("delay", "fifo", 7),
     ],
 )
-def test_one_violation_turns_its_verdict(panel, series, claim):
+def test_one_violation_flips_its_verdict(panel, series, claim):
     assert set(verdicts()) == {"agrees"}
     assert [at for at, one in enumerate(verdicts(**{panel: (series, 0.5)})) if one == "differs"] == [claim]

@@ -1,4 +1,4 @@
-"""The verdicts on structure-less and semi-probabilistic routing can go either way."""
+"""The verdicts on structure-less and semi-probabilistic routing follow the data."""
 
 import pytest
 

@@ -1,5 +1,4 @@
-"""The study of the reconciliation protocols over radio: its runs are scenarios, alike for all protocols, and its sweep
-works."""
+"""The evaluation of the reconciliation protocols over radio: its scenarios, sweep and verdicts."""
 
 from __future__ import annotations
 
@@ -50,7 +49,7 @@ def test_every_run_is_a_scenario_and_protocols_differ_in_nothing_else():
 
 
 @pytest.mark.extended
-def test_the_sweep_from_runs_to_the_page(tmp_path):
+def test_the_sweep_produces_the_page(tmp_path):
     found = reproduce(SMALL, tmp_path, seeds=2)
     assert (found.done, found.tables.missing, found.tables.runs) == (2 * 2 * 6, [], 24)
     assert reproduce(SMALL, tmp_path, seeds=2).done == 0
@@ -73,7 +72,7 @@ def test_the_sweep_from_runs_to_the_page(tmp_path):
     assert "a link is replaced by" not in text and "subscription table matched the one" not in text
     assert "nothing is delivered twice" in text and text.count("<svg") == len([p for p in SMALL.panels if p.drawn])
     safety = next(verdict for verdict in found.verdicts if verdict.figure == "safety")
-    assert safety.verdict == "agrees"  # of the runs that are there: nobody swept the speed
+    assert safety.verdict == "agrees"  # based on the available runs, without the speed sweep
     assert all(name in safety.measured for name in ("strawman 0", "path 0", "flood 0"))
 
 
@@ -82,7 +81,7 @@ def means(path) -> dict[tuple[str, str], float]:
         return {(row["series"], row["hosts"]): float(row["mean"]) for row in csv.DictReader(file)}
 
 
-def test_what_is_claimed_can_go_either_way():
+def test_verdicts_follow_the_data():
     filled = Tables()
     for panel in MOBILE.panels:
         for series in panel.series:
@@ -122,7 +121,7 @@ def test_safety_is_judged_whichever_figure_was_run(figure):
     assert judged() == {"safety": "differs", "tables": "differs"}
 
 
-def test_a_run_without_a_loss_involves_nobody_and_is_no_point():
+def test_a_run_without_a_link_loss_gives_no_data_point_for_involved_brokers():
     counted = {"parameters": {"hosts.count": 4}, "involved": []}
     assert SCALAR["involved"](counted) is None
     assert SCALAR["involved"](counted | {"involved": [2, 4]}) == pytest.approx(75.0)

@@ -84,7 +84,7 @@ def test_a_seed_gives_all_algorithms_the_same_exchanges_and_events_change_no_con
     assert column("hops", "fifo", "none") == column("hops", "causal", "sample")
 
 
-def test_filters_count_one_by_one_and_what_is_out_of_band_counts_once():
+def test_filters_count_individually_and_out_of_band_messages_count_once():
     experiment = Experiment(Parameters("fifo", "none", 1, **SMALL))
     before = experiment.exchange(0)
     experiment._cycle, experiment._ends = (0, 1, 2, 3), {0, 2, 3}
@@ -125,7 +125,7 @@ TOTALS |= {"strawman lost": 10, "strawman misordered": 5}
 
 
 def judged(changes):
-    """The verdicts that are not `agrees`, on points as the thesis describes them but for `changes`."""
+    """Return the verdicts other than `agrees`, for the thesis's own results modified by `changes`."""
     found = Tables()
     for panel in PLANNED.panels:
         for name in (series.name for series in panel.series):
@@ -168,7 +168,7 @@ def test_every_verdict_can_fail():
     assert judged({"strawman misordered": 0}) == {possible: "unsure"}  # no run can refute a "may"
 
 
-def test_noise_decides_nothing():
+def test_differences_within_the_noise_are_inconclusive():
     found = judged({("4.15", "duplicates"): lambda x: 100 + 50 * math.sin(3 * x)})
     assert found == {"so do its duplicates": "unsure"}
 
@@ -177,7 +177,7 @@ def test_without_runs_nothing_is_judged():
     assert {one.verdict for one in verdicts.judge(PLANNED.claims, Tables())} == {"unmeasured"}
 
 
-# ---- the whole way ------------------------------------------------------------------------------------
+# ---- end to end ---------------------------------------------------------------------------------------
 def small_evaluation():
     panels = (panel._replace(base=SMALL, sweep=("exchanges", (6,))) for panel in PLANNED.panels)
     return replace(PLANNED, panels=tuple(panels))

@@ -17,7 +17,7 @@ from roamcast.emulation.reproduction.thesis.optimizing import DEFAULTS, SEED
 from roamcast.emulation.studies import store
 
 
-def as_the_thesis_says(given):
+def thesis_result(given):
     """A result that fits the thesis's text, with associativity ahead."""
     given = DEFAULTS | given
     name, change, time = given["heuristic"], given["change"], np.arange(given["ticks"] // 1000)
@@ -49,20 +49,20 @@ def as_the_thesis_says(given):
     return {"sums": sums, "degrees": [1] * 99 + [degree], "static degrees": [2] * 100}
 
 
-def with_the_roles_turned(given):
+def with_the_roles_swapped(given):
     turned = {"ci": "mit", "mit": "mst", "mst": "ci", "associativity": "none", "none": "associativity"}
-    return as_the_thesis_says(given | {"heuristic": turned[(DEFAULTS | given)["heuristic"]]})
+    return thesis_result(given | {"heuristic": turned[(DEFAULTS | given)["heuristic"]]})
 
 
 def with_the_settings_reversed(given):
     given = DEFAULTS | given
     given |= {"ttl": 15 - given["ttl"], "cache": given["cache"] - 5000, "least_load": int(given["least_load"] < 1)}
     given |= {"alpha": 1 - given["alpha"], "locality": -10 * given["locality"]}
-    return as_the_thesis_says(given | {"change": {"abrupt": "slow", "slow": "abrupt"}.get(given["change"], "none")})
+    return thesis_result(given | {"change": {"abrupt": "slow", "slow": "abrupt"}.get(given["change"], "none")})
 
 
 def with_heuristics_that_only_cost(given):
-    result = as_the_thesis_says(given | {"heuristic": "none"})
+    result = thesis_result(given | {"heuristic": "none"})
     sums = result["sums"]
     sums["static forwarding"] *= np.linspace(1, 0.5, len(sums["events"]))
     sums["reconfigurations"] *= 100
@@ -84,7 +84,7 @@ def points(made, folder):
 
 @pytest.fixture(scope="module")
 def ideal(tmp_path_factory):
-    return points(as_the_thesis_says, tmp_path_factory.mktemp("ideal"))
+    return points(thesis_result, tmp_path_factory.mktemp("ideal"))
 
 
 def test_results_as_in_the_thesis_agree_except_with_its_misprint(ideal):
@@ -95,7 +95,7 @@ def test_results_as_in_the_thesis_agree_except_with_its_misprint(ideal):
 @pytest.mark.extended
 def test_every_verdict_can_fail(tmp_path):
     unfailing = {claim[:2] for claim in EVALUATION.claims}
-    for made in (with_the_roles_turned, with_the_settings_reversed, with_heuristics_that_only_cost):
+    for made in (with_the_roles_swapped, with_the_settings_reversed, with_heuristics_that_only_cost):
         judged = verdicts.judge(EVALUATION.claims, points(made, tmp_path))
         unfailing -= {one[:2] for one in judged if one.verdict == "differs"}
     assert not unfailing
@@ -119,7 +119,7 @@ def test_figures_share_their_runs():
     assert runs("5.12") == 3 and runs("5.12", "5.15", "5.16") == 3 + 2 * 4 * 3
 
 
-def test_curves_keep_their_names_and_degrees_end_at_the_highest(ideal):
+def test_curves_keep_their_labels_and_end_at_their_maximum_degree(ideal):
     panels = {panel.name: panel for panel in EVALUATION.panels}
     (axes,) = plots.chart(EVALUATION, panels["5.8"], ideal).axes
     assert axes.get_legend_handles_labels()[1] == ["CI", "lMST", "lMIT", "static", "lower bound"]

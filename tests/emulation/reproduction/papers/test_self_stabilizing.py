@@ -60,7 +60,7 @@ def test_the_leased_strategy_sends_what_the_analysis_predicts():
 
 
 @pytest.mark.extended
-def test_only_short_lived_entries_need_fewer_renewals_than_3_26():
+def test_only_short_lived_entries_need_fewer_renewals_than_equation_3_26():
     hierarchy, lasting = measured(SMALL._replace(lifetime=1e12, classes=10))
     entries = sum(len(one.routing.table.filters_of(link)) for one in hierarchy.brokers for link in one.neighbors)
     assert lasting["leasing"] == approx(100 * entries / 60, rel=0.01)
@@ -90,13 +90,13 @@ def test_without_subscriptions_events_only_climb_to_the_root(tmp_path):
     assert [point.mean for point in found.points.values()] == [0, 0, 0, 0, 116_000, 11_600]
 
 
-def test_the_rule_is_one_percent_or_the_interval():
+def test_the_tolerance_is_one_percent_or_the_confidence_interval():
     tight, wide, single = Point(100, 99.9, 100.1, 9), Point(100, 95, 105, 9), Point(100, math.nan, math.nan, 1)
     assert [compare(100.9, tight), compare(96, wide), compare(100.9, single)] == ["agrees"] * 3
     assert [compare(101.1, tight), compare(94, wide), compare(94, single)] == ["differs", "differs", "unsure"]
 
 
-def test_the_eight_break_evens():
+def test_the_eight_break_even_points():
     found = [break_even(ideal(), "3.3", rate, setting).mean for rate in (1000, 100) for setting in SETTINGS]
     assert found == approx([299_172, 483_799, 289_926, 467_912, 122_460, 289_926, 92_475, 184_450], abs=1)
 
@@ -114,7 +114,7 @@ def test_only_the_misprints_differ_from_the_analysis():
 
 
 @pytest.mark.parametrize(("renewals", "explained"), [(0.8, True), (1.2, False)])
-def test_a_simulation_that_is_off_differs(renewals, explained):
+def test_a_deviating_simulation_gets_the_verdict_differs(renewals, explained):
     found = differing(ideal(renewals))
     assert sum(says.startswith("break-even") for says in found) == 8
     assert ["(3.26)" in ours for says, ours in found.items() if "analysis matches" in says] == [explained] * 4

@@ -1,4 +1,4 @@
-"""The runs of the thesis's section 5.6: the cost model, the workload, and each shortcut against the long way."""
+"""The runs of the thesis's section 5.6: cost model, workload, and each shortcut against the full computation."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def random_case(seed):
 
 
 @pytest.mark.parametrize(("p", "c12", "c13", "c23"), [((4, 1, 1), 4, 2, 5), ((5, 1, 2), 3, 1, 4)])
-def test_the_worked_example_of_5_4_3(p, c12, c13, c23):
+def test_the_worked_example_of_section_5_4_3(p, c12, c13, c23):
     """We lack figure 5.2. These are the only positive whole costs that solve (5.5) to (5.7)."""
     costs = Costs(np.array(p, float), np.array([[0, c12, c13], [c12, 0, c23], [c13, c23, 0]], float))
     traffic = {(1, 2, 0): 5, (1, 2): 5, (0, 1): 1}  # B1, B2 and B3 are 0, 1 and 2
@@ -77,7 +77,7 @@ def test_the_lower_bound_is_the_minimum_spanning_tree_of_each_group(seed):
 
 
 @pytest.mark.parametrize("links", [[(0, 1), (2, 3)], [(0, 1), (1, 2), (2, 0)], [(0, 1), (1, 2), (2, 0), (2, 3)]])
-def test_what_is_no_tree_fails_the_run(links):
+def test_a_topology_that_is_not_a_tree_fails_the_run(links):
     with pytest.raises(ValueError, match="no tree"):
         Tree(4, links)
 
@@ -97,7 +97,7 @@ def test_the_defaults_are_tables_5_1_and_5_2():
 
 
 @pytest.mark.parametrize("alpha", [0, 0.25, 1])
-def test_alpha_divides_twenty_between_the_costs(alpha):
+def test_alpha_splits_a_total_of_twenty_between_the_costs(alpha):
     costs = Workload(Scenario(seed=1, ticks=1000, jobs=1, alpha=alpha)).conditions[0].costs
     assert [costs.processing.max(), costs.links.max()] == approx([20 * alpha, 20 * (1 - alpha)], rel=0.1)
 
@@ -112,7 +112,7 @@ def test_subscribers_are_placed_by_load_and_by_distance(locality):
     assert [placed[0, 1] / 2000, placed[0, 2] / 2000] == approx([0.6 * x / (near + far) for x in (near, far)], abs=0.04)
 
 
-def test_slow_change_leads_in_equal_steps_to_where_abrupt_change_ends():
+def test_gradual_change_reaches_the_result_of_abrupt_change_in_equal_steps():
     abrupt, slow = (Workload(SMALL._replace(change=change)).conditions for change in ("abrupt", "slow"))
     assert list(abrupt) == [0, 25_000, 50_000] and list(slow) == [0, *range(26_000, 55_001, 1000)]
     for part in (lambda now: now.loads, lambda now: now.costs.links, lambda now: now.costs.processing):
@@ -154,7 +154,7 @@ class WithTheNodesCaches(Experiment):
     [Settings(), Settings(cache=100), Settings(cache=300, history=1000), Settings("mit", ttl=5, cache=256)],
     ids=str,
 )
-def test_the_bulk_caches_give_the_same_run_as_the_nodes(settings):
+def test_bulk_caches_give_the_same_result_as_the_node_caches(settings):
     slow = WithTheNodesCaches(SMALL, settings)
     at_each_event(slow, lambda number, _, group: [slow.optimizers[one].consumed(event_id(number)) for one in group])
     found = Experiment(SMALL, settings).run()
@@ -163,7 +163,7 @@ def test_the_bulk_caches_give_the_same_run_as_the_nodes(settings):
 
 
 def forwarded(scenario, settings, monkeypatch):
-    """The run's sums, and by bin of publication the cost, messages and deliveries of really forwarding its events."""
+    """Return the run's sums, and the cost, messages and deliveries of real forwarding per publication bin."""
     real, send = np.zeros((3, scenario.ticks // BIN)), world.Broker.send
 
     def counting(broker, links, message):

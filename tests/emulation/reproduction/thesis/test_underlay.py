@@ -9,7 +9,7 @@ from scipy.sparse.csgraph import floyd_warshall
 from roamcast.emulation.reproduction.thesis import underlay
 
 
-def test_the_thesis_underlay_has_two_links_a_node_on_both_levels():
+def test_the_thesis_underlay_has_two_links_per_node_on_both_levels():
     found = underlay.generate(np.random.default_rng(1))
     domains = found.links // 100
     across = domains[:, 0] != domains[:, 1]
@@ -47,7 +47,7 @@ def test_the_nodes_in_a_square_follow_paretos_law():
     assert [(first >= k).mean() for k in (1, 2, 5, 20)] == pytest.approx([1, 1 / 2, 1 / 5, 1 / 20], abs=0.03)
 
 
-def test_delays_between_brokers_are_a_metric_that_the_seed_decides():
+def test_delays_between_brokers_form_a_metric_and_depend_on_the_seed():
     delays = underlay.between_brokers(7, 30, 0.1, 6, 5)
     assert delays.max() == 0.1 and (delays == delays.T).all() and ((delays == 0) == np.eye(30)).all()
     assert (delays[:, None, :] <= delays[:, :, None] + delays[None] + 1e-12).all()

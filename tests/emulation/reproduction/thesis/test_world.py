@@ -38,7 +38,7 @@ def test_an_event_takes_the_delays_of_its_links_before_and_after_an_exchange():
     assert [sorted(link[:2] for link in one.links) for one in world.brokers] == [[(0, 1), (0, 2)], [(0, 1)], [(0, 2)]]
 
 
-def test_a_link_that_is_cut_loses_what_is_on_it():
+def test_a_cut_link_loses_its_messages_in_flight():
     world, got = line()
     publish(world, 1)
     world.clock.run(1.02)
@@ -50,7 +50,7 @@ def test_a_link_that_is_cut_loses_what_is_on_it():
     assert got == [(2.005, 2, 2)]
 
 
-def test_no_filter_hides_a_duplicate():
+def test_duplicates_are_not_suppressed():
     world, got = line()
     publish(world, 1)
     publish(world, 1)

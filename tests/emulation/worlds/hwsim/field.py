@@ -1,10 +1,9 @@
-"""Inside the guest: field nodes on real 802.11 radios in ad hoc mode, each in a namespace of its own, as on hosts of
-their own.
+"""Runs in the guest: field nodes on 802.11 radios in ad hoc mode, each in its own namespace.
 
-hwsim without a medium lets all of them hear each other. Each node is `roamcast node`, each radio set up by `roamcast
-radio`, in a fork of this process that has everything imported, because starting programs is slow in the guest.
+Without a medium, hwsim lets all radios hear each other. `roamcast radio` and `roamcast node` run in forks of this
+process, because starting programs is slow in the guest.
 
-    python field.py OUT    writes what was published and delivered in each phase to OUT, as JSON
+`python field.py OUT` writes the publications and deliveries of each phase to OUT, as JSON.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from roamcast.node.client import Client, ClientError
 from roamcast.node.host import daemon  # noqa: F401 (imported before the forks)
 
 NODES, ROUNDS = 10, 5
-PACE = 0.25  # s between two events: one processor is that of all ten hosts
+PACE = 0.25  # s between events; all ten hosts share one CPU
 FOLDER = Path("/tmp/field")
 TIMEOUT = 60.0  # s
 RESTARTED, INTERRUPTED = 3, 5
@@ -115,8 +114,7 @@ def client(number: int) -> Client:
 
 
 def phase(name: str) -> dict[str, object]:
-    """Everybody subscribes; once everybody hears everybody, each publishes ROUNDS events, of which each is due at
-    all."""
+    """Subscribe on all nodes and wait for full connectivity. Each then publishes ROUNDS events to all."""
     with ExitStack() as stack:
         clients = [stack.enter_context(client(number)) for number in range(NODES)]
         for one in clients:

@@ -1,10 +1,10 @@
-"""Who heard whom in a run of the world hwsim: what the nodes got, beside what medium and radio model say.
+"""Compare the nodes' receptions in an hwsim run with the medium's decisions and the radio model.
 
-What a node got is in its journal: every datagram that came out of its UDP socket, after the 802.11 stack of the kernel.
-What was sent is in the captures of the senders' radios, and what the medium decided of it in medium.jsonl.
+A node's journal has every datagram that it received through the kernel's 802.11 stack. The senders' captures have the
+transmissions, and medium.jsonl has the medium's decisions.
 
-In ad hoc mode mac80211 takes no data frame from a station that it does not know (ieee80211_802_1x_port_control), and
-knows one by its first frame of any kind, which is therefore lost unless it is a beacon. Such frames are counted apart.
+In ad hoc mode, mac80211 drops data frames from unknown stations (ieee80211_802_1x_port_control). It learns a station
+from its first frame, which is therefore lost unless it is a beacon. Such frames are counted separately.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from roamcast.node import wire
 
 FIRST, LAST = 1.0, 1.0  # s at both ends of a run that are left out
 BIN = 25.0  # m
-NEAR = 1e-5  # s within which two stamps are of one frame
+NEAR = 1e-5  # s; timestamps this close belong to the same frame
 UDP = 8 + 20 + 8 + 24  # bytes in front of a datagram: UDP, IPv4, LLC, 802.11
 ETHERNET_UDP = 8 + 20 + 14  # the same in an Ethernet capture
 IPV4, PORTS = b"\x08\x00", wire.PORT.to_bytes(2, "big") * 2
 
 
 class Bin(NamedTuple):
-    """Broadcasts and possible receivers in a span of distances, in which the medium saw no collision."""
+    """The collision-free (broadcast, receiver) pairs within a range of distances."""
 
     least: float  # m
     pairs: int
@@ -43,8 +43,8 @@ class Bin(NamedTuple):
 class Comparison(NamedTuple):
     bins: list[Bin]
     first: int  # receptions that the stack did not pass on because it did not know the sender yet
-    lost: int  # other receptions that the medium decided and the node did not get
-    invented: int  # that the node got and the medium did not decide
+    lost: int  # other frames that the medium delivered but the node did not receive
+    invented: int  # frames that the node received but the medium did not deliver
     decided: int
 
 
@@ -81,7 +81,7 @@ def compare(run: Path) -> Comparison:
 
 
 def _known(run: Path) -> dict[tuple[int, int], float]:
-    """When the first frame of any kind from a sender began that a receiver got, by (sender, receiver)."""
+    """Return the start time of the first received frame, by (sender, receiver)."""
     found: dict[tuple[int, int], float] = {}
     for line in (run / "captures" / "medium.jsonl").read_text().splitlines():
         note = json.loads(line)

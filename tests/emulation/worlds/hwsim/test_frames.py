@@ -47,7 +47,7 @@ def from_kernel(data: bytes, flags: int = 3, cookie: int = 7, command: int = 2, 
 
 
 def fields(message: bytes) -> tuple[int, int, dict[int, bytes]]:
-    """(command, sequence, attributes) of a message of ours, taken apart without our code."""
+    """Parse one of our messages into (command, sequence, attributes), independently of the product code."""
     length, kind, _, sequence, _, command, _, _ = struct.unpack_from("=IHHIIBBH", message)
     assert length == len(message) and kind == FAMILY
     found, at = {}, 20
@@ -73,7 +73,7 @@ def test_a_frame_that_the_kernel_sends_is_read(data, flags, cookie):
 
 
 @given(st.binary(max_size=300))
-def test_what_is_broken_is_a_value_error_and_no_other(data):
+def test_malformed_messages_raise_only_value_error(data):
     for candidate in (data, from_kernel(bytes(30))[: len(data)] + data, from_kernel(bytes(30), extra=data)):
         try:
             frames.read(candidate)
@@ -81,7 +81,7 @@ def test_what_is_broken_is_a_value_error_and_no_other(data):
             pass
 
 
-def test_notices_are_passed_over_and_refusals_tell_what_was_refused():
+def test_notifications_are_skipped_and_errors_identify_the_request():
     assert frames.read(from_kernel(bytes(30), command=5)) is None
 
     def answer(code: int, sequence: int) -> bytes:
@@ -95,7 +95,7 @@ def test_notices_are_passed_over_and_refusals_tell_what_was_refused():
 
 
 @given(st.binary(min_size=24, max_size=1600), st.integers(-120, 0), st.integers(0, 7))
-def test_an_arrival_has_what_hwsim_asks_for(data, signal, rate):
+def test_a_received_frame_has_the_attributes_that_hwsim_requires(data, signal, rate):
     receiver = bytes.fromhex("060012345678")
     command, sequence, found = fields(frames.arrival(FAMILY, receiver, signal, frames.content(data, rate)))
     assert command == 2 and sequence == frames.ARRIVAL
@@ -103,7 +103,7 @@ def test_an_arrival_has_what_hwsim_asks_for(data, signal, rate):
 
 
 @given(st.integers(0, 3), st.integers(0, 7), st.integers(1, 400), st.booleans(), st.integers(-120, 0))
-def test_a_report_has_what_hwsim_asks_for(flags, rate, tries, acknowledged, signal):
+def test_a_transmit_status_has_the_attributes_that_hwsim_requires(flags, rate, tries, acknowledged, signal):
     sent = frames.Sent(bytes(30), flags, struct.pack("=Q", 99))
     sender = bytes.fromhex("060012345678")
     command, sequence, found = fields(frames.report(FAMILY, sender, sent, rate, tries, acknowledged, signal))
@@ -114,7 +114,7 @@ def test_a_report_has_what_hwsim_asks_for(flags, rate, tries, acknowledged, sign
 
 
 @given(st.binary(min_size=12, max_size=12), st.integers(0x600, 0xFFFF), st.binary(max_size=1500))
-def test_frames_of_real_devices_cross_both_ways(both, kind, payload):
+def test_frames_convert_to_and_from_ethernet(both, kind, payload):
     ethernet = both + kind.to_bytes(2, "big") + payload
     data = frames.from_ethernet(ethernet)
     seen = RadioTap(radiotap.header(6_000_000, 5180) + data)
@@ -126,7 +126,7 @@ def test_frames_of_real_devices_cross_both_ways(both, kind, payload):
 
 
 @given(st.binary(max_size=200))
-def test_what_is_no_such_frame_does_not_cross(data):
+def test_only_complete_data_frames_are_converted(data):
     assert frames.from_ethernet(data[:13]) is None
     if (ethernet := frames.to_ethernet(data)) is not None:
         assert data[0] & 0x4C == 8 and ethernet[:12] == data[4:16]
@@ -135,7 +135,7 @@ def test_what_is_no_such_frame_does_not_cross(data):
     assert frames.to_ethernet(beacon) is None and frames.to_ethernet(nothing) is None
 
 
-def test_rates_are_the_nearest_that_are_not_faster():
+def test_rates_round_down_to_a_supported_rate():
     assert [frames.RATES[frames.rate_index(rate)] for rate in (1e3, 6e6, 11e6, 24e6, 53e6, 54e6, 1e9)] == [
         6e6,
         6e6,
@@ -147,7 +147,7 @@ def test_rates_are_the_nearest_that_are_not_faster():
     ]
 
 
-def test_joining_names_network_cell_channel_and_rates():
+def test_the_join_request_has_ssid_bssid_channel_and_rates():
     found, at, whole = {}, 0, radio.join_attributes(5, UnitDiskRadio(base_rate=12e6, data_rate=36e6))
     while at < len(whole):
         size, name = struct.unpack_from("=HH", whole, at)
@@ -213,9 +213,9 @@ def test_every_frame_is_reported_once_with_its_tries():
     assert airtime == pytest.approx(20e-6 + 4e-6 * -(-(22 + 8 * (len(data_frame(1, None)) + 4)) // 24))
 
 
-def test_what_is_in_hand_or_queued_when_a_radio_goes_off_is_reported_as_lost():
+def test_pending_frames_are_reported_as_lost_when_a_radio_goes_off():
     air = Radios(line(2), queue=2)
-    for cookie in range(5):  # one in hand, two waiting, two too many
+    for cookie in range(5):  # one in transmission, two queued, two dropped
         air.send(1.0, 0, None, cookie)
     air.clock.call_at(1.0 + 1e-6, lambda: air.medium.host_down(0))
     air.send(2.0, 0, None, 9)  # its radio is off
@@ -231,7 +231,7 @@ def test_what_is_in_hand_or_queued_when_a_radio_goes_off_is_reported_as_lost():
     assert not air.got
 
 
-def test_signals_are_those_of_the_model():
+def test_signal_strengths_follow_the_model():
     stderr = Radios(standing((0, 0), (10, 0), (40, 0)), LogDistanceRadio, shadowing=0.0)
     stderr.send(1.0, 0, None)
     stderr.clock.run(2.0)
@@ -267,7 +267,7 @@ def test_a_capture_of_radios_is_dissected_with_its_signals(tmp_path):
     assert sent.startswith("00:00:01.750000 ") and not sent.endswith("dBm")
 
 
-def test_frames_of_other_worlds_stay_as_they_are(tmp_path):
+def test_captures_of_other_worlds_stay_ethernet(tmp_path):
     captures = Captures(tmp_path, 1, 0.0, pcap.datagrams(4710))
     captures.sent(Frame(0, None, b"x"), 0.0)
     captures.flush()

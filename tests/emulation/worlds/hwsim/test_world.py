@@ -1,4 +1,4 @@
-"""Real 802.11 in a guest: field nodes on radios of their own, and the world hwsim held against its radio model.
+"""Real 802.11 in a guest: field nodes on their own radios, and the world hwsim against its radio model.
 
 Minutes; run by name: `roamcast test --wifi`.
 """
@@ -32,7 +32,7 @@ def test_ten_field_nodes_talk_over_ibss(tmp_path):
 
 
 @pytest.mark.needs("ip", "iw")
-def test_a_capture_in_monitor_mode_knows_signals_and_leaves_no_interface(tmp_path):
+def test_a_monitor_mode_capture_has_signals_and_removes_its_interface(tmp_path):
     script = f"""
 {sys.executable} -c 'from tests.emulation.worlds.hwsim import field; field.make_radios(2)'
 sleep 2
@@ -55,7 +55,7 @@ iw dev > left
     assert left.count("Interface") == 1 and "type monitor" not in left
 
 
-def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
+def test_receptions_match_the_radio_model(tmp_path):
     run = tmp_path / "run"
     options = "--world", "hwsim", "--virtual-time", "--no-analysis", "--out", run
     output = roamcast(tmp_path, "run", HERE / "stations.toml", *options).stderr
@@ -74,7 +74,7 @@ def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
     for span in found.bins:
         print(f"{span.least:5.0f} {span.pairs:6} {span.heard / span.pairs:6.3f} {span.expected / span.pairs:7.3f}")
     assert found.decided > 2000 and found.lost == found.invented == 0
-    # there is a slope to meet
+    # reception must vary with distance for the comparison to be meaningful
     assert len([span for span in found.bins if 0.05 < span.expected / span.pairs < 0.95]) >= 3
     for span in found.bins:
         assert abs(span.heard - span.expected) <= 4.0 * span.variance**0.5 + 1.0, span
@@ -83,7 +83,7 @@ def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
 
 
 def test_nodes_read_the_signal_of_each_neighbor_from_the_radio(tmp_path):
-    """Also of one to which they send nothing, whose address they must resolve first."""
+    """This includes a neighbor to which they send nothing, and whose address they must resolve first."""
     (tmp_path / "s.toml").write_text(
         "[run]\nduration = 8\nwarm_up = 0\ndeadline = 2\njournal = true\n"
         '[mobility]\nmodel = "static"\npositions = [[0, 0], [10, 0], [100, 0]]\n'

@@ -48,7 +48,7 @@ def test_the_script_of_a_base_is_found_next_to_the_base(scenario, tmp_path):
         ("hosts.2.interface", "eth1", "a real device in your own network"),
     ],
 )
-def test_what_does_not_go_with_a_script_is_refused(scenario, key, value, fragment):
+def test_settings_incompatible_with_a_script_are_refused(scenario, key, value, fragment):
     with pytest.raises(topologies.ScenarioError, match=fragment):
         topologies.load(scenario, {key: value})
 

@@ -10,7 +10,7 @@ from roamcast.emulation.worlds.mininet.drops import Drops
 
 @given(st.lists(st.sampled_from(["drop", "off", "on", "done"]), max_size=30))
 def test_only_drops_outside_the_outages_of_a_radio_count(steps):
-    total = expected = waiting = 0  # waiting: orders to go on that have no answer yet
+    total = expected = waiting = 0  # waiting: unanswered requests to switch the radio on
     on = True
     drops = Drops(lambda host: total)
     for step in steps:

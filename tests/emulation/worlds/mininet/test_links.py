@@ -14,7 +14,7 @@ def pair(distance: float) -> dict:
     return {"places": [[0, 0, 0], [distance, 0, 0]], **settings}
 
 
-def test_links_end_at_wmediumds_edge():
+def test_links_end_at_the_range_of_wmediumd():
     edge = wmediumd.edge(4, -91)
     assert [delivery(pair(distance)).sum() for distance in (0, edge - 0.01, edge + 0.01)] == [2, 2, 0]
 

@@ -71,7 +71,7 @@ def test_one_run_at_a_time(monkeypatch, tmp_path):
 
 
 @root
-def test_an_interface_in_the_loop_that_is_not_there_is_reported(tmp_path):
+def test_a_missing_external_interface_is_reported(tmp_path):
     text = SCENARIO.format(duration=5).replace("hosts = [1]", "hosts = [0]") + '[hosts.1]\ninterface = "nosuch0"\n'
     with pytest.raises(WorldError, match="host 1: there is no interface nosuch0 for a host's radio; there are lo"):
         WORLD.check(topologies.load(runs.scenario_file(tmp_path, text)))
@@ -152,7 +152,7 @@ def test_a_run_moves_captures_and_injects_its_faults(tmp_path):
 @root
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.parametrize("victim", ["caller", "supervisor", "stations"])
-def test_a_kill_leaves_nothing(tmp_path, victim):
+def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     process = start(tmp_path, 60)
     live = tmp_path / "run" / "live.json"
     end = time.monotonic() + TIMEOUT
@@ -162,7 +162,7 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     supervisor = json.loads(live.read_text())["pid"]
     inside = members(supervisor)
     driver = min((pid for pid, words in inside.items() if b"serve(socket" in words), key=runs.inner_pid)
-    assert len(inside) >= 2 + 2 * 3  # supervisor, the process in the medium's place; stations and nodes
+    assert len(inside) >= 2 + 2 * 3  # supervisor and medium stand-in; stations and nodes
     os.kill({"caller": process.pid, "supervisor": supervisor, "stations": driver}[victim], signal.SIGKILL)
     stdout, output = process.communicate(timeout=TIMEOUT)
     assert process.returncode == (-9 if victim == "caller" else 1), output
@@ -174,7 +174,7 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
 
 
 def members(supervisor: int) -> dict[int, bytes]:
-    """The processes of the pid namespace that a supervisor is the first of, with their command lines."""
+    """Return the processes in the supervisor's pid namespace, with their command lines."""
     space = os.readlink(f"/proc/{supervisor}/ns/pid")
     found = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):

@@ -150,7 +150,7 @@ def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path,
         ("net.configureNodes(); link(a); link(b)", "station sta2 has no ad hoc or mesh link"),
     ],
 )
-def test_a_bad_topology_is_one_sentence_and_leaves_nothing(tmp_path, body, fragment):
+def test_a_bad_topology_gives_a_one_line_error_and_leaves_nothing_behind(tmp_path, body, fragment):
     done = run_topology(tmp_path, body)
     assert done.returncode == 2 and fragment in done.stderr.splitlines()[-1] and "Traceback" not in done.stderr
     assert not (tmp_path / "run").exists()

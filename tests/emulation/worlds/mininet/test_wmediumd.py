@@ -20,10 +20,10 @@ from tests.support import runs
 
 @pytest.mark.parametrize("name", ["rwp50-ped", "park-12", "split-and-merge", "minute-apart"])
 @given(times=st.lists(st.floats(0.0, 120.0), min_size=1, max_size=12))
-def test_places_are_those_of_the_trace_at_any_time_however_late(name, times):
+def test_positions_follow_the_trace_however_late_the_update(name, times):
     movement = _movement(name)
     reported, updates = np.full((len(movement), 3), np.nan), wmediumd.PositionUpdates(movement)
-    for t in times:  # in any order, with any gaps: nothing adds up
+    for t in times:  # in any order and with any gaps, since errors do not accumulate
         for host, *place in updates.moved(t):
             reported[host] = place
         at = probe.places(movement, t)
@@ -55,7 +55,7 @@ def test_wmediumd_delivers_up_to_the_range_and_not_beyond(reach):
     edge = wmediumd.edge(exponent, noise)
     assert abs(edge - reach) <= 0.024 * reach
     for distance, arrives in ((edge * 0.999, True), (edge * 1.001, False)):
-        # as wmediumd reckons
+        # as wmediumd computes it
         above = wmediumd.TX_POWER + 2 * wmediumd.GAIN - int(wmediumd.loss(exponent, distance)) - noise
         assert (above >= wmediumd.MIN_SNR) == arrives
 
@@ -64,7 +64,7 @@ def test_broadcasts_go_out_at_a_rate_that_the_radio_has():
     assert [wmediumd.broadcast_rate(rate) for rate in (6e6, 5.9e6, 1e3, 1e9)] == [6.0, 5.5, 1.0, 54.0]
 
 
-def test_who_hears_whom_may_go_either_way_about_the_edge():
+def test_reception_near_the_edge_of_the_range_is_undetermined():
     movement = topologies.load(runs.LIBRARY / "park-12.toml").movement()
     distances = np.linalg.norm(np.diff(probe.places(movement)[[0, 1]], axis=0))
     for share, certain in ((1.03, True), (1.01, False), (0.99, False), (0.97, True)):

@@ -1,4 +1,4 @@
-"""The world mininet with Mininet-WiFi itself; skipped where it is not installed, and said why."""
+"""The world mininet with the real Mininet-WiFi. The tests are skipped if it is not installed."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ pytestmark = [
 
 
 def radios() -> list[str]:
-    """Those that this machine has, in whatever namespace."""
+    """Return this machine's radios, in all namespaces."""
     return sorted(os.listdir(RADIOS)) if RADIOS.is_dir() else []
 
 
@@ -119,7 +119,7 @@ def started(folder: Path, text: str) -> subprocess.Popen:
 
 
 def commands(pid: int) -> dict[int, str]:
-    """The processes of a process's pid namespace, by what they are."""
+    """Return the processes in the pid namespace of `pid`, with their commands."""
     space, found = os.readlink(f"/proc/{pid}/ns/pid"), {}
     for other in filter(str.isdigit, os.listdir("/proc")):
         try:
@@ -130,7 +130,7 @@ def commands(pid: int) -> dict[int, str]:
     return found
 
 
-def test_ten_walkers_hear_who_is_in_range_and_nobody_else(tmp_path):
+def test_ten_moving_stations_hear_exactly_those_in_range(tmp_path):
     out = runs.run(runs.scenario_file(tmp_path, WALKERS.format(duration=20)), tmp_path / "run")
     manifest = runs.manifest(out)
     fidelity, workload = manifest["fidelity"], manifest["workload"]
@@ -145,7 +145,7 @@ def test_ten_walkers_hear_who_is_in_range_and_nobody_else(tmp_path):
 
 
 def _heard(out: Path, epoch: float) -> tuple[list[int], list[int]]:
-    """[broadcasts x hosts, of them heard] well within the range and well beyond it."""
+    """Return [possible, actual] broadcast receptions, well within the range and well beyond it."""
     locator = Locator(load(out / "scenario.toml").movement().trajectories)
     hosts = range(10)
     seen = [
@@ -190,7 +190,7 @@ def test_a_station_that_crashes_is_off_the_air_and_joins_again(tmp_path):
 
 
 @pytest.mark.parametrize("victim", ["caller", "supervisor", "wmediumd"])
-def test_a_kill_leaves_nothing(tmp_path, victim):
+def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     process = started(tmp_path, CHAIN.format(duration=120))
     supervisor = json.loads((tmp_path / "run" / "live.json").read_text())["pid"]
     inside = commands(supervisor)
@@ -204,7 +204,7 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
 
 
 @pytest.mark.needs("ip")
-def test_a_real_device_takes_a_stations_place(tmp_path):
+def test_a_real_device_replaces_a_station(tmp_path):
     port = f"rc-{os.getpid()}"
     (tmp_path / "node.toml").write_text("[node]\nhello_interval = 0.2\nleader_interval = 0.5\n")
     text = CHAIN.format(duration=12) + f'[hosts.2]\ninterface = "{port}"\n'

@@ -1,7 +1,6 @@
-"""In Mininet-WiFi's place, where there is none: stations on one wire, so that all hear all. Speaks as the driver does.
+"""A stand-in for Mininet-WiFi: stations on one wired segment, where all hear each other.
 
-What is around Mininet-WiFi, the adapter, is then the real one: namespaces, captures, replay, faults, and the end of it
-all.
+It speaks the driver's protocol, so the real adapter is tested: namespaces, captures, replay, faults and cleanup.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ def ip(*words: str) -> None:
 
 
 def make(number: int, address: str, channel: socket.socket) -> int:
-    """A process in a namespace with a wlan0; its id."""
+    """Start a process in a namespace with a wlan0, and return its pid."""
     reading, writing = os.pipe()
     pid = os.fork()
     if pid == 0:

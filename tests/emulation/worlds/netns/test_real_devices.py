@@ -1,4 +1,4 @@
-"""Radios in the loop: a host that is a real device, here one in a namespace at the other end of a wire."""
+"""Hardware in the loop. A namespace at the other end of a veth pair plays the real device."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def until(condition) -> None:
 
 
 @pytest.mark.extended
-def test_a_real_device_is_a_host_among_others(tmp_path):
+def test_a_real_device_takes_part_like_any_other_host(tmp_path):
     (tmp_path / "node.toml").write_text("[node]\nhello_interval = 0.2\nleader_interval = 0.5\n")
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port=PORT, duration=9))
     with device() as space, node(space, tmp_path):
@@ -122,7 +122,7 @@ def test_a_port_that_goes_down_is_reported_and_the_run_goes_on(tmp_path):
 
 
 @pytest.mark.extended
-def test_an_interface_that_is_not_there_is_one_sentence(tmp_path):
+def test_a_missing_interface_gives_a_one_line_error(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port="rc-nothing", duration=3))
     done = subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "run", str(scenario), "--out", str(tmp_path / "run")],

@@ -1,4 +1,4 @@
-"""Real processes that walk between brokers, over UDP sockets in namespaces: one that a run makes, one of a program."""
+"""Roaming over real UDP sockets in namespaces: one client started by the run, and one in a user's program."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from tests.support.netns import NETNS_MARKS
 
 pytestmark = NETNS_MARKS
 
-SECONDS, FROM, TO = 26, 8.0, 20.0  # s: of the run; all that is published in between must come
-BUSY = 0.3  # s that nodes are late; then neighbors seem to be gone that are not
+SECONDS, FROM, TO = 26, 8.0, 20.0  # s: the duration, and the window in which no event may be lost
+BUSY = 0.3  # s of lateness at which nodes start to time out live neighbors
 SCENARIO = """
 [run]
 duration = {seconds}
@@ -85,7 +85,7 @@ def walk(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def program(walk):
-    """(what came to the program, its records, the wall clock when these began)."""
+    """Return the program's deliveries, its records, and the wall clock time at which the records start."""
     directory, folder = walk
     log = (directory / "programs" / "5.log").read_text().split()
     began = float(log[0]) if log else float("inf")
@@ -100,7 +100,7 @@ def program(walk):
 
 
 def owed(directory, source: int) -> list[str]:
-    """What this host published in the time that counts, in order."""
+    """Return the events that `source` published in the window, in order."""
     return [
         record["event"]
         for record in runs.of_kind(directory, "published")
@@ -109,7 +109,7 @@ def owed(directory, source: int) -> list[str]:
 
 
 def check(came: list[str], *owed: list[str]) -> None:
-    """Nothing twice, nothing lost, each publisher's in order."""
+    """Assert exactly-once delivery, in order per publisher."""
     assert len(came) == len(set(came))
     for events in owed:
         assert len(events) > 10 and [event for event in came if event in set(events)] == events
@@ -132,7 +132,7 @@ def test_the_host_that_roams_loses_nothing(walk):
 
 
 @pytest.mark.extended
-def test_a_program_with_a_device_of_its_own_loses_nothing(walk, program):
+def test_a_program_with_its_own_roaming_client_loses_nothing(walk, program):
     directory, _ = walk
     came, records, began = program
     assert len({r["broker"] for r in records if r["kind"] == "device_attached"}) >= 2
@@ -144,7 +144,7 @@ def test_a_program_with_a_device_of_its_own_loses_nothing(walk, program):
             for r in records
             if r["kind"] == "delivered" and not r["event"].startswith("5.")
         ][: len(came)]
-    )  # it is told what the records tell
+    )  # its notifications agree with the records
     epoch = runs.manifest(directory)["epoch"]
     mine = [r["event"] for r in records if r["kind"] == "published" and FROM <= began + r["t"] - epoch <= TO]
     for host in (0, 3):

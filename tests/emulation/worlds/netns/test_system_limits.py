@@ -18,7 +18,7 @@ from tests.support.netns import NETNS_MARKS, SHORT, run_command
 
 pytestmark = NETNS_MARKS
 
-ROOT_OF_OWN = ["unshare", "--user", "--map-root-user", "--mount"]  # may mount and limit what is its own
+ROOT_OF_OWN = ["unshare", "--user", "--map-root-user", "--mount"]  # may mount and set limits in its own namespaces
 
 user_namespaces = pytest.mark.skipif(  # in a chroot, say, root has none either
     subprocess.run(["unshare", "--user", "true"], capture_output=True, check=False).returncode != 0,
@@ -26,9 +26,11 @@ user_namespaces = pytest.mark.skipif(  # in a chroot, say, root has none either
 )
 
 
-def ordinary(limits: dict[str, int]) -> Callable[[], None]:
-    """What makes a process one of an ordinary user (id 1000, no capabilities once it has become its program), in a
-    user namespace with these limits of /proc/sys/user. Root cannot do with less, and a user can do it, too."""
+def become_unprivileged(limits: dict[str, int]) -> Callable[[], None]:
+    """Return a `preexec_fn` that switches to uid 1000 in a user namespace with these /proc/sys/user limits.
+
+    The process loses its capabilities at exec. This works both for root and for ordinary users.
+    """
 
     def become() -> None:
         user, group = os.geteuid(), os.getegid()
@@ -41,13 +43,13 @@ def ordinary(limits: dict[str, int]) -> Callable[[], None]:
     return become
 
 
-def covered(path: str) -> tuple[str, ...]:
-    """A program that runs another where an empty folder covers this one."""
+def hide_path(path: str) -> tuple[str, ...]:
+    """Return a command prefix that mounts an empty folder over `path`."""
     return (*ROOT_OF_OWN, "sh", "-c", f'mount -t tmpfs none {path} && exec "$@"', "sh")
 
 
 def refused(done: subprocess.CompletedProcess, tmp_path: Path) -> str:
-    """The one sentence of a run that did not begin and left nothing."""
+    """Assert that the run was refused and left nothing behind, and return its error message."""
     assert done.returncode == 2 and done.stdout == "" and not (tmp_path / "run").exists(), done
     [sentence] = [line for line in done.stderr.splitlines() if not line.startswith("warning: ")]
     return sentence.removeprefix("roamcast: ")
@@ -56,7 +58,7 @@ def refused(done: subprocess.CompletedProcess, tmp_path: Path) -> str:
 @pytest.mark.extended
 @user_namespaces
 def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
-    done = run_command(tmp_path, preexec_fn=ordinary({}))
+    done = run_command(tmp_path, preexec_fn=become_unprivileged({}))
     assert done.returncode == 0, done
     assert runs.manifest(tmp_path / "run")["outcome"] == "complete"
     assert {record["node"] for record in runs.of_kind(tmp_path / "run", "neighbor_up")} == {0, 1, 2}
@@ -65,7 +67,7 @@ def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
 @pytest.mark.extended
 @user_namespaces
 def test_no_user_namespaces(tmp_path):
-    sentence = refused(run_command(tmp_path, preexec_fn=ordinary({"max_user_namespaces": 0})), tmp_path)
+    sentence = refused(run_command(tmp_path, preexec_fn=become_unprivileged({"max_user_namespaces": 0})), tmp_path)
     assert sentence == (
         "an ordinary user needs user namespaces for this world, and this system refuses them (none are "
         "left or allowed); run as root, or use --world sim"
@@ -74,7 +76,7 @@ def test_no_user_namespaces(tmp_path):
 
 @pytest.mark.extended
 @user_namespaces
-def test_root_without_its_rights(tmp_path):
+def test_root_without_capabilities(tmp_path):
     """As in a container."""
     bare = (
         "sh",
@@ -92,14 +94,14 @@ def test_root_without_its_rights(tmp_path):
 @pytest.mark.extended
 @user_namespaces
 def test_no_tun_device(tmp_path):
-    sentence = refused(run_command(tmp_path, before=covered("/dev/net")), tmp_path)
+    sentence = refused(run_command(tmp_path, before=hide_path("/dev/net")), tmp_path)
     assert sentence == "/dev/net/tun does not exist; load it as root (modprobe tun), or use --world sim"
 
 
 @pytest.mark.extended
 @user_namespaces
 def test_proc_is_not_mounted(tmp_path):
-    sentence = refused(run_command(tmp_path, before=covered("/proc")), tmp_path)
+    sentence = refused(run_command(tmp_path, before=hide_path("/proc")), tmp_path)
     assert sentence == "/proc is not mounted; mount it (mount -t proc proc /proc), or use --world sim"
 
 
@@ -107,7 +109,7 @@ def test_proc_is_not_mounted(tmp_path):
 @user_namespaces
 def test_more_hosts_than_open_files(tmp_path):
     def few() -> None:
-        ordinary({})()
+        become_unprivileged({})()
         resource.setrlimit(resource.RLIMIT_NOFILE, (70, 70))
 
     sentence = refused(run_command(tmp_path, preexec_fn=few), tmp_path)
@@ -120,9 +122,9 @@ def test_more_hosts_than_open_files(tmp_path):
 @pytest.mark.extended
 @user_namespaces
 def test_more_hosts_than_network_namespaces(tmp_path):
-    sentence = refused(run_command(tmp_path, preexec_fn=ordinary({"max_net_namespaces": 0})), tmp_path)
+    sentence = refused(run_command(tmp_path, preexec_fn=become_unprivileged({"max_net_namespaces": 0})), tmp_path)
     assert sentence.startswith("no more network namespaces are allowed; raise the limit as root (sysctl user.max_net")
-    done = run_command(tmp_path, preexec_fn=ordinary({"max_net_namespaces": 2}))  # enough for the first two
+    done = run_command(tmp_path, preexec_fn=become_unprivileged({"max_net_namespaces": 2}))  # enough for the first two
     # host 2, or an earlier one where other tests have namespaces of this user just then
     assert done.returncode == 2 and re.search(
         r"host [012] cannot be created: no more network namespaces are allowed", done.stderr
@@ -132,7 +134,7 @@ def test_more_hosts_than_network_namespaces(tmp_path):
 
 @pytest.mark.extended
 def test_more_hosts_than_processes():
-    """By a process that is nobody, for whom the limit of processes holds."""
+    """Runs as the user nobody, because the process limit does not apply to root."""
     if os.geteuid() != 0:
         pytest.skip("to be somebody who has no processes yet needs root")
     reading, writing = os.pipe()

@@ -1,4 +1,4 @@
-"""The workload in namespaces is the one of the simulator: the same draws at the same times, by every host."""
+"""The workload in namespaces equals that in the simulator: every host has the same draws at the same times."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ event = { kind = "drawn", value = { walk = [0.0, 1.0] }, place = { zipf = ["a", 
 
 
 @pytest.mark.extended
-def test_hosts_in_namespaces_do_what_they_do_in_the_simulator(tmp_path):
+def test_hosts_in_namespaces_run_the_same_workload_as_in_the_simulator(tmp_path):
     (tmp_path / "log.csv").write_text("time,host,kind,value\n1.5,2,logged,3\n3.25,0,logged,4.5\n")
     scenario = runs.scenario_file(tmp_path, SCENARIO)
     ours, sim = runs.run(scenario, tmp_path / "netns"), runs.run(scenario, tmp_path / "sim", run__world="sim")

@@ -29,7 +29,7 @@ from roamcast.topologies.schema.radio import UnitDiskRadio
 from tests.support import runs
 from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, TIMEOUT, environment, family, running, supervisor, until
 
-LATE = 0.2  # s: later than that and it is the machine that a run shows
+LATE = 0.2  # s; with more lateness, the results reflect the machine's load
 TCP_BYTES = 20 + 32  # of the headers of IPv4 and TCP, with its time stamps
 FLOW = """
 [[workload.subscribe]]
@@ -70,8 +70,8 @@ def gone(processes) -> bool:
     return not any(Path(f"/proc/{pid}").exists() for pid in processes)
 
 
-def timely(scenario: Path, out: Path) -> Path:
-    """A run of a scenario in which nothing was very late, if the machine is idle enough for one in a few tries."""
+def run_on_time(scenario: Path, out: Path) -> Path:
+    """Run a scenario up to four times, until its lateness is below LATE. Return the last run."""
     for attempt in range(4):
         ours = runs.run(scenario, out.with_name(f"{out.name}-{attempt}"))
         if worst(runs.manifest(ours)["fidelity"]) < LATE:
@@ -80,13 +80,13 @@ def timely(scenario: Path, out: Path) -> Path:
 
 
 def worst(fidelity: dict) -> float:
-    """s that anything of a run was late at most."""
+    """Return the maximum lateness in a run, in s."""
     return max(fidelity[name]["worst"] or 0.0 for name in ("medium", "positions", "nodes"))
 
 
-def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
+def test_a_run_produces_the_same_output_as_the_simulator(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN + FLOW)
-    ours, sim = timely(scenario, tmp_path / "netns"), runs.run(scenario, tmp_path / "sim", run__world="sim")
+    ours, sim = run_on_time(scenario, tmp_path / "netns"), runs.run(scenario, tmp_path / "sim", run__world="sim")
     told = runs.manifest(ours)
     assert told["outcome"] == "complete" and told["world"] == "netns"
     assert told["fidelity"]["valid"] and told["fidelity"]["real_time"]
@@ -115,7 +115,7 @@ def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
 @pytest.mark.extended
 def test_nodes_get_their_positions_from_the_movement(tmp_path):
     workload = "[workload]\nkinds = 1\nsubscriptions = 1\npublish_interval = 0.25\nradius = 120\n"
-    ours = timely(runs.scenario_file(tmp_path, CHAIN + workload), tmp_path / "run")
+    ours = run_on_time(runs.scenario_file(tmp_path, CHAIN + workload), tmp_path / "run")
     assert {abs(record["node"] - int(record["event"][0])) for record in runs.of_kind(ours, "delivered")} == {0, 1}
 
 
@@ -142,7 +142,7 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
 
 
 @pytest.mark.extended
-def test_faults_strike_at_their_times_and_records_survive_a_crash(tmp_path):
+def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     text = (
         CHAIN.replace("duration = 5", "duration = 6")
         + """
@@ -167,7 +167,7 @@ def test_faults_strike_at_their_times_and_records_survive_a_crash(tmp_path):
     )
     ours = runs.run(runs.scenario_file(tmp_path, text), tmp_path / "run")
     fidelity = runs.manifest(ours)["fidelity"]
-    assert fidelity["invalid_because"] == [] and fidelity["nodes"]["worst"] < 1.4  # not what was frozen for 1.5 s
+    assert fidelity["invalid_because"] == [] and fidelity["nodes"]["worst"] < 1.4  # excludes the freeze of 1.5 s
     happened = [r for r in runs.of_kind(ours, "host_up", "host_down", "host_frozen", "host_thawed") if r["t"] > 0]
     assert [(r["kind"], r["host"], r.get("cause")) for r in happened] == [
         ("host_down", 0, "crash"),
@@ -199,7 +199,7 @@ def test_faults_strike_at_their_times_and_records_survive_a_crash(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("victim", ["caller", "supervisor", "medium"])
-def test_a_kill_leaves_nothing(tmp_path, victim):
+def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     out = tmp_path / "run"
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 300"))
     named = set(Path("/var/run/netns").iterdir()) if Path("/var/run/netns").is_dir() else set()
@@ -346,7 +346,7 @@ with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as end:
 
 @pytest.mark.extended
 @pytest.mark.parametrize("neighbors", ["frames", "permanent"])
-def test_addresses_are_resolved_on_the_air_or_known_from_the_start(tmp_path, neighbors):
+def test_address_resolution_is_dynamic_or_static(tmp_path, neighbors):
     """Both kinds of addresses, between two hosts in range: our node's unicasts by IPv4, a program's by IPv6."""
     (tmp_path / "hello.py").write_text(HELLO)
     text = f"""
@@ -411,8 +411,8 @@ def test_the_self_check_names_a_pair(tmp_path, monkeypatch, places, told):
 
 
 @pytest.mark.extended
-def test_an_overloaded_run_says_so(tmp_path):
-    """The medium is kept from running for a while, as by a machine that has too much to do."""
+def test_an_overloaded_run_is_reported(tmp_path):
+    """Pause the medium for a while, as an overloaded machine would."""
     out = tmp_path / "run"
     with running(runs.scenario_file(tmp_path, CHAIN.replace(LIMITS, "")), out) as process:
         medium = medium_of(out)
@@ -433,7 +433,7 @@ def test_an_overloaded_run_says_so(tmp_path):
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 60"))
     out = tmp_path / "run"
-    limit = rundir.MANIFEST_BYTES + 2000  # a run whose last word does not fit is not begun
+    limit = rundir.MANIFEST_BYTES + 2000  # a run does not start unless its final manifest fits
     done = subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "run", str(scenario), "--out", str(out), "--no-analysis"],
         env=environment(),
@@ -486,7 +486,7 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     out = tmp_path / "run"
 
     def routed(by: int) -> bool:
-        """Whether babeld has put a route from the first host to the last over this one."""
+        """Return whether babeld routes from the first host to the last via `by`."""
         return (
             f"{addresses.ipv4(3)} via {addresses.ipv4(by)} dev wlan0 proto babel"
             in (out / "programs" / "0.log").read_text()
@@ -504,7 +504,7 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.needs("iperf3")
-def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
+def test_the_radio_rate_limits_tcp_throughput(tmp_path):
     """TCP by iperf3 from Debian. The bound: a segment, the gap before it and the MAC's acknowledgement, no back-off."""
     # With --json iperf3 exits with 0 even if the server does not listen yet, so only its report shows success.
     attempt = f"iperf3 --client {addresses.ipv4(0)} --time 3 --json > $ROAMCAST_RUN_DIR/flow.json"
@@ -541,7 +541,7 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
 
 
 @pytest.mark.extended
-def test_bad_input_is_a_sentence(tmp_path, monkeypatch):
+def test_bad_input_gives_a_one_line_error(tmp_path, monkeypatch):
     scenario = runs.scenario_file(tmp_path, CHAIN)
     monkeypatch.setattr(kernel, "TUN", "/dev/net/no-tun")
     with pytest.raises(WorldError, match="/dev/net/no-tun does not exist; load it as root"):
