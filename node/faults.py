@@ -51,7 +51,7 @@ def _hop_name(hop: Hop, local: int) -> str:
 
 
 class Injector:
-    """Applies faults to one broker. Created at the first injection, so that other runs pay nothing."""
+    """Applies faults to one broker. Created at the first injection, so that other runs have no overhead."""
 
     def __init__(self, endpoint: LocalNode, routing: Strategy, handlers: LinkHandlers) -> None:
         self._handlers = handlers

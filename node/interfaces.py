@@ -242,7 +242,7 @@ class Delivery(Protocol):
 
 
 class Recovery(Protocol):
-    """An algorithm of recovery/. The routing shows it each event and each change of the table."""
+    """An algorithm of recovery/. The routing notifies it of each event and each change of the table."""
 
     link_handlers: LinkHandlers
     routed_handlers: RoutedHandlers

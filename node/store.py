@@ -1,7 +1,8 @@
 """The node's one event store, which serves backfill, recovery, carrying and retained values.
 
-An event is stored once, for as long as the most patient user asks, or for its own lifetime if it has one. All times
-are in seconds on the local clock: messages carry an event's age, as in the bundle protocol (RFC 9171, section 4.4.2).
+An event is stored once, for the longest time that any component requests, or for its own lifetime if it has one. All
+times are in seconds on the local clock: messages carry an event's age, as in the bundle protocol (RFC 9171, section
+4.4.2).
 
 Events belong to one of three classes: in transit, local (published here, or kept for gossip by a subscriber),
 and retained. A full store first drops expired events, and then evicts from the class that takes the most bytes, so no

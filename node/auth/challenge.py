@@ -27,7 +27,7 @@ from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
 
 MAX_PEERS = 1024  # entries of each table
 REPLAY_WINDOW = 64  # packet counters
-MAX_REORDERING = 1.0  # s after which an overtaken datagram counts as a replay
+MAX_REORDERING = 1.0  # s after which a reordered datagram counts as a replay
 IDLE_INTERVALS = 20  # beacon intervals of silence that end a verification; longer than any neighbor timeout
 CONFLICT_INTERVALS = 3  # beacon intervals of silence before a peer yields its id to the incarnation that it replaced
 
@@ -128,7 +128,7 @@ class Challenges:
         self._nonces = _nonce_generator(self._new_nonce(), key)
 
     def piggyback(self, messages: Messages) -> Messages:
-        """Return the challenge and the replies to append to a broadcast, if it is a beacon and as far as they fit."""
+        """Return the challenge and as many replies as fit, to append to a broadcast that is a beacon."""
         if type(messages[0]) not in _BEACONS:
             return ()
         self._beacon = messages[0]
@@ -204,7 +204,7 @@ class Challenges:
             return ()
         if type(messages[0]) in _HANDSHAKE:
             immediate = verified or self._endpoint.limiter.allow("challenge_replies", sender.node)
-        else:  # a broadcast challenge: unicast only if no beacon of ours would be in time
+        else:  # a broadcast challenge: unicast only if our next beacon would be too late
             immediate = verified and (self._beacon is None or self._interval >= NONCE_REUSE)
         if not immediate:
             self._deferred_replies.put(sender, reply)

@@ -73,7 +73,10 @@ class Carrier:
         self._take(event, self._env.now() if published_at is None else published_at, copies, None)
 
     def admit(self, client: str | None, event: AnyEvent, published_at: float | None) -> bool:
-        """Return whether to deliver an event, however it came. A retained value is admitted once per named client."""
+        """Return whether to deliver an event, however it arrived.
+
+        A retained value is admitted once per named client.
+        """
         value = self.retained.get(options_of(event).key)
         if value is None:
             return not self._delivered.has(*key_of(event), published_at)
@@ -162,7 +165,7 @@ class Carrier:
         return batch, self._serial
 
     def _is_due(self, neighbor: NodeId) -> bool:
-        """Within one tree, an epidemic needs only the tree's links, and only when the routing leaves them idle."""
+        """Within one tree, epidemic routing uses only tree links, and only while the routing leaves them idle."""
         ctx = self._ctx
         links = ctx.tree_links()
         for link in links:
@@ -210,7 +213,7 @@ class Carrier:
             return
         self._take(event, published_at, message.copies, peer)
         self._env.record("event_carried", **record_fields(event), received_from=peer.node, copies=message.copies)
-        # A retained value can be older than the duplicate filters reach. It has its own list of recipients.
+        # A retained value can be older than the duplicate filters' windows, so it has its own list of recipients.
         is_value = options_of(event).key is not None and version_of(event) in self._replicas
         if (clients := ctx.subscribers(event.attributes)) and (is_value or self._is_new(event, published_at)):
             for client in clients:

@@ -26,7 +26,7 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 MAX_CONTACTS = 16  # channels in each direction
 MAX_CURSORS = 1024  # neighbors whose progress is remembered
 RETRY_INTERVAL, IDLE_TIMEOUT, STALL_TIMEOUT = 0.4, 5.0, 20.0  # s
-OFFERS = Rate(burst=40, per_second=10)  # handshakes, and offers of which the neighbor wanted nothing
+OFFERS = Rate(burst=40, per_second=10)  # handshakes, and offers that the neighbor declined entirely
 DENSE_CELL = 8  # neighbors, beyond which that rate falls
 
 
@@ -136,7 +136,7 @@ class Contacts:
         self._budget.consume(max(len(self._neighbors.two_way) / DENSE_CELL, 1), self._env.now())
 
     def _is_stalled(self, incoming: _Contact) -> bool:
-        """Return whether nothing has arrived for long, perhaps because the sender's RESET was lost."""
+        """Return whether nothing has arrived for a long time, perhaps because the sender's RESET was lost."""
         if (position := self._channels.received_position(incoming.link)) != incoming.received:
             incoming.received, incoming.active_at = position, self._env.now()
         return self._env.now() - incoming.active_at > STALL_TIMEOUT
@@ -178,4 +178,4 @@ class Contacts:
                 del contacts[node]
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
-        """A contact says nothing about the tree, so it just keeps trying."""
+        """Keep retrying, because a contact does not affect the tree."""

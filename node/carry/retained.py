@@ -15,14 +15,14 @@ from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.wire.events import AnyEvent, key_of
 from roamcast.node.wire.options import MAX_REVISION, options_of
 
-# s by which estimated publication times can differ. Nodes may disagree at exactly this distance, so it is not round.
+# The error (s) of estimated publication times. Not a round number, because nodes may disagree at exactly this value.
 AGE_ERROR = 0.87
 SEQUENCE_HORIZON = 30.0  # s beyond which ages also order one publisher's events, so that a forgery does not last
 
 
 class Value(NamedTuple):
     entry: StoredEvent
-    clients: set[str]  # the local clients that have had it
+    clients: set[str]  # the local clients that have received it
 
 
 class RetainedValues:

@@ -143,7 +143,7 @@ class AsyncClient(BaseClient):
 
     def _advance(self) -> bool:
         if progress := self._transport.advance(trio.current_time()):
-            self._interrupt_polling()  # the step may have read what other tasks wait for
+            self._interrupt_polling()  # the step may have read data that other tasks are waiting for
         return progress
 
     def _interrupt_polling(self) -> None:

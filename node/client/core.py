@@ -163,7 +163,7 @@ class Session:
         self._outgoing = self._outgoing[count:]
 
     def send_failed(self) -> None:
-        """Stop sending. The transport reads on until the end, because events may still wait in the socket."""
+        """Stop sending. The transport keeps reading until EOF, because events may still wait in the socket."""
         self.connected = False
 
     def data_received(self, data: bytes) -> None:
@@ -279,7 +279,7 @@ class BaseClient:
 
     @property
     def connected(self) -> bool:
-        """Whether the node was there during the latest call."""
+        """Whether the node was reachable during the latest call."""
         return self._session.connected
 
     @property

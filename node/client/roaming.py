@@ -224,7 +224,7 @@ class RoamingClient:
         return self._call(lambda: self._device.unsent)
 
     def close(self) -> None:
-        """Leave for good: the broker forgets the device and its buffered events. `unsent` events log a warning."""
+        """Leave permanently: the broker forgets the device and its buffered events. `unsent` events log a warning."""
         with suppress(ClientError):  # already closed
             self._call(self._cancel_scope.cancel)
         self._thread.join()

@@ -296,7 +296,7 @@ class _Bounds(_Column):
         return below[chunk]
 
 
-# Keys of booleans among the values of equalities: in Python True is 1, here it is not.
+# Dictionary keys for booleans. Python treats True as 1, but filters do not.
 _BOOLEANS = {True: (True,), False: (False,)}
 
 
@@ -380,7 +380,7 @@ class _Patterns(_Values):
         if not self._lengths[length]:
             del self._lengths[length]
 
-    def violated(self, value: Any) -> int:  # text or bytes, as the patterns
+    def violated(self, value: Any) -> int:  # str or bytes, like the patterns
         size = len(value)
         lengths = [length for length in self._lengths if length <= size]
         if self._op == "prefix":

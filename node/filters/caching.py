@@ -1,4 +1,7 @@
-"""A cache for functions of filters. It is bounded in bytes, because it keeps filters alive that no table has."""
+"""A cache for functions of filters.
+
+It is bounded in bytes, because it keeps filters alive after they leave all tables.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ R = TypeVar("R")
 
 
 class Cached(Generic[R]):
-    """Caches results until their arguments take `max_bytes` encoded bytes, and then starts again."""
+    """Caches results until their arguments take `max_bytes` encoded bytes, and then clears the cache."""
 
     def __init__(self, function: Callable[..., R], max_bytes: int) -> None:
         self._function, self._max_bytes = function, max_bytes

@@ -1,10 +1,10 @@
 """An index for covering: the few filters that may cover a given one, and those that it may cover.
 
 `covers` needs, for each constraint of the wide filter, one of the narrow filter on the same attribute. An equality only
-covers equalities with its values, and numeric bounds only cover tighter ones. The index rules out what fails these
-tests, and leaves the rest to `covers`. It knows nothing of patterns, of `!=` or of the order of texts.
+covers equalities with its values, and numeric bounds only cover tighter ones. The index rules out the filters that fail
+these tests, and leaves the rest to `covers`. It ignores patterns, `!=` and string ordering.
 
-It must miss no cover, even between adjacent doubles: a withdrawn filter has to find all that it replaced.
+It must miss no cover, even between adjacent doubles: a withdrawn filter has to find all the filters that it replaced.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ _BELOW_MAX_CHAR: dict[str, Any] = {"text": "\U0010fffe", "bytes": b"\xfe"}
 
 
 def covers(f: Filter, g: Filter) -> bool:
-    """Whether f matches every event that g matches; False if single constraints do not show it."""
+    """Whether f matches every event that g matches; False if comparing single constraints cannot prove it."""
     return all(any(constraint_covers(wide, narrow) for narrow in g.constraints) for wide in f.constraints) or any(
         _is_empty(narrow) for narrow in g.constraints
     )
@@ -100,8 +100,8 @@ def merge(f: Filter, g: Filter) -> Filter | None:
 def overlaps(f: Filter, g: Filter) -> bool:
     """Whether some event may match both (jaeger-self-managing-thesis, section 3.4.2).
 
-    False is always right. True is right wherever `contradiction` is exact, which includes any two filters that have at
-    most two constraints per attribute between them.
+    False is always correct. True is correct wherever `contradiction` is exact, which includes any two filters that have
+    at most two constraints per attribute between them.
     """
     first, second = _by_name(f), _by_name(g)
     if first is None or second is None:
@@ -113,7 +113,7 @@ def overlaps(f: Filter, g: Filter) -> bool:
 def _by_name(f: Filter) -> dict[str, tuple[Constraint, ...]] | None:
     """Return the constraints of f by attribute, or None if f can never match."""
     found = {name: tuple(group) for name, group in groupby(f.constraints, lambda one: one.name)}
-    # `contradiction` says the same, but takes ten times as long to name the culprits
+    # `contradiction` gives the same answer, but is ten times slower because it identifies the constraints
     return None if any(map(_contradict, found.values())) else found
 
 
@@ -148,7 +148,7 @@ def contradiction(f: Filter) -> tuple[Constraint, ...]:
 
 
 def _contradict(group: Sequence[Constraint]) -> bool:
-    """Whether no value of any type satisfies all of these, which are on one attribute."""
+    """Whether no value of any type satisfies all of these constraints on one attribute."""
     value_sets = [_sets(one) for one in group if one.op != "exists"]
     if not value_sets:
         return False
@@ -157,12 +157,12 @@ def _contradict(group: Sequence[Constraint]) -> bool:
 
 
 def _disjoint(kind: str, sets: Sequence[_Set]) -> bool:
-    """Whether these sets of one type have nothing in common."""
+    """Whether these sets of one type have an empty intersection."""
     candidates = next((one.low for one in sets if one.shape == "values"), None)
     if candidates is not None:  # finite sets are intersected at once, not value by value
         candidates = candidates.intersection(*(one.low for one in sets if one.shape == "values"))
         sets = [one for one in sets if one.shape != "values"]
-    elif kind == "number":  # the least number of all of them is one of these
+    elif kind == "number":  # the minimum of the intersection is one of these
         candidates = [
             -_LARGEST,
             *(one.low if one.shape == "between" else math.nextafter(one.low, math.inf) for one in sets),
@@ -173,7 +173,7 @@ def _disjoint(kind: str, sets: Sequence[_Set]) -> bool:
 
 
 def _texts_disjoint(one: _Set, other: _Set) -> bool:
-    """Whether two sets of texts or bytes of any length have nothing in common, in one of the two orders."""
+    """Whether two sets of strings or bytes of any length are disjoint. Checks only one order of the arguments."""
     match one.shape, other.shape:
         case "prefix", "prefix":
             return not one.low.startswith(other.low) and not other.low.startswith(one.low)
@@ -274,7 +274,7 @@ def _lower(kind: str, bound: str | bytes) -> _Set:
 
 
 def _is_empty(constraint: Constraint) -> bool:
-    """Whether nothing satisfies it, as `< ""`."""
+    """Whether no value satisfies the constraint, as with `< ""`."""
     return constraint.op in ("<", ">") and not _sets(constraint)
 
 
@@ -291,7 +291,7 @@ def _includes(kind: str, wide: _Set, narrow: _Set) -> bool:
     if wide.shape == "from":
         return _from_includes(kind, wide.low, narrow)
     if wide.shape == "below":
-        # Only sets that end somewhere: another `below`, and a prefix all of whose extensions are less.
+        # Only sets with an upper bound qualify: another `below`, or a prefix whose extensions are all smaller.
         return (
             narrow.low <= wide.low
             if narrow.shape == "below"
@@ -303,7 +303,7 @@ def _includes(kind: str, wide: _Set, narrow: _Set) -> bool:
 
 
 def _contains(found: _Set, value: Any) -> bool:
-    """Whether a value of the set's own type is in it."""
+    """Whether the set contains this value, which has the set's type."""
     low = found.low
     match found.shape:
         case "values":
@@ -327,12 +327,12 @@ def _contains(found: _Set, value: Any) -> bool:
 
 def _numbers_include(wide: _Set, narrow: _Set) -> bool:
     low, high = (-_LARGEST, _LARGEST) if narrow.shape == "except" else (narrow.low, narrow.high)
-    if narrow.shape == "except":  # everything but one: that one may be an end
+    if narrow.shape == "except":  # the excluded value may be an endpoint
         low = math.nextafter(low, math.inf) if narrow.low == low else low
         high = math.nextafter(high, -math.inf) if narrow.low == high else high
     if wide.shape == "between":
         return bool(wide.low <= low and high <= wide.high)
-    # A finite set includes an interval that has few doubles, at the very end of the numbers.
+    # A finite set can include an interval of only a few doubles, at either extreme of the number range.
     for _ in range(len(wide.low)):
         if low not in wide.low:
             return False
@@ -347,7 +347,7 @@ def _from_includes(kind: str, low: str | bytes, narrow: _Set) -> bool:
     if not low:
         return True
     if narrow.shape in ("from", "prefix"):
-        return bool(narrow.low >= low)  # the least text with a prefix is the prefix itself
+        return bool(narrow.low >= low)  # the smallest string with a prefix is the prefix itself
     if low.strip(_MIN_CHAR[kind]) or narrow.shape == "below":
         return False  # NULs may precede a suffix or infix, and a `below` set contains ""
     if narrow.shape == "except":

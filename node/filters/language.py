@@ -4,9 +4,9 @@ Content-based filters as in the papers' systems (virgillito-event-routing-reconf
 jaeger-self-managing-thesis, section 2.2.3): an event is a map from names to values, a filter a conjunction of
 constraints (name, operator, values), and an event matches when it satisfies every constraint.
 
-Values are text, numbers, booleans and bytes. Integers and floats compare as numbers; a boolean is no number.
-A constraint on a missing attribute, or on one of another type than its value, is never satisfied: this holds
-for `!=` too, so `color != "red"` requires a text attribute `color`. Text is ordered by its code points.
+Values are text, numbers, booleans and bytes. Integers and floats compare as numbers; a boolean is not a number. A
+constraint on a missing attribute, or on one whose type differs from its value's, is never satisfied: this holds for
+`!=` too, so `color != "red"` requires a text attribute `color`. Text is ordered by its code points.
 
 A Filter is canonical: neither the order of its constraints nor repetitions matter, 30.0 is 30, `in` with a
 single value is `=`. In its wire form a filter is an array of constraints, a constraint the array [name,
@@ -33,7 +33,7 @@ MAX_INTEGER = 2**53  # larger integers are not exact as floats
 MAX_CONSTRAINTS = 16  # of a filter
 MAX_CHOICES = 32  # values of an `in`
 MAX_FILTER = 4096  # bytes of a filter's wire form, so that one always fits a message
-HASH_BYTES = 16  # brokers take equal hashes for equal filters, and finding such a pair takes 2^64 tries
+HASH_BYTES = 16  # equal hashes count as equal filters; finding a collision takes 2^64 tries
 
 ORDERINGS = ("<", "<=", ">", ">=")
 PATTERNS = ("prefix", "suffix", "contains")
@@ -49,7 +49,7 @@ class FilterError(ValueError):
 
 
 def check_name(name: Any) -> None:
-    """Raise FilterError unless this can name an attribute: 1 to 64 bytes of UTF-8."""
+    """Raise FilterError unless this is a valid attribute name: 1 to 64 bytes of UTF-8."""
     if type(name) is not str:
         raise FilterError(f"attribute's name: found {name!r}; expected text")
     size = len(name) if name.isascii() else _utf8_size(name)
@@ -78,7 +78,7 @@ def check_value(value: Any) -> None:
 
 
 def check_attributes(attributes: Mapping[Any, Any]) -> None:
-    """Raise FilterError unless an event may have these: at most 128, each name and value within its bounds."""
+    """Raise FilterError unless the attributes are valid: at most 128, each name and value within its bounds."""
     if len(attributes) > MAX_ATTRIBUTES:
         raise FilterError(f"found {len(attributes)} attributes; expected at most {MAX_ATTRIBUTES}")
     for name, value in attributes.items():
@@ -129,7 +129,7 @@ class Constraint:
     op: str
     values: tuple[Value, ...]
     key: bytes  # the CBOR of the wire form; two constraints are equal when their keys are
-    test: Test  # whether an attribute's value satisfies it, of whatever type the value is
+    test: Test  # whether a value of any type satisfies the constraint
 
     def __init__(self, name: Any, op: Any, values: Iterable[Any] = ()) -> None:
         check_name(name)
@@ -214,7 +214,7 @@ class Filter:
         object.__setattr__(self, "key", key)
         object.__setattr__(self, "value_count", sum([len(constraint.values) or 1 for constraint in ordered]))
         object.__setattr__(self, "hash", _hash(key))
-        # Not hash(bytes), which changes from run to run: sets of filters must iterate alike in every run.
+        # Not hash(bytes), which changes from run to run: sets of filters must iterate in the same order in every run.
         object.__setattr__(self, "_int_hash", int.from_bytes(self.hash[:8], "big") >> 3)
 
     def matches(self, attributes: Attributes) -> bool:
@@ -245,7 +245,7 @@ class Filter:
             name, op, *values = item
             constraints.append(Constraint(name, op, values))
         found = cls(constraints)
-        # Equality in Python takes True for 1 and 1 for 1.0, the bytes do not.
+        # Compare bytes, because Python treats True, 1 and 1.0 as equal.
         if found.key != cbor2.dumps(wire):
             raise FilterError("the filter is not in canonical form")
         return found
@@ -335,7 +335,7 @@ def _canonical(op: Any, values: tuple[Any, ...]) -> tuple[str, tuple[Value, ...]
         raise FilterError(f"found {op!r}, which is not an operator; expected one of {', '.join(OPERATORS)}")
     for value in values:
         check_value(value)
-    # Whole floats up to 2**53 are the integers that they equal; -0.0 is 0.
+    # Integral floats up to 2**53 become integers, and -0.0 becomes 0.
     values = tuple(
         int(value) if type(value) is float and value.is_integer() and abs(value) <= MAX_INTEGER else value
         for value in values

@@ -1,4 +1,4 @@
-"""The text form of filters, as people type it.
+"""The text form of filters, as users write it.
 
     filter     = "*" | constraint { "and" constraint }
     constraint = name ( comparison value | "exists" | "in" "[" value { "," value } "]" )
@@ -8,8 +8,8 @@
     text       = "..." or '...' with the escapes \\" \\' \\\\ \\n \\r \\t \\uXXXX \\UXXXXXXXX
     number     = 30, -7, 2.5, 1e-3                 bytes = 0x and pairs of hex digits: 0xdeadbeef
 
-Words may be in capitals. A name that is one of the words, or has other letters, is written as text: `"in" = 3`. `*` is
-the filter without constraints, which matches every event. language.py defines the meaning.
+Keywords are case-insensitive. A name that is a keyword, or has other characters, must be quoted: `"in" = 3`. `*` is the
+filter without constraints, which matches every event. language.py defines the meaning.
 """
 
 from __future__ import annotations

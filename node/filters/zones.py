@@ -1,12 +1,12 @@
 """The size of a zone: the part of the event space that some filter of a set matches.
 
-virgillito-event-routing-reconfiguration, sections 3.1 and 4.2. The paper takes areas in an event space that everybody
-knows. Here events have no schema, so all brokers assume the same one. Attributes are independent, and each takes
-numbers from -2**40 to 2**40, as many texts and as many byte strings. A range of numbers counts by its length, and a
+virgillito-event-routing-reconfiguration, sections 3.1 and 4.2. The paper measures areas in a globally known event
+space. Here events have no schema, so all brokers assume the same one. Attributes are independent, and each takes
+numbers from -2**40 to 2**40, as many strings and as many byte strings. A range of numbers counts by its length, and a
 single value of any type counts as a range of length 2**-20.
 
-Sizes are exact for all constraints on numbers and for `=`, `!=` and `in` on any type. A pattern or an ordering of texts
-or bytes is only tried on the values that the compared filters name, and on one other value.
+Sizes are exact for all constraints on numbers and for `=`, `!=` and `in` on any type. A pattern or an ordering of
+strings or bytes is only tried on the values that the compared filters name, and on one other value.
 
 A measurement can take seconds, so it is a generator that yields the cost of each step (node/util/workqueue.py).
 """
@@ -37,7 +37,7 @@ _overlaps = Cached(overlaps, 256 << 10)
 
 
 class ZoneError(ValueError):
-    """The zones are too intricate to measure in MAX_STEPS."""
+    """The zones are too complex to measure in MAX_STEPS."""
 
 
 def measure_overlap(x: Zone, y: Zone, without: Zone = EMPTY_ZONE) -> Size:

@@ -17,7 +17,7 @@ from roamcast.errors import RoamcastError
 
 
 class DaemonError(RoamcastError):
-    """The daemon cannot start or continue; the text says why and what to do, in one sentence."""
+    """The daemon cannot start or continue; the message says why and what to do, in one sentence."""
 
 
 def print_status(text: str) -> None:

@@ -99,7 +99,8 @@ def check_radio(name: str, network: Network | None, set_up: str, iw: Callable[..
 def check_clock() -> Check:
     """Check whether NTP or GPS disciplines the wall clock."""
     now = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime())
-    if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) not in (-1, TIME_ERROR):  # zeros only read
+    # A zeroed struct makes the call read-only.
+    if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) not in (-1, TIME_ERROR):
         return Check("clock", "ok", f"{now}, synchronized")
     fix = "none is needed, because `collect` aligns the clocks; to correct the date: sudo date -s 'YYYY-MM-DD hh:mm'"
     return Check("clock", "note", f"{now}, not synchronized", fix)

@@ -151,7 +151,7 @@ async def serve(
 ) -> None:
     """Run the broker and `tasks` until SIGTERM or SIGINT. Calls `started` once the signal handlers are set.
 
-    `receiver` takes the datagrams in front of the broker.
+    `receiver` gets the datagrams before the broker does.
     """
     env.tick()
     broker.start()

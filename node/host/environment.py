@@ -83,19 +83,19 @@ class HostEnvironment:
             ahead = max(time.time() - time.monotonic() for _ in range(5))  # the reading that was delayed least
             origin = time.monotonic() if settings.began is None else settings.began - ahead
         self.origin: float = origin
-        self._now = min(time.monotonic() - origin, 0.0)  # it must not go back if the origin lies ahead
+        self._now = min(time.monotonic() - origin, 0.0)  # time must not go backwards if the origin is in the future
         self._wall_offset: float | None = None  # wall clock minus now(), as last recorded
         self.totals = Totals()
         self.logs_neighbors = False  # on standard error
         self._neighbor_lines = TokenBucket(NEIGHBOR_LINES, self._now)
         self._warnings: set[str] = set()
-        self.limiter = RateLimiter(self)  # not the broker's, whose state must follow from the journal
+        self.limiter = RateLimiter(self)  # not the broker's, whose state must be reproducible from the journal
         self.on_timer: Callable[[float], object] | None = None  # observes the lateness of timers
 
     def tick(self) -> float:
         """Advance now() and return it. Call this before each input; time stands still while the input is handled."""
         self._now = time.monotonic() - self.origin
-        # `collect` dates a sleep of the machine by this record, so it must come before those of the input
+        # `collect` uses this record to date a suspend, so it must precede the input's records
         if self._wall_offset is not None and abs(time.time() - self._now - self._wall_offset) > CLOCK_TOLERANCE:
             self._record_clock()
         return self._now

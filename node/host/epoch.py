@@ -36,8 +36,8 @@ def random_epoch() -> Epoch:
 def next_epoch(path: Path, node: NodeId) -> Epoch:
     """Increment the stored epoch, sync it to disk, and return it. Raises DaemonError.
 
-    Without a state file, the clock gives the epoch, so that a node whose card was wiped still returns
-    with a higher one. Without a plausible clock either, it is 1.
+    Without a state file, the clock gives the epoch, so that a node whose SD card was wiped still returns with a higher
+    one. Without a plausible clock either, it is 1.
     """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

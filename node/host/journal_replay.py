@@ -1,4 +1,4 @@
-"""Runs a node again from its journal alone, so that a fault from the field can be debugged at a desk."""
+"""Runs a node again from its journal alone, so that a fault from the field can be debugged offline."""
 
 from __future__ import annotations
 
@@ -215,7 +215,7 @@ class _Incarnation:
             self._broker.endpoint.traffic.dropped(reason, datagrams)
 
     def _action(self, line: dict[str, Any]) -> Callable[[], object]:
-        """Parse an input without running it, so that damage can be told from errors of the node."""
+        """Parse an input without running it, so that journal corruption is distinguishable from errors of the node."""
         broker = self._broker
         match kind := line["in"]:
             case "start" | "stop" | "flush":

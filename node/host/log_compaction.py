@@ -55,7 +55,7 @@ def _compacted(lines: Iterable[bytes]) -> Iterator[bytes]:
         aligns_clocks = kind == "datagram_heard" and record["peer"] in neighbors
         if kind in ESSENTIAL_KINDS or aligns_clocks:
             yield line
-        elif kind != checksum.KIND:  # a checksum would no longer match, and is no loss
+        elif kind != checksum.KIND:  # a checksum would no longer match, and does not count as removed
             removed += 1
         previous = record
     if previous and removed:

@@ -24,7 +24,7 @@ WRITE: Final = select.EPOLLOUT
 TIME_SLICE: Final = 0.01  # s for which one source of work may keep the others waiting
 BLOCKING_SLICE: Final = 0.2  # s after which a blocking reactor returns to trio
 IDLE_TIME: Final = 0.02  # s without work after which it returns sooner
-MAX_READY: Final = 32  # sockets handled between two looks at the timers
+MAX_READY: Final = 32  # sockets handled between two timer checks
 MIN_SWEEP_SIZE: Final = 1024  # timers
 
 _current: Final[trio.lowlevel.RunVar[Reactor | None]] = trio.lowlevel.RunVar("reactor")

@@ -20,7 +20,7 @@ from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import SAMPLE, Receiver
 from roamcast.node.types import NodeId
 
-POLL_INTERVAL = 0.2  # s between looks for the schedule's file
+POLL_INTERVAL = 0.2  # s between checks for the schedule file
 
 
 class ContactSchedule(NamedTuple):
@@ -28,7 +28,7 @@ class ContactSchedule(NamedTuple):
 
     scenario_host: int  # the host that this node plays
     duration: float
-    changes: dict[NodeId, list[float]]  # ascending; the sender comes into range and leaves it in turn
+    changes: dict[NodeId, list[float]]  # ascending times at which the sender alternately enters and leaves range
 
     def hears(self, sender: NodeId, t: float) -> bool:
         """Return whether `sender` is in range at `t`. Hosts stand still before the start and after the end."""

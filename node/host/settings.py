@@ -71,9 +71,9 @@ class Settings:
     began: float | None = None  # unix time at which the run began; default: now
     config: NodeConfig = field(default_factory=NodeConfig)
     schedule: Path | None = None  # the contact schedule of a desk replay
-    key_file: Path | None = None  # where `keys` are from, to read them again
+    key_file: Path | None = None  # the source of `keys`, for reloading
     keys: Keyring | None = None  # default: the key of the configuration's secret, if it has one
-    signing_key: Path | None = None  # with `roster`: where `signing` is from, to read it again
+    signing_key: Path | None = None  # with `roster`: the source of `signing`, for reloading
     roster: Path | None = None
     signing: SigningKeys | None = None  # default: the well-known keys of emulated hosts
     position: Sequence[float] | None = None  # x and y (m) at the start

@@ -27,9 +27,9 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 JITTER = 0.005  # s, because the receivers of one broadcast would otherwise forward it together (RFC 5148)
 AGGREGATION_TIME = 0.03  # s after a bundle that was less than half full
-# In airtimes of the last bundle. The former applies at 50 % loss, and is divided by the number of links.
+# In multiples of the last bundle's airtime. The first applies at 50 % loss, and is divided by the number of links.
 LOSS_PAUSE, MAX_PAUSE = 24, 16
-# A node cannot see the fresh events that its backfill destroys at a neighbor, so backfill gets a fixed share.
+# A node cannot detect that its backfill collides with fresh events at a neighbor, so backfill gets a fixed share.
 BACKFILL_SHARE, BACKFILL_BURST = 0.04, 0.02  # the burst is in s of airtime
 
 Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number

@@ -38,7 +38,7 @@ CONTROL_ALLOWANCE: Final = 2400  # bytes by which control messages may exceed th
 # In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
 BUNDLED_WINDOW_BYTES, QUICK_TRIES = 6000, 4
 ACK_MARGIN: Final = 0.03  # s beyond `ack_delay`
-QUICK_ACK_BYTES: Final = 800  # beside this much data an ACK costs little, so it waits less
+QUICK_ACK_BYTES: Final = 800  # an ACK is cheap relative to this much data, so it is sent sooner
 ACK_REPEATS: Final = 3  # bundles that carry the same ACK
 MAX_ACK_DELAY: Final = 0xFFFF  # ms
 
@@ -270,7 +270,10 @@ class Channel:
         sent.tries += 1
 
     def on_ack(self, cumulative_ack: int, sack: int, now: float, ack_delay: float = 0.0) -> bool:
-        """Process an ACK that the peer delayed by `ack_delay`, and detect losses. Return whether it had news."""
+        """Process an ACK that the peer delayed by `ack_delay`, and detect losses.
+
+        Return whether it acknowledged new data.
+        """
         acked: list[int] = []
         for n in self.in_flight:
             if n < cumulative_ack or (n > cumulative_ack and sack >> (n - cumulative_ack - 1) & 1):

@@ -10,8 +10,8 @@ Each flush gives every channel one datagram of new segments, as far as its conge
 (congestion.py). Events wait in a backlog, from which the oldest are dropped under overload (backlog.py).
 On a busy channel, the bundler sends in place of the flush (bundler.py).
 
-Flow control: control messages are never dropped, and the routing stops
-computing subscription changes while too many do (`accepts_control`).
+Flow control: control messages are never dropped, and the routing stops computing subscription changes while too many
+are queued (`accepts_control`).
 
 A forged DATA or ACK can leave the two ends with different sequence numbers. The link then fails as `out_of_sync`, and
 the tree replaces it. An idle receiver repeats its ACK, so that this happens before the next event needs the link.
@@ -51,7 +51,7 @@ from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
 HEARD_GRACE, BUNDLED_GRACE = 0.5, 8.0  # s beyond `channel_give_up` for a peer that is still heard
-MAX_BROADCAST_PENALTY: Final = 1.5  # the ratio of the rates up to which bundles pay on a busy channel
+MAX_BROADCAST_PENALTY: Final = 1.5  # the rate ratio up to which bundling pays off on a busy channel
 LOSSY_ETX: Final = 1.2
 LONG_QUEUE_BYTES: Final = 2048
 DECODED_EVENT_BYTES: Final = 8192  # up to this length of a queue, its events stay decoded while they wait

@@ -12,7 +12,7 @@ from typing import Final
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
 
 MAX_SAMPLE: Final = 0.5  # s; a longer round trip is a paused process or a forgery
-DECAY_TIME: Final = 4.0  # s without a sample in which the estimate falls to 1/e
+DECAY_TIME: Final = 4.0  # s; time constant of the estimate's decay without samples
 GRACE_ROUND_TRIPS: Final = 70
 BUSY_GRACE, MAX_GRACE = 0.7, 3.0  # s
 IDLE_ROUND_TRIP, MAX_SLOWDOWN = 0.005, 4.0  # s for which the protocols' timers are chosen; factor
@@ -59,7 +59,7 @@ class CongestionMonitor:
         self._bytes += size + OVERHEAD_BYTES
 
     def is_busy(self, now: float) -> bool:
-        """Return whether those datagrams take much of the time, with hysteresis."""
+        """Return whether the counted datagrams use much of the airtime, with hysteresis."""
         if now - self._counted_since >= LOAD_INTERVAL:
             load = 8 * self._bytes / self._rate / (now - self._counted_since)
             self._busy = load > (IDLE_LOAD if self._busy else BUSY_LOAD)
@@ -116,7 +116,7 @@ class CongestionWindow:
 
 
 class Pacer:
-    """Spaces a node's transmissions, the more the busier the channel is.
+    """Spaces a node's transmissions, with longer pauses on a busier channel.
 
     The pauses let hidden terminals finish their frames, and let waiting events fill a datagram.
     """

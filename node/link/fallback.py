@@ -17,7 +17,7 @@ from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
-MIN_DURATION, MAX_DURATION = 0.1, 6.4  # s; four times as long each time that unicasts fail again soon after
+MIN_DURATION, MAX_DURATION = 0.1, 6.4  # s; quadruples each time that unicasts fail again soon afterwards
 AIRTIME: Final = Rate(burst=0.03, per_second=0.03)  # s of copies, because congestion causes timeouts too
 MAX_PEERS: Final = 256
 

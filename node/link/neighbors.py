@@ -129,7 +129,7 @@ class Neighbors:
         if entry.beacons and not entry.beacons & (entry.beacons + 1):  # none is missing
             return 1.0
         recent = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
-        delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history tempers a run of bad luck
+        delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history offsets a burst of losses
         return 1 / max(delivery**2, 1 / MAX_ETX)
 
     def is_fading(self, node: NodeId) -> bool:
@@ -166,7 +166,7 @@ class Neighbors:
             self._suspect(entry)
 
     def _overdue(self, entry: Neighbor) -> int:
-        """Return the number of beacons that the neighbor's silence has lasted."""
+        """Return the length of the neighbor's silence, in beacon intervals."""
         return int((self._env.now() - entry.heard_at) / entry.interval - JITTER_MARGIN)
 
     # ---- the table --------------------------------------------------------------------------

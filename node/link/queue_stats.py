@@ -7,7 +7,7 @@ from typing import Final
 
 from roamcast.node.environment import Runtime
 
-MIN_DELAY: Final = 0.005  # s; a real host takes about this long to get to an event
+MIN_DELAY: Final = 0.005  # s; a real host takes about this long to process an event
 
 
 class QueueStats:

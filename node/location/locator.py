@@ -1,4 +1,4 @@
-"""A node's own position, which marks its publications and decides about deliveries to an area."""
+"""A node's own position, which is added to its publications and checked against events' destination areas."""
 
 from __future__ import annotations
 

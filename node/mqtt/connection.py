@@ -39,7 +39,7 @@ class Message(NamedTuple):
     topic: str
     payload: bytes
     retain: bool
-    event: str | None = None  # the id of the event that a bridge made it from
+    event: str | None = None  # the id of the source event, if a bridge published the message
 
 
 class Connection:
@@ -90,7 +90,7 @@ class Connection:
                 client.loop_write()
 
     def subscribe(self) -> None:
-        """Subscribe, also for a second time. The broker then sends its retained messages."""
+        """Subscribe or resubscribe. The broker then sends its retained messages."""
         self.ready = False
         options = SubscribeOptions(qos=0, noLocal=True, retainAsPublished=True)
         for identifier, pattern in enumerate(self._patterns, 1):

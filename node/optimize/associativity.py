@@ -299,7 +299,7 @@ class Associativity:
         search = self._searches.get(link)
         if (
             request.in_link is None and not message.again and search is not None and search.tries
-        ):  # else triggered since
+        ):  # otherwise the search was triggered again meanwhile
             del self._searches[link]
 
     def _on_prep(self, link: LinkId, message: wire.Prep) -> Job:

@@ -1,4 +1,4 @@
-"""The local maximum interest tree heuristic (lMIT): replace the link whose ends share least, regardless of cost.
+"""The local maximum interest tree heuristic (lMIT): replace the link whose ends share the least traffic, ignoring cost.
 
 jaeger-self-managing-thesis, sections 5.4.2 and 5.6.
 """

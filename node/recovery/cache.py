@@ -65,7 +65,7 @@ class Cache:
         entry = self._entries.get(event_id)
         if entry is None or not self.store.holds(entry.stored):
             return None
-        if entry.stored.added_at < self._now() - self._lifetime:  # only others still need the event
+        if entry.stored.added_at < self._now() - self._lifetime:  # only other users of the store still need the event
             self._removed(entry.stored)
             return None
         return entry.stored.published_at

@@ -2,7 +2,7 @@
 
 Pull detects a loss by a sequence number per publisher and pattern (costa-epidemic-reliability, section 4.2), so every
 publisher must know every pattern. Covering forwards only the widest filters. Their sequence numbers are useless to a
-narrower subscriber, who would take every event outside its own filter for a loss. The paper does not treat covering.
+narrower subscriber, who would mistake every event outside its own filter for a loss. The paper does not treat covering.
 
 A broker therefore floods each local filter that another filter in its table covers (PATTERNS). Publishers number their
 events for these patterns too. Routing tables are not affected. The set of patterns is the same everywhere and does not

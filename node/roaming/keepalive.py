@@ -107,7 +107,7 @@ class Keepalive:
     def _is_unreachable(self, node: NodeId) -> bool:
         elapsed = self._env.now() - self._probing_since
         if not self._selector.is_suspected(node) and elapsed < self._config.channel_give_up:
-            return False  # its beacons arrive, so it may just be busy
+            return False  # its beacons arrive, so the broker may just be busy
         probability = self._selector.silence_probability(node, self._tries)
         return self._tries >= MAX_TRIES or probability <= FALSE_TIMEOUT_PROBABILITY
 

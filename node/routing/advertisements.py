@@ -46,7 +46,7 @@ class AdvertisedForwarding(SubscriptionForwarding):
         self.advertisements.link_handlers[type(message)](link, message)
         if self._any_withdrawn:
             self._any_withdrawn = False
-            self._announcers[link].remove_unneeded()  # compares all with all, so only once per message
+            self._announcers[link].remove_unneeded()  # takes quadratic time, so only once per message
             self._note_changes(link)
             self._retry_full_links_later()
         self.flush()

@@ -1,7 +1,7 @@
 """Backfill: resends the recent events that a link missed while the tree was broken (the setting `replay_window`).
 
-Our addition; costa-epidemic-reliability recovers the same losses by gossip. A SUB over a new link states since when its
-filters may have missed events. It travels to the publishers, or to brokers that received all those events
+Our addition; costa-epidemic-reliability recovers the same losses by gossip. A SUB over a new link states the time since
+which its filters may have missed events. It travels to the publishers, or to brokers that received all those events
 (cugola-frey-murphy-picco-dynamic-topology, observation 1). Each broker on the way answers from its store. This also
 recovers the events that the broken link left unacknowledged.
 

@@ -19,7 +19,7 @@ class Damage(NamedTuple):
     """
 
     what: str
-    rng: random.Random  # the only source of randomness, so that the node's own stream is left alone
+    rng: random.Random  # the only source of randomness, so that the node's own stream is unaffected
     share: float = 0.5  # the probability that any one entry or flag is hit
 
     def hits(self) -> bool:

@@ -1,4 +1,4 @@
-"""Event forwarding: every event goes to every broker of the tree, subscriptions go nowhere.
+"""Event forwarding: every event goes to every broker of the tree, and subscriptions are not forwarded.
 
 cugola-murphy-picco-mobile-environment, section 2 (message forwarding);
 cugola-frey-murphy-picco-dynamic-topology, section V-C.4 and figure 26. The table holds the local clients'

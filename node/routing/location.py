@@ -180,7 +180,7 @@ class LocationForwarding(SubscriptionForwarding):
 
 
 def encode_box(box: Rectangle | None) -> wire.Loc:
-    """Return the LOC for a box with whole coordinates."""
+    """Return the LOC for a box with integer coordinates."""
     if box is None:
         return wire.Loc(None)
     x_min, y_min, x_max, y_max = (int(2 * value if value >= 0 else -2 * value - 1) for value in box)

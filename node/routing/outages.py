@@ -1,6 +1,6 @@
 """Measures how long the two ends of a new tree link were in different trees, so that backfill covers that time.
 
-Our addition. A node remembers until when it followed each of its recent leaders. The ends of a new link exchange these
+Our addition. A node remembers when it last followed each of its recent leaders. The ends of a new link exchange these
 histories, and the last time at which both followed the same leader is the start of their outage. An ordinary repair
 therefore costs one short message each way.
 

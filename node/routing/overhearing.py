@@ -34,7 +34,9 @@ class Overhearing:
         return not (routed or version_of(event) in self._held or self.was_delivered(event))
 
     def was_delivered(self, event: AnyEvent, published_at: float | None = None) -> bool:
-        """Return whether the local clients have had this event, so that the tree's copy is a duplicate for them."""
+        """Return whether the local clients have received this event, so that the tree's copy is a duplicate for
+        them.
+        """
         return self._delivered.has(event.source, event.epoch, event.sequence, event.published, published_at)
 
     def hold(self, event: wire.Event, published_at: float) -> None:

@@ -53,7 +53,7 @@ class Context(NamedTuple):
     transport: OneHopTransport | None = None  # in a world with a radio
     store: EventStore | None = None  # shared with recovery and carrying
     measures_outages: bool = False  # True if outages.py runs. Otherwise a merge backfills the whole window.
-    # Shows carrying a new event, its publication time if it is late, and whether it is published here.
+    # Passes a new event to the carrier, with its publication time if it is late, and whether it is local.
     observe: Callable[[AnyEvent, float | None, bool], None] = lambda event, published_at, published_here: None
 
 

@@ -362,7 +362,7 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
         yield ("location_tables", "location_margin"), requirement
     elif not values["location_tables"]:
         yield ("location_margin",), "node.location_tables = true"
-    if values["hello_up"] == 1:  # the beacon that has just come is enough
+    if values["hello_up"] == 1:  # the beacon that has just arrived is enough
         yield ("hello_window",), "node.hello_up above 1"
     if values["forwarding"] == "flooding":
         yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"

@@ -8,7 +8,7 @@ from hashlib import scrypt
 
 PLACEHOLDER = "emulated"  # a public passphrase for experiments, which real nodes refuse
 MIN_LENGTH = 16  # characters, below which there is a warning
-# a path, a shell's variable or its command; random base64 has no dot and is rarely all lower case
+# Matches a path, a shell variable or a command substitution. Random base64 has no dot and is rarely all lowercase.
 _REFERENCE = re.compile(
     r"(~|\.\.?)?(/[a-z0-9_.-]+)+|[\w./-]+\.(keys?|txt|toml)|\$([A-Z_][A-Z0-9_]*|[a-z_]+|\{\w+\}|\(.+\))"
 )

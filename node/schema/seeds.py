@@ -1,4 +1,4 @@
-"""The setting `seeds`: IPv4 addresses with optional ports. Files give a list, which the setting holds as one text."""
+"""The setting `seeds`: IPv4 addresses with optional ports. Files give a list, which the setting holds as one string."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def join(seeds: Iterable[object]) -> str:
 
 
 def parse(text: str, default_port: int) -> list[bytes]:
-    """Return the distinct packed addresses. Raises ValueError, whose text is the invalid part."""
+    """Return the distinct packed addresses. Raises ValueError, whose message is the invalid part."""
     addresses = []
     for seed in text.replace(",", " ").split():
         host, colon, port = seed.partition(":")

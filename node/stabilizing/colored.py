@@ -1,4 +1,4 @@
-"""Routing on the colored tree: one table per color, each built from nothing while its tree is the new one.
+"""Routing on the colored tree: one table per color, each built from scratch while its tree is the new one.
 
 jaeger-self-managing-thesis, sections 4.5.3 ("Integration of Self-Stabilizing Routing") and 4.5.4. Renewals fill the new
 table. An event takes the current color of its publisher and follows the tables of that color to the end, so it never
@@ -64,7 +64,7 @@ class Table(ChannelAdapter):
     def __init__(self, ctx: Context, config: NodeConfig) -> None:
         super().__init__(ctx.channels)
         self.color = 0
-        self.retired = False  # the old table starts nothing, because its color may be the new one on arrival
+        self.retired = False  # the old table originates no messages: its color may be the new one on arrival
         self.inner = SubscriptionForwarding(ctx._replace(channels=self, table=SubscriptionTable()), config)
 
     def set_links(self, links: Sequence[LinkId]) -> None:

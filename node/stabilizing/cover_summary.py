@@ -78,7 +78,7 @@ class CoverSummary:
         self._lane.append(self._compare(subscription), key)
 
     def _compare(self, subscription: Filter) -> Job:
-        """Put the filter under a wider one, or narrower ones under it. Any of them may go during a pause."""
+        """Put the filter under a wider one, or narrower ones under it. Any of them may be removed during a pause."""
         candidates, steps = self._compared.wider(subscription)
         yield steps + len(subscription.key) // 4
         for other in candidates:

@@ -1,4 +1,4 @@
-"""The generic wrapper: any forwarding becomes self-stabilizing if its table is rebuilt from nothing, again and again.
+"""The generic wrapper: any forwarding becomes self-stabilizing if its table is periodically rebuilt from scratch.
 
 jaeger-self-managing-thesis, sections 3.4.1 to 3.4.3. A broker runs two instances of the inner strategy, and events
 follow both. Once per lease the root sends SWITCH down the tree. Each broker then discards its older instance and starts

@@ -168,7 +168,7 @@ def event_bytes(attributes: Attributes, payload: bytes) -> int:
 
 
 def _diagnose(encoded: bytes, error: Exception) -> Malformed:
-    """Return the reason to reject the input. An error in the CBOR takes precedence over one against the schema."""
+    """Return the reason to reject the input. A CBOR error takes precedence over a schema violation."""
     try:
         canonical.loads(encoded, MAX_DEPTH)
     except canonical.NotCbor as cause:
@@ -286,7 +286,7 @@ class _MessageType(FieldType):
 
 
 class _FilterListType(fields.ListType):
-    """A list whose cost only receivers limit."""
+    """A list of filters whose decoding cost is checked only by receivers."""
 
     def write(self, value: Any, out: list[bytes]) -> bool:
         return super().write(value, out) and sum([filter_steps(one) for one in value]) <= MAX_FILTER_STEPS

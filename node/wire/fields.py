@@ -107,7 +107,7 @@ class FieldType:
 
 
 def write_items(types: list[FieldType], values: tuple[Any, ...], out: list[bytes]) -> bool:
-    """Do `FieldType.write` for each value."""
+    """Call `FieldType.write` for each value."""
     exact, index = True, 0
     for value in values:
         kind = types[index]
@@ -123,7 +123,7 @@ def write_items(types: list[FieldType], values: tuple[Any, ...], out: list[bytes
 
 
 def read_items(types: list[FieldType], data: bytes, pos: int, depth: int, out: list[Any]) -> int:
-    """Do `FieldType.read` for each type."""
+    """Call `FieldType.read` for each type."""
     if depth > MAX_DEPTH and types:
         raise Invalid("is nested too deep")
     for kind in types:

@@ -13,7 +13,7 @@ from roamcast.node.schema import canonical
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import AnyEvent
 
-MAX_LIFETIME = 30 * 86400  # s; an age on the wire ends at 49 days
+MAX_LIFETIME = 30 * 86400  # ages on the wire are limited to 49 days
 MAX_KEY_BYTES = 1024
 MAX_REVISION = 2**32 - 1
 

@@ -57,8 +57,8 @@ class Server(Protocol):
 class Connection:
     """Attaches a program to the broker as client `name`. Raises ClientError if the broker refuses it.
 
-    Every request that the program has sent is carried out in order, even if it has left since. All output of one pass
-    of the reactor shares one write.
+    Every request that the program has sent is carried out in order, even if it has since disconnected. All output of
+    one pass of the reactor shares one write.
     """
 
     def __init__(self, name: str, sock: socket.socket, control: Server) -> None:
@@ -76,8 +76,8 @@ class Connection:
         self._queue: deque[bytes | int] = deque()  # lines, and counts of the events dropped between them
         self._queued_bytes = 0
         self._blocked = False  # the socket's buffer is full
-        self._events = 0  # for which the reactor watches the socket
-        self._scheduled = False  # `_flush`
+        self._events = 0  # the I/O events that the reactor watches for
+        self._scheduled = False  # `_flush` is scheduled
         self._lost = 0  # events, since the connection began
         self._closing = False  # the program takes no more events
         self._closed = False

@@ -53,7 +53,7 @@ class ControlServer:
         totals: Totals | None = None,
     ) -> None:
         self.broker, self.tick, self.records = broker, tick, records
-        self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must follow from the journal
+        self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must be reproducible from the journal
         self.callbacks = CallbackGroup()
         self.connections: dict[str, Connection] = {}  # by the name of the attached client
         if isinstance(broker, Device):

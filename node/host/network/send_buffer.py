@@ -20,7 +20,7 @@ from roamcast.node.host.network.rssi import CACHE_TIME, MAX_ADDRESSES, neighbors
 from roamcast.node.util.containers import BoundedDict
 
 DISCARD = 9  # UDP port, RFC 863
-UNCHECKED = 8  # unicasts that may follow a look at an empty buffer; they fill about a tenth of it
+UNCHECKED = 8  # unicasts allowed after the buffer was found empty; they fill about a tenth of it
 RESOLVE_INTERVAL = 1.0  # s between two lookups of one address
 
 
@@ -51,7 +51,7 @@ class SendBufferGuard:
         if (now := time.monotonic()) - self._refreshed_at >= CACHE_TIME:
             self._refreshed_at = now
             self._enter_namespace()
-            with contextlib.suppress(OSError, ValueError):  # the last answer stays
+            with contextlib.suppress(OSError, ValueError):  # keep the previous result
                 self._resolved = {resolved for resolved, _ in neighbors(interface)}
         return address.partition("%")[0] in self._resolved
 

@@ -174,7 +174,7 @@ class UdpTransport:
         env.callbacks.watch(self._socket.fileno(), READ, self._on_readable)
 
     def _on_readable(self) -> None:
-        if not self._queue:  # or else the next time slice is scheduled already
+        if not self._queue:  # otherwise the next time slice is already scheduled
             self._read_slice()
 
     def _read_slice(self) -> None:
@@ -202,7 +202,7 @@ class UdpTransport:
                 datagram, sender = self._socket.recvfrom(RECEIVE_BYTES)
             except BlockingIOError:
                 return
-            except OSError:  # about an earlier datagram that this node sent
+            except OSError:  # an error report for an earlier outgoing datagram
                 self.unsent += 1
                 return
             address, source_port = sender[0], sender[1]

@@ -176,7 +176,8 @@ def frequency(network: Network, radio: Phy, domain: str) -> int:
             "radio, for example a USB one"
         )
     channels: dict[int, Channel] = {}
-    for channel in radio.channels:  # 6 GHz repeats the numbers of the bands before it; all nodes must mean the same
+    # 6 GHz reuses the channel numbers of the lower bands, and all nodes must select the same band.
+    for channel in radio.channels:
         channels.setdefault(channel.number, channel)
     usable = ", ".join(str(c.number) for c in channels.values() if not c.forbidden) or "none"
     if (found := channels.get(network.channel)) is None:

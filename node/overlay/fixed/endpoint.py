@@ -59,7 +59,7 @@ class PeerCache:
 
 
 class RoutedEndpoint(Endpoint):
-    """Sends every datagram to an address. A broadcast becomes one unicast to each of `neighbors`."""
+    """Sends only unicasts. A broadcast becomes one unicast to each of `neighbors`."""
 
     def __init__(self, node: NodeId, epoch: Epoch, config: NodeConfig, *arguments: Any) -> None:
         super().__init__(node, epoch, replace(config, multicast=False), *arguments)

@@ -104,7 +104,7 @@ class Merge:
         if should_join and tree.depth < DEPTH_LIMIT and node in self._neighbors.two_way:
             neighbors = self._neighbors.two_way
             if other.leader not in self._windows and len(neighbors) > DENSE_CELL and tree.leader in neighbors:
-                # The leader has probably heard the same beacon, so the whole cell need not tell it at once.
+                # The leader has probably heard the same beacon, so not every node needs to report it at once.
                 self._windows.put(other.leader, (self._env.now(), 1))
             cost = self._cost(node)
             if cost < LOSSY_COST or not self._has_better_link(other.leader, cost):

@@ -102,7 +102,7 @@ def path_to_common_ancestor(root_path: Route, ancestors: Route) -> Route:
 
 
 def link_cost(etx: float) -> int:
-    """Return the number of flawless hops that a link with this ETX is worth."""
+    """Return the cost of a link with this ETX, in lossless hops."""
     return 1 + round(HOPS_PER_ETX * (etx - 1))
 
 
@@ -163,7 +163,10 @@ class Repair:
             self._abandon("joined")
 
     def has_better_parent(self, parent: NodeId) -> bool:
-        """Return whether the link to the parent is so lossy that a repair pays. Congestion must not be the cause."""
+        """Return whether the link to the parent is so lossy that a repair pays off.
+
+        Congestion must not be the cause.
+        """
         tree = self._tree
         exchanges_links = self._config.make_before_break == "on" or self._config.optimize != "none"
         if not self._by_etx or exchanges_links or not tree.has_leader:
@@ -171,7 +174,7 @@ class Repair:
         if (cost := link_cost(self._neighbors.etx(parent))) >= POOR_COST:
             max_cost = cost / SWITCH_GAIN
         elif self._neighbors.is_fading(parent):
-            max_cost = 1.0  # where all links lose beacons, a few more losses are chance
+            max_cost = 1.0  # if all links lose beacons, small differences are random
         else:
             return False
         return self._relay.was_quiet() and bool(self._likely_parents(tree.depth, tree.root_path, max_cost))

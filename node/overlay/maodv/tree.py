@@ -165,7 +165,7 @@ class RootedTree(ABC):
         self._lost_links.add_if_new(link)
         if notify:
             leave = wire.Leave(link.link_token)
-            if reason == "unanswered":  # the peer has probably left, and the radio repeats each try
+            if reason == "unanswered":  # the peer has probably left, and the MAC retries each attempt
                 self._relay.send(peer, leave, force=True, tries=1)
             else:
                 self._relay.send(peer, leave, force=True)
@@ -225,7 +225,7 @@ class RootedTree(ABC):
     def _tick(self) -> None:
         interval = self._config.leader_interval * self._env.random.uniform(0.9, 1.1)
         self._env.call_later(self._schedule.next_delay(interval), self._tick)
-        # A forged link id can collide with an exchange's channel, and leave the link without a channel for good.
+        # A forged link id can collide with an exchange's channel, and leave the link without a channel permanently.
         for link in [link for link in self.links.values() if not self._channels.serves_tree(link)]:
             self.link_failed(link, "no_channel")
         if self.parent is None:

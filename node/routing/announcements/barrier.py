@@ -1,7 +1,8 @@
 """Orders messages behind the subscriptions that still wait in the work queue.
 
 FLUSH and a handoff's STOP promise that all earlier subscriptions have gone ahead of them in the channel. They wait here
-while any link is late. After a timeout, the wildcard takes the place of the missing filters, which keeps the promise.
+while any link is lagging. After a timeout, the wildcard takes the place of the missing filters, which keeps the
+promise.
 """
 
 from __future__ import annotations
