@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import json
-from importlib import resources
 from pathlib import Path
-from string import Template
 
 import tomli_w
 
-from roamcast import node
 from roamcast.emulation.fleet import FleetError, workload
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent, player
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import keyfile, roster
+from roamcast.node.host import keyfile, roster, systemd
 
 _CLIENT_UNIT = """\
 [Unit]
@@ -95,7 +92,6 @@ def commands(device: Device, root: str = "") -> dict[str, list[str]]:
 
 def _unit(name: str, command: list[str]) -> str:
     if name == "roamcast.service":
-        template = Template(resources.files(node).joinpath("host/roamcast.service").read_text(encoding="utf-8"))
-        return template.substitute(roamcast=agent.COMMAND, config=agent.NODE_FILE, writable=agent.RUNS)
+        return systemd.unit(agent.COMMAND, agent.NODE_FILE, [agent.RUNS])
     line = " ".join(json.dumps(word, ensure_ascii=False) for word in command)
     return _CLIENT_UNIT.format(command=line.replace("%", "%%").replace("$", "$$"))

@@ -29,15 +29,14 @@ from typing import Self, TypeVar
 
 import trio
 
+from roamcast.errors import RoamcastError
 from roamcast.node import wire
-from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.client.blocking import POLL_INTERVAL
 from roamcast.node.client.core import MAX_QUEUED_EVENTS, ClientError, Received, as_payload, report_denied
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten
-from roamcast.node.host import DaemonError, keyfile
-from roamcast.node.host import roster as rosters
+from roamcast.node.host import DaemonError, credentials
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
@@ -49,7 +48,6 @@ from roamcast.node.location.attributes import destination_attributes, parse_poin
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.schema import config_warnings
-from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import EventOptions, options_of
@@ -90,47 +88,43 @@ class RoamingClient:
         """
         if interface is not None and address is not None:
             raise ClientError("address: found together with interface; give only one of the two")
-        if state is not None and id is None:
-            raise ClientError("state belongs to one device: give its id, too")
+        for name, path in (("state", state), ("signing_key", signing_key)):
+            if path is not None and id is None:
+                raise ClientError(f"{name} belongs to one device: give its id, too")
         paths = {"keys": keys, "state": state, "records": records, "signing_key": signing_key, "roster": roster}
         given = {"id": id, "interface": interface, "address": address, "port": port, **paths}
         if problem := value_error(given) or path_error(given):
             raise ClientError(f"{problem[0]}: found {problem[1]}; it takes {problem[2]}")
         _check_config(config := config or NodeConfig())
-        if config.encryption and keys is None and not config.secret:
-            raise ClientError("config.encryption: found true without a group key; give `keys` as well")
-        if keys is not None and config.secret:
-            raise ClientError("keys: found together with config.secret; give only one of the two")
-        try:
-            keyring = None if keys is None else keyfile.read(Path(keys))
-        except keyfile.KeyFileError as error:
-            raise ClientError(str(error)) from None
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self.denied: list[str] = []
         self._events: queue.Queue[Received | None] = queue.Queue(MAX_QUEUED_EVENTS)
-        self._settings = Settings(
+        files = {name: None if path is None else Path(path) for name, path in paths.items()}
+        settings = Settings(
             self.id,
             interface,
             address,
             port=port,
             config=config,
-            keys=keyring,
-            signing=_load_signing(id, config, keyring is not None, signing_key, roster),
-            records=None if records is None else Path(records),
+            records=files["records"],
+            key_file=files["keys"],
+            signing_key=files["signing_key"],
+            roster=files["roster"],
         )
         self._started = threading.Event()
         self._failure: BaseException | None = None
         self._resources = ExitStack()
         try:
-            state = None if state is None else Path(state)
+            self._settings = credentials.load(settings, "RoamingClient")
+            state = files["state"]
             self._resources.enter_context(lock_files({"records": self._settings.records, "state": state}))
             self._epoch, self._session_token = _load_identity(self.id, state)
             if self._settings.keyed:
                 self._epoch = random_epoch()
             self._transport = UdpTransport(self._settings)
             self._resources.callback(self._transport.close)
-        except (DaemonError, OSError) as error:
+        except (RoamcastError, OSError) as error:
             self._resources.close()
             raise ClientError(str(error)) from None
         self._transport.warn()
@@ -318,22 +312,6 @@ def _check_config(config: NodeConfig) -> None:
             raise ClientError(f'config: found {found}; use "{allowed[0]}" everywhere')
     for key, warning in config_warnings.check(asdict(config), roaming=True):
         _LOG.warning("config.%s: %s", key, warning)
-
-
-def _load_signing(
-    device: NodeId | None, config: NodeConfig, keyed: bool, key: str | Path | None, roster: str | Path | None
-) -> SigningKeys | None:
-    """Return the signing key and roster, or None without signatures. Raises ClientError."""
-    if problem := rosters.settings_error(config.signatures, keyed or bool(config.secret), key, roster):
-        raise ClientError(problem)
-    if key is None or roster is None:
-        return None
-    if device is None:
-        raise ClientError("signing_key belongs to one device: give its id, too")
-    try:
-        return rosters.read(device, Path(key), Path(roster))
-    except (keyfile.KeyFileError, PluginError) as error:
-        raise ClientError(str(error)) from None
 
 
 def _load_identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:

@@ -1,7 +1,8 @@
 """Runs a node on a real Linux host. All of the node's I/O is here.
 
-process          daemon, environment, reactor, timerfd, settings, epoch, checks, gpsd
-network          udp, gateway, routed, interface, send_buffer, rssi, netlink, wifi_setup
+process          daemon, environment, reactor, timerfd, epoch, checks, gpsd, systemd
+configuration    settings, startup, credentials
+network          udp, gateway, routed, interface, send_buffer, rssi, netlink, wifi_setup, wifi_control
 control          server, connection, protocol, status
 files            logs, log_compaction, record_kinds, journal, journal_replay, keyfile, roster, files
 """

@@ -59,7 +59,7 @@ START_TIMEOUT, STOP_TIMEOUT = 60.0, 10.0  # s
 CHUNK = 1 << 20  # bytes
 # Proves that the wheels fit, and caches the bytecode, which the services may not write.
 _IMPORTS = (
-    "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, "
+    "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, roamcast.node.host.startup, "
     "roamcast.emulation.fleet.device.player, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
 )
 

@@ -1,4 +1,4 @@
-"""Plans the commands that put an 802.11 interface into ad hoc or mesh mode. `roamcast radio` runs them."""
+"""Plans the commands that put an 802.11 interface into ad hoc or mesh mode. `wifi_control` runs them."""
 
 from __future__ import annotations
 

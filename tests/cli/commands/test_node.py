@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 from dataclasses import asdict
 from pathlib import Path
@@ -11,12 +10,11 @@ import pytest
 import tomli_w
 
 from roamcast import topologies
-from roamcast.cli.commands import node as node_command
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.emulation.guest import cache
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import daemon, epoch, settings
+from roamcast.node.host import daemon, epoch, startup
 
 PARK = "[run]\nduration = 9000\n[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
 
@@ -76,16 +74,12 @@ COLORED = '[node]\ntree = "colored"\nstrategy = "colored"\ndiameter = 2\n'
 
 def test_a_node_says_where_a_relative_path_of_its_file_leads(tmp_path, capsys):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "lo"\nstate = "epoch.json"\n')
-    node_command.add_arguments(parser := argparse.ArgumentParser())
-    args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
-    node_command._merge_settings(args, settings.read(args.config))
+    startup.load_settings(tmp_path / "node.toml", {})
     assert "state: relative to the current folder" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("own", "root", "warned"), [(1, "", True), (0, "", False), (1, "root = 0", False)])
 def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, capsys, own, root, warned):
     (tmp_path / "node.toml").write_text(f'id = {own}\ninterface = "lo"\n{COLORED}{root}')
-    node_command.add_arguments(parser := argparse.ArgumentParser())
-    args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
-    node_command._merge_settings(args, settings.read(args.config))
+    startup.load_settings(tmp_path / "node.toml", {})
     assert ("node.root: " in capsys.readouterr().err) == warned

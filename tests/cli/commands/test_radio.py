@@ -6,6 +6,7 @@ import pytest
 
 from roamcast.cli.commands import radio
 from roamcast.cli.main import build_parser
+from roamcast.node.host import settings
 from tests.support.command import here
 
 
@@ -13,7 +14,7 @@ from tests.support.command import here
 def test_flags_override_the_file_key_by_key(tmp_path, flags, name):
     (tmp_path / "n").write_text('radio = {ibss = "a", channel = 1, country = "DE"}')
     args = build_parser("radio").parse_args(["up", "wlan0", f"--config={tmp_path / 'n'}", "--channel=6", *flags])
-    _, network = radio._resolve_network(args)
+    _, network = radio._resolve_network(args, settings.read(args.config))
     assert (network.name, network.channel, network.country) == (name, 6, "DE")
 
 

@@ -226,10 +226,10 @@ BAD = {  # content of node.toml, expected error
 def test_invalid_node_files(tmp_path, text):
     path = tmp_path / "node.toml"
     path.write_text(text)
+    from roamcast import RoamcastError
     from roamcast.cli.commands.node import run
-    from roamcast.cli.errors import UserError
 
-    with pytest.raises(UserError) as caught:
+    with pytest.raises(RoamcastError) as caught:
         run(_parsed("--config", str(path)))
     said = str(caught.value)
     assert said.startswith(f"{path}: ") and "\n" not in said

@@ -41,8 +41,8 @@ ip netns add other
 iw phy phy1 set netns name other
 ip netns exec other {ROAMCAST} radio up wlan1 --ibss manet --channel 1 --address 10.77.0.2/24
 sleep 5
-{ROAMCAST} capture wlan0 --monitor --seconds 5 --out air.pcap
-{ROAMCAST} dissect air.pcap > frames
+{ROAMCAST} capture record wlan0 --monitor --seconds 5 --out air.pcap
+{ROAMCAST} capture dissect air.pcap > frames
 iw dev > left
 """
     done = roamcast(tmp_path, "guest", "run", "--", "sh", "-ec", script)

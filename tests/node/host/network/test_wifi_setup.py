@@ -345,14 +345,14 @@ def test_missing_arguments_and_tools(radio_command, tmp_path):
 
 
 def test_root_is_required(monkeypatch, radio_command, tmp_path):
+    from roamcast import RoamcastError
     from roamcast.cli.commands import radio
-    from roamcast.cli.errors import UserError
 
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     parser = argparse.ArgumentParser()
     radio.add_arguments(parser)
-    with pytest.raises(UserError, match="needs root: sudo roamcast radio up"):
+    with pytest.raises(RoamcastError, match="needs root: sudo roamcast radio up"):
         radio.run(parser.parse_args(["up", "wlan0", "--ibss", "manet", "--channel", "1"]))
 
 

@@ -1,0 +1,135 @@
+"""Put a radio into its network, or restore it: print and run the commands that `wifi_setup` plans."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import socket
+import subprocess
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from roamcast.node.host.network import wifi_setup
+from roamcast.node.host.network.wifi_setup import Interface, Network, Step, WirelessError
+
+COMMAND_TIMEOUT = 10.0  # seconds
+
+
+def up(name: str, network: Network, base_rate: float, *, wait: float, dry_run: bool) -> None:
+    """Join a network within `wait` seconds, and broadcast at `base_rate` (bit/s). Raises WirelessError."""
+    interface = _check_interface(name, "up", dry_run)
+    country = wifi_setup.country_steps(network)
+    _print_steps(country)
+    if not dry_run:
+        _run_steps(country)
+    _, radio = _run_command("iw", "phy", f"phy{interface.phy}", "info")
+    domain = _run_command("iw", "reg", "get")[1]
+    megahertz = wifi_setup.frequency(network, wifi_setup.parse_phy(radio), wifi_setup.parse_country(domain))
+    steps = wifi_setup.up(interface, network, megahertz, base_rate)
+    _print_steps(steps)
+    if dry_run:
+        return
+    _run_steps(steps)
+    _wait_until_joined(name, network, wait)
+
+
+def down(name: str, *, dry_run: bool) -> None:
+    """Leave the network, and return the interface to managed mode. Raises WirelessError."""
+    steps = wifi_setup.down(_check_interface(name, "down", dry_run))
+    _print_steps(steps)
+    if not dry_run:
+        _run_steps(steps)
+        print(
+            f"{name} is in managed mode and off; `nmcli device set {name} managed yes` or a restart "
+            "gives it back to an access point"
+        )
+
+
+def _check_interface(name: str, action: str, dry_run: bool) -> Interface:
+    """Return the interface. Raises WirelessError if it cannot be configured."""
+    for program in ("iw", "ip"):
+        if shutil.which(program) is None:
+            raise WirelessError(
+                f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` installs it"
+            )
+    interfaces = wifi_setup.parse_interfaces(_run_command("iw", "dev")[1])
+    interface = wifi_setup.find_interface(interfaces, name, [other for _, other in socket.if_nameindex()])
+    conflict = wifi_setup.manager_conflict(interface, interfaces, *_find_managers())
+    if conflict is not None and action == "up":
+        raise WirelessError(conflict)
+    if os.geteuid() != 0 and not dry_run:
+        raise WirelessError(
+            f"setting up {name} needs root: sudo roamcast radio {action} ..., or --dry-run to see the commands"
+        )
+    return interface
+
+
+def _find_managers() -> tuple[str, list[list[str]], list[str]]:
+    """Return NetworkManager's device list, and the arguments and sockets of running wpa_supplicants."""
+    nmcli = _run_command("nmcli", "-t", "-f", "DEVICE,STATE", "device") if shutil.which("nmcli") else (1, "")
+    supplicants = []
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        try:
+            words = path.read_bytes().decode(errors="replace").split("\0")
+        except OSError:
+            continue  # the process has exited
+        if words[0].rpartition("/")[2] == "wpa_supplicant":
+            supplicants.append(words[1:])
+    try:
+        sockets = os.listdir("/run/wpa_supplicant")
+    except OSError:
+        sockets = []
+    return nmcli[1] if nmcli[0] == 0 else "", supplicants, sockets
+
+
+def _print_steps(steps: Sequence[Step]) -> None:
+    for step in steps:
+        print(f"  {' '.join(step.command):<62} # {step.why}")
+
+
+def _run_steps(steps: Sequence[Step]) -> None:
+    for step in steps:
+        code, output = _run_command(*step.command)
+        if code and step.optional:
+            print(f"  ({' '.join(step.command)}: {' '.join(output.split())}; done without)")
+        elif code:
+            raise WirelessError(wifi_setup.explain(step, output))
+
+
+def _wait_until_joined(name: str, network: Network, wait: float) -> None:
+    """Wait until the radio is in its network. Raises WirelessError."""
+    deadline = time.monotonic() + wait
+    while not wifi_setup.is_joined(
+        network.mode, *(_run_command("iw", "dev", name, query)[1] for query in ("link", "info"))
+    ):
+        if time.monotonic() >= deadline:
+            raise WirelessError(
+                f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; check the kernel "
+                "log (`dmesg | tail`); possible causes: another program that scans, a driver without ad hoc mode, a "
+                "blocked radio (`rfkill`)"
+            )
+        time.sleep(0.2)
+    addresses = [line.split()[3] for line in _run_command("ip", "-o", "address", "show", "dev", name)[1].splitlines()]
+    print(f"{name} is in {network.name} on channel {network.channel}: {', '.join(addresses)}")
+
+
+def _run_command(*command: str) -> tuple[int, str]:
+    """Run a command and return its exit code and output."""
+    try:
+        result = subprocess.run(
+            command,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=COMMAND_TIMEOUT,
+            env={**os.environ, "LC_ALL": "C"},
+        )
+    except FileNotFoundError:
+        return 127, f"{command[0]} is not installed"
+    except subprocess.TimeoutExpired:
+        raise WirelessError(
+            f"`{' '.join(command)}` did not end within {COMMAND_TIMEOUT:g} s; perhaps the driver hangs: "
+            "see `dmesg | tail`, or restart the host"
+        ) from None
+    return result.returncode, result.stdout if result.returncode == 0 else result.stderr + result.stdout

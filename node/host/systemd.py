@@ -1,0 +1,40 @@
+"""The systemd unit of a node, from the template roamcast.service."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from importlib import resources
+from pathlib import Path
+from string import Template
+
+from roamcast.node.host.settings import OUTPUT_PATHS, NodeFile, SettingsError
+
+# systemd creates these folders.
+STATE = Path("/var/lib/roamcast")
+RUNTIME = Path("/run/roamcast")
+
+
+def unit(command: Path, config: Path, writable: Iterable[Path]) -> str:
+    """Return a unit that runs `command` with a node.toml. Raises SettingsError for a path that a unit cannot hold."""
+    template = resources.files("roamcast.node.host").joinpath("roamcast.service").read_text(encoding="utf-8")
+    return Template(template).substitute(
+        roamcast=_quote(command),
+        config=_quote(config).replace("$", "$$"),  # systemd expands variables only in arguments
+        writable=" ".join(map(_quote, sorted(writable))),
+    )
+
+
+def writable_folders(file: NodeFile) -> set[Path]:
+    """Return the folders that the unit must let this node write to."""
+    written = [STATE / str(file.keys[key]) for key in OUTPUT_PATHS if key in file.keys]
+    return {STATE, *(path.parent for path in written)} - {RUNTIME}
+
+
+def _quote(path: Path) -> str:
+    """Quote a path for a unit file, in which `%` begins a specifier."""
+    text = str(path)
+    if not text.isprintable() or any(character in text for character in "\\\"'"):
+        raise SettingsError(
+            f"systemd unit: found the path {text!r}; give one without quotes, backslashes or control characters"
+        )
+    return f'"{text}"'.replace("%", "%%") if " " in text else text.replace("%", "%%")
