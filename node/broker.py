@@ -169,7 +169,7 @@ class Broker:
             neighbors=self.neighbors,
             has_room=self.links.accepts_control,
             announcements_may_wait=may_wait,
-            transport=OneHopTransport(self.endpoint, self.neighbors, self.source_router),
+            transport=OneHopTransport(self.endpoint, self.neighbors, self.source_router, self),
             store=self.store,
             measures_outages=True,
             observe=self._observe,

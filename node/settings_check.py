@@ -28,7 +28,7 @@ _TREE_BY_MESSAGE = {
     wire.Join: "maodv",
     wire.Rreq: "maodv",
     wire.AskPlace: "colored",
-    wire.Flood: "none",
+    wire.StrategyFragment: "none",
     wire.StrategyEvent: "none",
 }
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from roamcast.node import strategy
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.schema import generate
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
@@ -204,15 +205,17 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
 
 
 def test_mesh_strategies_and_the_example_use_only_the_public_interface():
-    bases = [
-        found for path in [*modules("node/strategy"), ROOT / "node/routing/strategy.py"] for found in classes(path)
-    ]
+    files = ("mesh/base.py", "mesh/subscribers.py", "routing/services.py", "routing/strategy.py")
+    bases = [found for file in files for found in classes(ROOT / "node" / file)]
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)
     )
-    for path in [*modules("node/mesh"), *modules("docs/examples")]:
+    examples = modules("docs/examples")
+    for path in [ROOT / "node/mesh/structureless.py", ROOT / "node/mesh/semi_probabilistic.py", *examples]:
         used = {name for _, name in imports(parsed(path)) if name.partition(".")[0] not in sys.stdlib_module_names}
-        assert used <= {"node.strategy"}, path
+        assert path not in examples or used <= {"node.strategy"}, path
+        statements = [item for item in parsed(path).body if isinstance(item, ast.ImportFrom) and item.module in used]
+        assert {alias.name for item in statements for alias in item.names} <= set(strategy.__all__), path
         assert not internal & {item.attr for item in ast.walk(parsed(path)) if isinstance(item, ast.Attribute)}, path
 
 

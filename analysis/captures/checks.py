@@ -22,7 +22,8 @@ TIME_MARGIN = 5.0  # s by which a capture may extend beyond its run
 MIN_EVIDENCE = 10  # late or repeated datagrams; fewer may be a driver's glitch
 MIN_DUPLICATE_SHARE = 0.1
 _CAPTURE_LOSSES = {"cut", "dropped", "filtered", "unread"}  # defects of frames that were intact on the air
-_OPAQUE_MESSAGES = {"FRAGMENT", "EVENT_FRAGMENT", "PART", "HANDED"}  # may hold events, which are not decoded
+# These may hold events, which are not decoded.
+_OPAQUE_MESSAGES = {"FRAGMENT", "EVENT_FRAGMENT", "STRATEGY_FRAGMENT", "PART", "HANDED"}
 
 
 def problem(key: str, message: str, hint: str = "") -> Diagnostic:

@@ -8,7 +8,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import pyarrow as pa
-import pyarrow.compute as pc
 
 from roamcast.analysis.delivery.areas import Area, destination
 from roamcast.analysis.delivery.matching import Attributes
@@ -29,11 +28,7 @@ EVENT_FIELDS = {
     "event_evicted": ["node"],
     "publication_dropped": ["node"],
     "buffer_dropped": ["t", "node", "device", "reason"],
-    "limit_reached": ["node"],
-    "refused": ["node"],
 }
-REFUSALS = frozenset({"limit_reached", "refused"})  # the publisher's own node did not send the event
-_REFUSED_EVENT = r"^event (?P<event>\d+\.\d+\.\d+) "  # older nodes name the event in the field `what`
 
 Client = tuple[int, str]  # host and name
 Records = dict[str, list[tuple[Any, ...]]]  # by kind
@@ -85,11 +80,7 @@ class PublishedEvent(Event):
 
 
 def event_columns(table: pa.Table, kind: str) -> pa.Table:
-    """Select `event` and the EVENT_FIELDS from a kind's records, and drop the rows that refer to no event."""
-    if kind == "refused":
-        table = table.append_column("event", pc.struct_field(pc.extract_regex(table["what"], _REFUSED_EVENT), "event"))
-    if kind in REFUSALS:
-        table = table.filter(pc.is_valid(table["event"]))
+    """Select `event` and the EVENT_FIELDS from a kind's records."""
     return table.select(["event", *EVENT_FIELDS[kind]])
 
 

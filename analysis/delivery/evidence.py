@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pandas as pd
 
 from roamcast.analysis.delivery.congestion import Congestion, find_congestion
-from roamcast.analysis.delivery.event import REFUSALS, Event
+from roamcast.analysis.delivery.event import Event
 from roamcast.analysis.network import roaming, uptime
 from roamcast.analysis.network.forest import Forest, Hop, TreeStates
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
@@ -51,7 +51,6 @@ class EventTrace:
         self.dropped: dict[LinkEnd, tuple[float, str]] = {(host, link): (t, why) for t, host, link, why in dropped}
         self.evicted: dict[int, str] = {device: why for _, _, device, why in evicted}  # from a broker's buffer
         self.slow_clients = {(host, name) for _, host, name in event.records("undelivered")}
-        self.refused = not REFUSALS.isdisjoint(event.kinds)
         self.unsent = "publication_dropped" in event.kinds  # by a roaming publisher
 
     def remaining(self, path: list[Hop]) -> list[Hop]:

@@ -1,8 +1,8 @@
 """Infers why an expected delivery did not happen in time. docs/concepts/delivery.md explains the rules.
 
 Causes that no protocol could avoid come first. Otherwise the event is followed along its path in the tree at the time
-of publication, up to the first host that has no record of it. In a flood, the radio lost whatever it could have
-carried; mesh.py covers the other strategies without a tree. If the records do not decide, the cause is `unknown`.
+of publication, up to the first host that has no record of it. mesh.py covers the strategies without a tree.
+If the records do not decide, the cause is `unknown`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,6 @@ TIMEOUT_REASONS = (
 )  # can also result from delayed control messages
 
 SLOW_CLIENT = "overflow", "the client read too slowly, and its node had no room for the event"
-TOO_LARGE = "overflow", "the event is too large for a broadcast"
 CLIENT_MOVED = "handoff", "the client moved before the deadline"
 BROKER_KEPT = "handoff", "its broker did not deliver it"
 NOT_DELIVERED = "unknown", "it reached the subscriber's host, and no record says why it was not delivered"
@@ -186,7 +185,7 @@ class LossClassifier:
         `hops` is the hop at which the event ended, or the whole path of a late event, or empty if there was no path.
         """
         (reason, detail), trace, start = cause, self._trace, self._event.published
-        if reason not in QUEUEING_REASONS + TIMEOUT_REASONS or cause in (SLOW_CLIENT, TOO_LARGE):
+        if reason not in QUEUEING_REASONS + TIMEOUT_REASONS or cause == SLOW_CLIENT:
             return None
         if self._config.radio_known and bound != start:
             return None
@@ -216,14 +215,10 @@ class LossClassifier:
 
     def _without_tree(self, host: int) -> Cause:
         source, published = self._event.source, self._event.published
-        if self._trace.refused:
-            return TOO_LARGE
         if self._only_at_source and self._radio_overflowed(source, published):
             return "overflow", "the publisher's radio had a full queue"
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
             return HOLDER_DOWN
-        if not self._evidence.uses_tables:
-            return "radio", "no broadcast came through"
         broker = min(self._evidence.forest.fragments(host, host, published) - self._devices, default=host)
         if broker in self._trace.seen:
             return BROKER_KEPT if broker != host else NOT_DELIVERED

@@ -1,4 +1,4 @@
-"""Tells transmission failures from routing decisions, for the strategies that record their hops but have no tree.
+"""Tells transmission failures from routing decisions, for the strategies without a tree.
 
 A subscriber's *region* holds the hosts that never got the event, and that could have passed it to the subscriber at the
 time of publication. A failed transmission matters only if it went into that region.
@@ -33,6 +33,8 @@ class MeshTrace:
         if cause := self._failure({broker}, "the subscriber's host"):
             return cause
         if self._sent and not self._state.config.radio_known:
+            if self._holders <= {sender for _, sender, recipient in self._sent if recipient is None}:
+                return "radio", "every host that had the event broadcast it"
             return "unknown", "without the radio's links, a lost frame looks like the strategy's decision"
         if not self._hears[broker].isdisjoint(self._holders):
             return "not_forwarded", "a host in range had the event, and did not send it to the subscriber"

@@ -15,7 +15,6 @@ import numpy as np
 import pyarrow as pa
 
 from roamcast.analysis.delivery.event import (
-    REFUSALS,
     Client,
     Event,
     PublishedEvent,
@@ -222,12 +221,11 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
     counts["remote"] += len(event.deliveries) - local
     counts["published_twice"] += publications > 1
 
-    if not REFUSALS.issuperset(event.kinds):
-        beyond = event.sequence > state.publications.last.get(event.incarnation, 0)
-        sequence = SequenceCounts(
-            event.sequence, min(publications, 1), int(bool(event.deliveries) and not publications), int(beyond)
-        )
-        totals.add_sequence((event.source, event.epoch), sequence)
+    beyond = event.sequence > state.publications.last.get(event.incarnation, 0)
+    sequence = SequenceCounts(
+        event.sequence, min(publications, 1), int(bool(event.deliveries) and not publications), int(beyond)
+    )
+    totals.add_sequence((event.source, event.epoch), sequence)
     if state.attachments is not None:
         _count_arrivals(state.attachments, event, totals)
 

@@ -127,7 +127,7 @@ class Run:
         """Whether the hosts keep no tree."""
         if self.middleware:
             return True
-        return bool(self._setting("node", "tree") == "none" or self._setting("node", "strategy") == "flood")
+        return bool(self._setting("node", "tree") == "none")
 
     @property
     def retransmits(self) -> bool:

@@ -55,7 +55,6 @@ COUNTED = {
     "acknowledgement_forged": ([], [], []),
     "unicasts_missing": (["neighbor"], [], []),
     "limit_reached": (["name", "limit"], [], []),
-    "refused": (["what", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),
     "queueing": (["t"], ["dropped"], ["max_delay"]),

@@ -80,7 +80,9 @@ def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
         links_abandoned=counts.get("link_abandoned", 0),
         tables_repaired=counts.get("table_resynced", 0),
         ordering_abandoned=counts.get("ordering_abandoned", 0),
-        fragments=int(sent.loc[sent["type"].isin(["FRAGMENT", "EVENT_FRAGMENT"]), "messages"].sum()),
+        fragments=int(
+            sent.loc[sent["type"].isin(["FRAGMENT", "EVENT_FRAGMENT", "STRATEGY_FRAGMENT"]), "messages"].sum()
+        ),
     )
 
 

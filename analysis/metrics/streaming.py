@@ -48,7 +48,7 @@ class MetricsCollector:
 
     def __init__(self, scenario: Scenario) -> None:
         self.counts: Counter[str] = Counter()  # records by kind
-        self.treeless = scenario.node.tree == "none" or scenario.node.strategy == "flood"
+        self.treeless = scenario.node.tree == "none"
         self._scenario, self._run = scenario, scenario.run
         start, end = self._run.window
         self._window = start, max(start, round_time(min(end, self._run.duration - self._run.deadline)))

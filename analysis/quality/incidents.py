@@ -21,7 +21,6 @@ _KEY_OR_VERSION_DROPS = (
     "encrypted",
     "unencrypted",
 )  # of record_values.DROPPED
-_OLD_FLOOD_RATE = "flooded events to repeat, a second"
 
 Tables = Mapping[str, pd.DataFrame]
 Names = Mapping[int, str]
@@ -74,14 +73,10 @@ def _check_security(counts: Tables, names: Names) -> Iterator[Diagnostic]:
 
 
 def _check_limits(counts: Tables, names: Names) -> Iterator[Diagnostic]:
-    # Older nodes wrote `refused` instead of `limit_reached`.
-    tables = [
-        counts[kind].rename(columns={"what": "name"}) for kind in ("limit_reached", "refused") if len(counts[kind])
-    ]
-    if not tables:
+    limits = counts["limit_reached"]
+    if not len(limits):
         return
-    limits = pd.concat(tables)
-    is_flood_rate = limits["name"].isin([FLOOD_RATE, _OLD_FLOOD_RATE])
+    is_flood_rate = limits["name"] == FLOOD_RATE
     others = limits[~is_flood_rate & ~limits["name"].isin(ROUTINE_LIMITS)]
     if reached := enumerate_briefly(
         f"{name} (limit {limit}; {format_times(rows['n'].sum())} at {list_hosts(rows['node'], names)})"

@@ -16,7 +16,7 @@ from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.filters import parse, why_unsatisfiable
 from roamcast.node.location.attributes import X, Y, destination_of
 from roamcast.node.location.geometry import Rectangle
-from roamcast.node.routing.flooding import MAX_EVENT_BYTES, rebroadcast_rate
+from roamcast.node.mesh.flooding import rebroadcast_rate
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.node.wire.events import size_of
@@ -177,7 +177,6 @@ def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator
         event = event._replace(signature=bytes(SIGNATURE_BYTES))
     encoded = len(wire.encode_message(event))
     for key, applies, size, limit, outcome in (
-        ("strategy", node.strategy in FLOODING_STRATEGIES, encoded, MAX_EVENT_BYTES, "flooded"),
         ("channel_queue", node.tree != "none", encoded, node.channel_queue, "forwarded"),
         ("cache_bytes", node.recovery != "none" or node.carry != "none", size_of(event), node.cache_bytes, "recovered"),
         ("client_buffer", bool(scenario.workload.roam), encoded, node.client_buffer, "buffered for a roaming client"),

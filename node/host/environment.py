@@ -19,7 +19,6 @@ from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.reactor import Callback, CallbackGroup
 from roamcast.node.host.settings import Settings
 from roamcast.node.link.endpoint import COUNTER_LIMIT
-from roamcast.node.routing.flooding import TOO_LARGE
 from roamcast.node.types import Epoch
 from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket
 
@@ -157,8 +156,6 @@ class HostEnvironment:
             )
         elif kind == "limit_reached" and fields["name"] == COUNTER_LIMIT:
             print_status("the node has exhausted its packet counter and is now silent; start the node again")
-        elif kind == "limit_reached" and fields["name"] == TOO_LARGE:
-            self._warn_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")
         elif kind == "event_dropped" and fields["reason"] == "overflow":
             self._warn_once("a link's queue is full, so events are lost; publish less, or raise node.channel_queue")
         elif kind == "event_dropped" and fields["reason"] == "congestion":

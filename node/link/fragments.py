@@ -1,4 +1,4 @@
-"""Fragmentation and reassembly of source-routed messages. As in IP, one lost fragment loses the message."""
+"""Fragmentation and reassembly outside the channels. As in IP, one lost fragment loses the message."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterator
 
 from roamcast.node import wire
-from roamcast.node.types import NodeId
+from roamcast.node.types import NodeId, Peer
 
 FRAGMENT_BYTES = 750  # fits a datagram together with the longest route
 MAX_FRAGMENTS = math.ceil(wire.MAX_MESSAGE / FRAGMENT_BYTES)  # of one message
@@ -16,29 +16,42 @@ REASSEMBLY_TIMEOUT = 10.0  # s
 
 
 class Fragmenter:
-    """Splits messages into PARTs and joins them. Calls `on_discard` for each incomplete message that it discards."""
+    """Splits messages into fragments of the class `kind`, with up to `size` bytes of data, and joins them.
 
-    def __init__(self, now: Callable[[], float], on_discard: Callable[[], object] = lambda: None) -> None:
+    Keeps `capacity` incomplete messages, and calls `on_discard` for each that it discards.
+    """
+
+    def __init__(
+        self,
+        now: Callable[[], float],
+        on_discard: Callable[[], object] = lambda: None,
+        kind: Callable[[int, int, int, bytes], wire.Message] = wire.Part,
+        size: int = FRAGMENT_BYTES,
+        capacity: int = MAX_REASSEMBLIES,
+    ) -> None:
+        self._kind = kind
+        self._size = size
+        self._capacity = capacity
         self._now = now
         self._on_discard = on_discard
         self._number = 0
         # (sender, message number) -> (time of the first fragment, data by index)
-        self._waiting: OrderedDict[tuple[NodeId, int], tuple[float, dict[int, bytes]]] = OrderedDict()
+        self._waiting: OrderedDict[tuple[NodeId | Peer, int], tuple[float, dict[int, bytes]]] = OrderedDict()
 
     def split(self, message: wire.Message) -> Iterator[wire.Message]:
         """Yield the message itself if it is short enough, or else its fragments. Raises wire.TooLong."""
         encoded = wire.encode_message(message)
-        if len(encoded) <= FRAGMENT_BYTES:
+        if len(encoded) <= self._size:
             yield message
             return
         self._number = (self._number + 1) & 0xFFFFFFFF
-        offsets = range(0, len(encoded), FRAGMENT_BYTES)
+        offsets = range(0, len(encoded), self._size)
         for index, offset in enumerate(offsets):
-            yield wire.Part(self._number, index, len(offsets), encoded[offset : offset + FRAGMENT_BYTES])
+            yield self._kind(self._number, index, len(offsets), encoded[offset : offset + self._size])
 
-    def put(self, sender: NodeId, fragment: wire.Part) -> wire.Message | None:
+    def put(self, sender: NodeId | Peer, fragment: wire.Part | wire.StrategyFragment) -> wire.Message | None:
         """Store a received fragment. Return the message that it completes, if any. Raises wire.Malformed."""
-        if not fragment.index < fragment.count <= MAX_FRAGMENTS or len(fragment.data) > FRAGMENT_BYTES:
+        if not fragment.index < fragment.count <= MAX_FRAGMENTS or len(fragment.data) > self._size:
             raise wire.Malformed("field", "invalid fragment")
         now, key = self._now(), (sender, fragment.number)
         while self._waiting and next(iter(self._waiting.values()))[0] < now - REASSEMBLY_TIMEOUT:
@@ -46,7 +59,7 @@ class Fragmenter:
         _, received = self._waiting.setdefault(key, (now, {}))
         received[fragment.index] = fragment.data
         if len(received) < fragment.count:
-            if len(self._waiting) > MAX_REASSEMBLIES:
+            if len(self._waiting) > self._capacity:
                 self._discard_oldest()
             return None
         del self._waiting[key]

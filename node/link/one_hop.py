@@ -3,18 +3,36 @@
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.interfaces import Neighborhood, Radio
+from roamcast.node.interfaces import Neighborhood, Radio, SourceRouteListener
+from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.source_route import SourceRouter
-from roamcast.node.types import NodeId
+from roamcast.node.types import NodeId, Peer
+
+FRAGMENT_BYTES = 1100  # of a STRATEGY_FRAGMENT, as in schema/messages.toml
+MAX_REASSEMBLIES = 32  # in a flood, many neighbors send their copies at the same time
+BURST_FRAGMENTS = 16  # sent back to back; a whole event could overflow the radio's queue
+BURST_INTERVAL = 0.2  # s, enough for a burst at 1 Mbit/s
+MAX_WAITING_FRAGMENTS = 4096  # of all events together
 
 
 class OneHopTransport:
     """A message goes in a datagram of its own or over a source route, so its receiver needs handlers for both."""
 
-    def __init__(self, endpoint: Radio, neighbors: Neighborhood, router: SourceRouter) -> None:
+    def __init__(
+        self, endpoint: Radio, neighbors: Neighborhood, router: SourceRouter, listener: SourceRouteListener
+    ) -> None:
         self._endpoint = endpoint
         self._neighbors = neighbors
         self._router = router
+        self._listener = listener
+        self._fragmenter = Fragmenter(
+            endpoint.env.now,
+            on_discard=lambda: endpoint.dropped("incomplete"),
+            kind=wire.StrategyFragment,
+            size=FRAGMENT_BYTES,
+            capacity=MAX_REASSEMBLIES,
+        )
+        self._waiting_fragments = 0
 
     def broadcast(self, message: wire.Message) -> bool:
         """Broadcast a message, or unicast a long one to each neighbor. Return whether any copy was accepted."""
@@ -32,3 +50,39 @@ class OneHopTransport:
             return self._router.send_paced((self._endpoint.local.node, neighbor), message)
         self._endpoint.unicast(neighbor, message)
         return True
+
+    def broadcast_once(self, message: wire.StrategyEvent) -> bool:
+        """Broadcast an event, in fragments if it is long, and return whether it was accepted. Needs no beacons."""
+        if wire.fits(message):
+            self._endpoint.broadcast(message)
+            return True
+        try:
+            fragments = list(self._fragmenter.split(message))
+        except wire.TooLong:
+            self._endpoint.dropped("oversize")
+            return False
+        if self._waiting_fragments + len(fragments) > MAX_WAITING_FRAGMENTS:
+            self._endpoint.limiter.limit_reached("broadcast_queue", MAX_WAITING_FRAGMENTS)
+            return False
+        self._waiting_fragments += len(fragments)
+        self._send_burst(fragments)
+        return True
+
+    def _send_burst(self, fragments: list[wire.Message]) -> None:
+        for fragment in fragments[:BURST_FRAGMENTS]:
+            self._endpoint.broadcast(fragment)
+            self._waiting_fragments -= 1
+        if remaining := fragments[BURST_FRAGMENTS:]:
+            self._endpoint.env.call_later(BURST_INTERVAL, lambda: self._send_burst(remaining))
+
+    def fragment_received(self, sender: Peer, fragment: wire.StrategyFragment) -> None:
+        """Pass a completed event to the listener as if it had been source-routed, so that its signature is verified."""
+        try:
+            message = self._fragmenter.put(sender, fragment)
+        except wire.Malformed as error:
+            self._endpoint.dropped(error.reason)
+            return
+        if isinstance(message, wire.StrategyEvent):
+            self._listener.routed_message((sender.node, self._endpoint.local.node), message)
+        elif message is not None:
+            self._endpoint.dropped("misplaced")

@@ -1,1 +1,7 @@
-"""Content-based routing without a tree, written against the public interface in node/strategy like any plug-in."""
+"""Routing without a tree.
+
+base                 `MeshStrategy`: the envelope, duplicate detection, delivery and records of all these strategies
+event, subscribers   the types that it offers to them
+flooding, mpr        the baselines
+structureless, semi_probabilistic   content-based routing, which uses only what node/strategy.py offers to plug-ins
+"""

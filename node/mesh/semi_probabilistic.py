@@ -13,7 +13,10 @@ import math
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from roamcast.node.strategy import BoundedDict, Event, Filter, MeshStrategy
+from roamcast.node.filters import Filter
+from roamcast.node.mesh.base import MeshStrategy
+from roamcast.node.mesh.event import Event
+from roamcast.node.util.containers import BoundedDict
 
 LIFETIME = 3  # announcements that a route may miss
 MAX_ROUTES = 4096

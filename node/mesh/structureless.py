@@ -14,7 +14,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from roamcast.node.strategy import Event, EventId, Filter, MeshStrategy, Timer
+from roamcast.node.environment import Timer
+from roamcast.node.filters import Filter
+from roamcast.node.mesh.base import MeshStrategy
+from roamcast.node.mesh.event import Event
+from roamcast.node.types import EventId
 
 JITTER = 0.25  # of `forward_delay`; separates brokers with equal estimates
 IN_RANGE = 1.25  # beacon intervals of silence

@@ -117,15 +117,14 @@ class RateLimiter:
             bucket.consume(cost, now)
         return True
 
-    def limit_reached(self, name: str, limit: float, detail: str | None = None, event: str | None = None) -> None:
+    def limit_reached(self, name: str, limit: float, detail: str | None = None) -> None:
         """Record that a rate or capacity limit changed the node's behavior, at most once per name and LOG_INTERVAL.
 
         `name` is a fixed snake_case identifier; variable text such as "link 1-2.7" belongs in `detail`. `limit` is
-        rounded up. `event` is the id of an own publication that the limit stopped. Such a record explains a loss to
-        the analysis, so it is never suppressed.
+        rounded up.
         """
-        if event is not None or self.should_log(name):
-            self._env.record("limit_reached", name=name, limit=math.ceil(limit), detail=detail, event=event)
+        if self.should_log(name):
+            self._env.record("limit_reached", name=name, limit=math.ceil(limit), detail=detail, event=None)
 
     def should_log(self, key: Hashable) -> bool:
         """Return True at most once per LOG_INTERVAL for each key, such as `("identity_conflict", node)`."""

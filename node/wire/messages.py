@@ -91,7 +91,7 @@ __all__ = [
     "Addressed",
     "StrategyControl",
     "StrategyEvent",
-    "Flood",
+    "StrategyFragment",
     "TaggedEvent",
     "PushGossip",
     "GossipRequest",
@@ -321,7 +321,7 @@ class Mprs(Message):
     scope: ClassVar = "hop"
 
     def __init__(self, nodes: tuple[NodeId, ...]) -> None:
-        self.nodes: Final = nodes  # neighbors that are to repeat the sender's FLOOD messages
+        self.nodes: Final = nodes  # neighbors that are to repeat the sender's events
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
@@ -1768,7 +1768,7 @@ class StrategyControl(Message):
 
 @final
 class StrategyEvent(Message):
-    """An event that such a strategy passes to one or all radio neighbors."""
+    """An event that a strategy without a tree passes to one or all radio neighbors."""
 
     __slots__ = ("header", "age", "event")
     _fields: ClassVar = ("header", "age", "event")
@@ -1788,22 +1788,25 @@ class StrategyEvent(Message):
 
 
 @final
-class Flood(Message):
-    """An event on its way to everyone, without a tree."""
+class StrategyFragment(Message):
+    """One fragment of a STRATEGY_EVENT that is too large for a datagram; broadcast without acknowledgement."""
 
-    __slots__ = ("event",)
-    _fields: ClassVar = ("event",)
-    code: ClassVar = 50
-    name: ClassVar = "FLOOD"
+    __slots__ = ("number", "index", "count", "data")
+    _fields: ClassVar = ("number", "index", "count", "data")
+    code: ClassVar = 55
+    name: ClassVar = "STRATEGY_FRAGMENT"
     family: ClassVar = "events"
     scope: ClassVar = "hop"
 
-    def __init__(self, event: Message) -> None:
-        self.event: Final = event  # EVENT
+    def __init__(self, number: int, index: int, count: int, data: bytes) -> None:
+        self.number: Final = number  # message number, assigned by the sender
+        self.index: Final = index  # counts from 0
+        self.count: Final = count  # total number of fragments
+        self.data: Final = data  # a slice of the encoded message
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.event,)
+        return (self.number, self.index, self.count, self.data)
 
 
 @final

@@ -57,7 +57,7 @@ def normalize(given: Params) -> Params:
 
 
 def _transmissions(result: Result) -> float:
-    sent: int = result["sent"].get("FLOOD", 0) + result["sent"].get("STRATEGY_EVENT", 0)
+    sent: int = result["sent"].get("STRATEGY_EVENT", 0)
     return sent / HOSTS / (parameter(result, "run.duration") / 60)
 
 

@@ -25,8 +25,6 @@ from roamcast.node.local_clients import ClientError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
-from roamcast.node.routing import flooding
-from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import id_text
@@ -364,17 +362,16 @@ def _abridged(error: str) -> str:
 def _refuse_oversized(broker: Broker | Device, attributes: dict[str, object], payload: bytes) -> None:
     """Raise ClientError if the event is too large to forward, or FilterError if its attributes are invalid."""
     config = broker.config
-    floods = config.strategy in FLOODING_STRATEGIES
-    limit, origin = (
-        (flooding.MAX_EVENT_BYTES, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
-    )
+    limit = config.channel_queue
     if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
         return
     attributes = dict(broker.clients.locator.stamp(attributes))
     check_attributes(attributes)
     signature = bytes(SIGNATURE_BYTES if config.signatures else 0)
     event = wire.Event(*broker.local, 2**32 - 1, 0.1, 1, cast(Attributes, attributes), b"", signature)
-    size = wire.encoded_size(wire.Flood(event)) if floods else len(wire.encode_message(event))
+    size = len(wire.encode_message(event))
     size += len(payload) + 2 * bool(payload)  # and its length
     if size > limit:
-        raise ClientError(f"found an event of {size} bytes with its header; expected at most {limit} ({origin})")
+        raise ClientError(
+            f"found an event of {size} bytes with its header; expected at most {limit} (node.channel_queue)"
+        )

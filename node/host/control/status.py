@@ -37,8 +37,6 @@ class Totals:
             self.counters[kind] += 1
         elif kind in DROP_RECORDS:
             self.dropped_events[DROP_RECORDS[kind].format_map(fields)] += 1
-        elif kind == "limit_reached" and fields.get("event"):
-            self.dropped_events[fields["name"]] += 1
         elif kind == "traffic":
             self.counters.update({name: fields.get(name, 0) for name in ("datagrams_sent", "datagrams_received")})
             self.dropped_datagrams.update({row["reason"]: row["datagrams"] for row in fields["dropped"]})

@@ -94,7 +94,7 @@ CASES = {
         "3": [hello(0), data(0, 2, 2), data(0, 3, 1), hello(0, 5)],
     },
     "sack": [*(data(1, k, 2, k) for k in (1, 2, 3, 4, 66)), ack(2, 1, 2, 1 << 63 | 2)],
-    "flood": {"1": [frame(node, 1, message("FLOOD", event=event(1))) for node in (1, 2)]},
+    "flood": {"1": [frame(node, 1, message("STRATEGY_EVENT", header=b"", age=0, event=event(1))) for node in (1, 2)]},
     "overheard": {"0": [own(hello(0)), *(frame(1, k, answer(k), to=to) for k, to in enumerate((0, 2, None)))]},
     "cooked host": {"0": build.pcap([cooked(0, 4, beat(1)), cooked(1, 0, answer(0)), cooked(1, 3, answer(1))], 113)},
     "cooked sniffer": build.pcap([cooked(0, 4, beat(1)), cooked(1, 0, beat(1))], 113),

@@ -12,8 +12,8 @@ from roamcast.analysis.report.text import Summary
 from tests.analysis.support.rundirs import Log
 
 
-@pytest.fixture(scope="module", params=["limit_reached", "refused"])
-def flooded(request, tmp_path_factory):
+@pytest.fixture(scope="module")
+def flooded(tmp_path_factory):
     """Host 0 floods; it is heard by 1 over a one-way link, 1 by 2 both ways; 3 meets 2 later; 4 is alone."""
     log = Log(5, 60.0, deadline=10.0)
     log.scenario["node"] = {"tree": "none", "strategy": "flood"}
@@ -27,10 +27,8 @@ def flooded(request, tmp_path_factory):
         log.publish(0, t, f"0.1.{number}", {"kind": "a"})
         for hops, host in enumerate(heard, 1):
             log.deliver(host, t + 0.01 * hops, f"0.1.{number}", hops, t)
-    if request.param == "limit_reached":
-        log.add(0, 31.0, "limit_reached", name="flood_event_bytes", limit=1150, detail="1300 bytes", event="0.1.4")
-    else:  # as older nodes recorded it
-        log.add(0, 31.0, "refused", what="event 0.1.4 of 1300 bytes, to be flooded", limit=1150)
+        for hops, host in enumerate((0, *heard) if heard else ()):  # the last event is never sent
+            log.add(host, t + 0.01 * hops, "event_sent", event=f"0.1.{number}", recipient=None)
     log.deliver(4, 10.5, "0.1.1", 4, 10.0)  # over a link that was not recorded
     return analyse_run(log.write(tmp_path_factory.mktemp("flood") / "run"))
 
@@ -40,7 +38,6 @@ def outcomes(flooded):
     return flooded.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
-@pytest.mark.extended_after(2)
 def test_the_physical_bound_uses_one_way_links(flooded, outcomes):
     assert outcomes.loc[[("0.1.1", 1), ("0.1.1", 2)], "bound"].tolist() == [10.0, 10.0]
     assert outcomes.loc[("0.1.2", 3), "bound"] == 24.0  # carried from 20 to 24 s
@@ -64,12 +61,12 @@ def test_loss_causes(outcomes):
         ("0.1.2", 3): "no_end_to_end_path",
         ("0.1.2", 4): "partitioned",
         ("0.1.3", 4): "partitioned",
-        ("0.1.4", 1): "overflow",
-        ("0.1.4", 2): "overflow",
-        ("0.1.4", 3): "overflow",
+        ("0.1.4", 1): "not_forwarded",
+        ("0.1.4", 2): "not_forwarded",
+        ("0.1.4", 3): "not_forwarded",
         ("0.1.4", 4): "partitioned",
     }
-    assert outcomes.loc[("0.1.2", 2), "detail"] == "no broadcast came through"
+    assert outcomes.loc[("0.1.2", 2), "detail"] == "broadcast in range of the subscriber's host, and not received"
 
 
 @pytest.mark.extended

@@ -23,11 +23,11 @@ def result(tmp_path_factory):
     log.add(0, 5.5, "acknowledgement_forged", link="0-1.00000001", neighbor=1)
     log.add(0, 5.55, "unicasts_missing", neighbor=1)
     log.add(0, 5.6, "event_rejected", event="2.1.1", received_from=1, reason="unknown_signer")
-    log.add(3, 6.0, "refused", what="event 3.1.5 of 2000 bytes, to be flooded", limit=1150)
-    log.add(3, 7.0, "refused", what="event 3.1.6 of 1500 bytes, to be flooded", limit=1150)
+    log.add(3, 6.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None, event=None)
+    log.add(3, 7.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None, event=None)
     log.add(1, 7.0, "limit_reached", name="neighbors", limit=64, detail=None, event=None)
     log.add(1, 7.2, "limit_reached", name="relay_retries", limit=4, detail=None, event=None)  # no warning
-    log.add(2, 7.5, "refused", what="flooded events to repeat, a second", limit=200)
+    log.add(2, 7.5, "limit_reached", name="flood_rate", limit=200, detail=None, event=None)
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(1, 8.0, "queue_overflow", link="1-2.00000001", message="SUB")
@@ -57,7 +57,7 @@ WARNINGS = [
     ("duplicate-identity", "h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)"),
     ("forged-messages", "host h0 gave up a link once"),
     ("rejected-events", "unknown_signer (1)"),
-    ("limit-reached", "to be flooded (limit 1150; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
+    ("limit-reached", "broadcast_queue (limit 4096; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
     ("limit-reached", "200 a second"),
     ("congestion", "3 messages at hosts h1, h2: EVENT (2), SUB (1)"),
     ("congestion", "7 waiting events at host h2;"),

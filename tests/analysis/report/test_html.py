@@ -108,6 +108,10 @@ def test_the_colored_tree_has_no_elections(tmp_path):
 def test_field_losses_may_mean_that_hosts_were_out_of_range(tmp_path, world, node, reason):
     log = network(6, 60.0, 4, radius=200.0, side=400.0, kinds=3, loss=0.1, deadline=5.0, world=world)
     log.scenario["node"] = log.scenario.get("node", {}) | node
+    if node:
+        for t, record in [line for lines in log.lines.values() for line in lines]:
+            if record["kind"] in ("published", "forwarded", "delivered"):
+                log.add(record["node"], t, "event_sent", event=record["event"], recipient=None)
     if world == "field":
         log.movement, log.lines[-1] = None, []
         log.scenario.pop("mobility")

@@ -228,16 +228,6 @@ def full_radio(times: int) -> Table:
 FLOOD = {"tree": "none", "strategy": "flood"}
 
 
-def too_large(times: int) -> Table:
-    return scenario(
-        times,
-        ROW,
-        (burst(t, t + 1, every=0.05, text="y" * 800, more="y" * 800) for t in injection_times(times)),
-        [2, 4],
-        node=FLOOD,
-    )
-
-
 # ---- frames ----------------------------------------------------------------------------------------------------------
 def bad_radio(times: int) -> Table:
     """Sent once over a link that loses one frame in ten. On a busy machine that is enough to lose a link, too."""
@@ -373,9 +363,8 @@ INJECTIONS = {
     "corrupted": Injection("corrupted", corrupted),
     "full channel": Injection("overflow", full_channel, "a queue on the way was full"),
     "full radio": Injection("congestion", full_radio, "the radio's queue was full", real=False),
-    "too large": Injection("overflow", too_large, "too large for a broadcast"),
     "bad radio": Injection("radio", bad_radio, "sent once over a link", real=False),
-    "bad broadcasts": Injection("radio", bad_broadcasts, "no broadcast came through"),
+    "bad broadcasts": Injection("radio", bad_broadcasts, "broadcast in range of"),
     "next down": Injection("node_down", next_down, "the next host on its way was down"),
     "publisher down": Injection("node_down", publisher_down, "a host went down with it", real=False),
     "late replay": Injection("late", late_replay, "by a replay"),

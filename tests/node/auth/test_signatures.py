@@ -78,7 +78,13 @@ class Group(RadioWorld):
 
 
 def flood(group, event):
-    group.brokers[MEMBER].endpoint.broadcast(wire.Flood(event))
+    group.brokers[MEMBER].endpoint.broadcast(wire.StrategyEvent(b"", 0, event))
+
+
+def flood_in_fragments(group, event):
+    encoded = wire.encode_message(wire.StrategyEvent(b"", 0, event))
+    for index, data in enumerate((encoded[:20], encoded[20:])):
+        group.brokers[MEMBER].endpoint.broadcast(wire.StrategyFragment(1, index, 2, data))
 
 
 def in_color(group, event):
@@ -102,6 +108,7 @@ PATHS = {
     ),
     "recovery": ({"recovery": "push"}, from_cache),
     "flooding": (FLOODING, flood),
+    "flooded fragments": (FLOODING, flood_in_fragments),
     "colored": (COLORED, in_color),
 }
 
@@ -293,7 +300,7 @@ def test_an_unsigned_event_omits_the_signature_field_and_has_one_encoding():
     event, items = wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p"), [22, 1, 2, 3, 4.0, 5, {"n": 1}, b"p"]
     head = wire.encode(Peer(1, 1), 1, [wire.Reset(1)])[: wire.overhead() - 1]
     for message, sent in ((event, items), (event._replace(signature=b"s"), [*items, b"s"])):
-        datagram = wire.encode(Peer(1, 1), 1, [wire.Flood(message)])
+        datagram = wire.encode(Peer(1, 1), 1, [wire.StrategyEvent(b"", 0, message)])
         assert datagram == head + cbor2.dumps([[50, sent]]) and wire.decode(datagram).messages[0].event == message
         assert wire.decode_message(cbor2.dumps(sent)) == message
     for wrong in (

@@ -15,8 +15,6 @@ from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import Settings
 
-FLOOD = NodeConfig(tree="none", strategy="flood")
-
 
 def publish(folder, config, sizes, attributes=None):
     """Publish payloads of these sizes through the control socket of a node."""
@@ -39,8 +37,9 @@ def publish(folder, config, sizes, attributes=None):
         trio.run(run, radio)
 
 
-@pytest.mark.parametrize(("config", "limit"), [(FLOOD, 1150), (NodeConfig(channel_queue=4096), 4096)])
-def test_control_socket_refuses_an_oversize_event(tmp_path, config, limit):
+def test_control_socket_refuses_an_oversize_event(tmp_path):
+    limit = 4096
+    config = NodeConfig(channel_queue=limit)
     publish(tmp_path, config, [limit - 100])
     numbers = {f"a{k}": 0.1 for k in range(32)}
     for size, attributes in ((limit, {"a": 1}), (limit - 5, {"a": 1}), (limit - 200, numbers)):
@@ -48,18 +47,8 @@ def test_control_socket_refuses_an_oversize_event(tmp_path, config, limit):
             publish(tmp_path, config, [size], attributes)
 
 
-def test_oversize_flood_warns_once(capsys):
-    settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=FLOOD)
-
-    async def run(radio):
-        broker = daemon.make_broker(settings, HostEnvironment(settings, radio, 1))
-        broker.attach("app", lambda event: None)
-        for _ in range(2):
-            broker.publish("app", {"a": 1}, bytes(1145))
-
-    with closing(UdpTransport(settings)) as radio:
-        trio.run(run, radio)
-    assert capsys.readouterr().err.count("too large for a flood") == 1
+def test_control_socket_accepts_a_large_event_for_flooding(tmp_path):
+    publish(tmp_path, NodeConfig(tree="none", strategy="flood"), [5000])
 
 
 def test_full_queue_warns_once(capsys):

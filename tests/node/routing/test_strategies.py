@@ -12,7 +12,6 @@ from roamcast.node.broker import RECONCILERS
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.routing import flooding
 from roamcast.node.routing.event import EventForwarding
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.routing.strategy import MAX_HOPS
@@ -171,7 +170,7 @@ def test_flooding_takes_one_broadcast_per_node():
     sent = Counter()
     for record in world.of_kind("traffic"):
         sent.update({one["type"]: one["messages"] for one in record["sent"]})
-    assert sent.keys() == {"BEAT", "FLOOD"} and sent["FLOOD"] == 8
+    assert sent.keys() == {"BEAT", "STRATEGY_EVENT"} and sent["STRATEGY_EVENT"] == 8
     assert not world.of_kind("link_gained")
     assert {record["node"]: record["hops"] for record in world.of_kind("delivered")} == {
         node: min(node, 8 - node) for node in range(8)
@@ -189,19 +188,11 @@ def test_source_routed_messages_work_without_a_tree():
     assert arrived == [((0, 1, 2), wire.PathRefused((0, 1, 7)))]
 
 
-def test_an_event_too_large_to_flood_is_recorded_and_stays_here():
-    world, received = radio(3, strategy="flood", tree="none")
-    world.brokers[1].publish("c", {"x": 6}, b"." * flooding.MAX_EVENT_BYTES)
-    world.run(1.0)
-    assert [len(events) for events in received.values()] == [0, 1, 0]
-    assert [record["limit"] for record in world.of_kind("limit_reached")] == [flooding.MAX_EVENT_BYTES]
-
-
 @pytest.mark.parametrize(("left", "reached"), [(1, 1), (0, 0)])
 def test_a_flooded_event_is_repeated_until_its_hops_are_used_up(left, reached):
     world, received = radio(2, strategy="flood", tree="none")
     event = wire.Event(9, 1, 1, 0.0, MAX_HOPS - left, {"x": 6}, b"")
-    world.brokers[1].routing.hop_handlers[wire.Flood](world.brokers[0].local, wire.Flood(event))
+    world.brokers[1].routing.hop_handlers[wire.StrategyEvent](world.brokers[0].local, wire.StrategyEvent(b"", 0, event))
     world.run(1.0)
     assert (len(received[1]), len(received[0])) == (1, reached)
 
@@ -224,10 +215,10 @@ def test_a_new_parent_gets_backfill():
 @pytest.mark.parametrize(("config", "rebroadcast"), [({}, 600), ({"flood_rate": 10}, 20)])
 def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
     world, received = radio(2, strategy="flood", tree="none", **config)
-    receive, sender = world.brokers[1].routing.hop_handlers[wire.Flood], world.brokers[0].local
-    receive(sender, wire.Flood(wire.Unsub(())))
+    receive, sender = world.brokers[1].routing.hop_handlers[wire.StrategyEvent], world.brokers[0].local
+    receive(sender, wire.StrategyEvent(b"", 0, wire.Unsub(())))
     for sequence in range(600):
-        receive(sender, wire.Flood(wire.Event(9, 1, sequence, 0.0, 3, {"x": 6}, b"")))
+        receive(sender, wire.StrategyEvent(b"", 0, wire.Event(9, 1, sequence, 0.0, 3, {"x": 6}, b"")))
         world.run(0.0001)
     world.run(1.0)
     assert (len(received[1]), len(received[0])) == (600, rebroadcast)

@@ -52,7 +52,8 @@ HOP_FLOODS = {
     "joins": ({}, lambda n: wire.Relay(scatter(n), wire.Join(n, None, (), (100 + n, 1, 0), ()))),
     "route requests": ({}, lambda n: wire.Rreq(None, n, 2, 0, (), (100 + n, 1), None)),
     "partial messages": ({}, lambda n: wire.Relay(n, wire.Routed((1, 0), wire.Part(n, 0, 2, bytes(700))))),
-    "flooded events": ({"tree": "none", "strategy": "flood"}, lambda n: wire.Flood(event(100 + n, 1))),
+    "partial floods": ({"tree": "none", "strategy": "flood"}, lambda n: wire.StrategyFragment(n, 0, 2, bytes(700))),
+    "flooded events": ({"tree": "none", "strategy": "flood"}, lambda n: wire.StrategyEvent(b"", 0, event(100 + n, 1))),
 }
 LINK_FLOODS = {
     "subscriptions": ({}, lambda n: wire.Sub(filters(n), None)),

@@ -152,9 +152,9 @@ def test_flooded_event_that_outgrows_its_datagram():
     world = RadioWorld(2, tree="none", strategy="flood")
     world.link(0, 1)
     world.run(4)
-    unicast(world, 0, 1, datagram_filling(lambda pad: wire.Flood(event(pad))))
+    unicast(world, 0, 1, datagram_filling(lambda pad: wire.StrategyEvent(b"", 0, event(pad))))
     world.run(1)
-    assert drops(world, "oversize") == 1
+    assert [record["sender"] for record in world.of_kind("event_received", 0)] == [1]
 
 
 def test_gossip_with_the_longest_route():

@@ -168,7 +168,9 @@ def flooding() -> RadioWorld:
 
 
 def flood(world: RadioWorld, source: int, epoch: int, sequence: int, hops: int = 0) -> None:
-    world.brokers[0].endpoint.broadcast(wire.Flood(wire.Event(source, epoch, sequence, 0.0, hops, {}, b"")))
+    world.brokers[0].endpoint.broadcast(
+        wire.StrategyEvent(b"", 0, wire.Event(source, epoch, sequence, 0.0, hops, {}, b""))
+    )
 
 
 @pytest.mark.parametrize("rivals", ["windows", "epochs"])

@@ -133,7 +133,7 @@ def event_numbers_ahead(attacker, step):
 @attack(tree="none", strategy="flood")
 def flooded_numbers_ahead(attacker, step):
     for sequence in (8 + step, 8000, scatter(step)):
-        attacker.spoof(3, 2, wire.Flood(wire.Event(0, 1, sequence, 0.0, 0, {"x": 0}, b"")))
+        attacker.spoof(3, 2, wire.StrategyEvent(b"", 0, wire.Event(0, 1, sequence, 0.0, 0, {"x": 0}, b"")))
 
 
 @attack()

@@ -12,8 +12,8 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.mesh import semi_probabilistic, structureless
+from roamcast.node.routing import message_codec
 from roamcast.node.schema.config import builtin_keys
-from roamcast.node.strategy import codec
 from roamcast.node.types import Peer
 from tests.node.support import memory
 from tests.node.support.plugins import PROPHET, loaded
@@ -119,7 +119,7 @@ def test_memory_levels_off_and_delivery_recovers(strategy):
         for number in numbers:
             message, sender = control(victim.routing, number)
             for envelope in (
-                wire.StrategyControl(type(message).__name__, codec.encode(message)),
+                wire.StrategyControl(type(message).__name__, message_codec.encode(message)),
                 wire.StrategyEvent(b"\x81\x80", 0, wire.Event(number, 1, 1, 0.0, 1, {"x": 0}, bytes(200))),
             ):
                 victim.hop_handlers[type(envelope)](Peer(sender, 1), envelope)

@@ -40,14 +40,13 @@ def test_both_rates_apply_and_a_refusal_charges_neither():
     ]
 
 
-def test_records_are_throttled_per_name_unless_they_name_an_event():
+def test_records_are_throttled_per_name():
     env = Runtime()
     limiter = RateLimiter(env)
     for env.time in (0.0, LOG_INTERVAL - 1, LOG_INTERVAL):
         limiter.limit_reached("a", 1)
         limiter.limit_reached("b", 1)
-        limiter.limit_reached("c", 1, event="1.1.1")
-    assert "".join(record["name"] for record in env.records) == "abccabc"
+    assert "".join(record["name"] for record in env.records) == "abab"
 
 
 def test_fake_ids_use_bounded_memory():

@@ -1,4 +1,4 @@
-"""The services that every plug-in strategy has: parameters, timers, random numbers, neighbors and messages."""
+"""The services of treeless and plug-in strategies: parameters, timers, random numbers, neighbors and messages."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from typing import Any, ClassVar
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import RoutedHandlers
+from roamcast.node.routing import message_codec
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.strategy import codec
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.timers import PeriodicTimer
 
@@ -45,7 +45,7 @@ class BaseStrategy(Strategy):
         if isinstance(self.messages, type):
             raise TypeError(f"messages: found one class; expected a list, such as [{self.messages.__name__}]")
         for cls in self.messages:
-            codec.check(cls)
+            message_codec.check(cls)
             if len(cls.__name__.encode()) > MAX_NAME_BYTES:
                 raise TypeError(f"the name of the message {cls.__name__} is longer than {MAX_NAME_BYTES} bytes")
         self.__classes = {cls.__name__: cls for cls in self.messages}
@@ -136,15 +136,15 @@ class BaseStrategy(Strategy):
         if name not in self.__classes:
             raise ValueError(f"{name} is not in {type(self).__name__}.messages")
         try:
-            return wire.StrategyControl(name, codec.encode(message))
+            return wire.StrategyControl(name, message_codec.encode(message))
         except wire.TooLong as error:  # not raised, because neighbors can inflate the state that a message reports
-            self._endpoint.limiter.limit_reached("strategy_message_bytes", codec.MAX_BYTES, str(error))
+            self._endpoint.limiter.limit_reached("strategy_message_bytes", message_codec.MAX_BYTES, str(error))
             return None
 
     def __received(self, sender: NodeId, envelope: wire.StrategyControl) -> None:
         if (cls := self.__classes.get(envelope.kind)) is None:
             self._endpoint.dropped("misplaced")
-        elif (message := codec.decode(cls, envelope.data)) is None:
+        elif (message := message_codec.decode(cls, envelope.data)) is None:
             self._endpoint.dropped("field")
         else:
             self.on_message(sender, message)

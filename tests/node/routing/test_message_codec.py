@@ -10,7 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import parse
-from roamcast.node.strategy import EventId, Filter, codec
+from roamcast.node.routing import message_codec
+from roamcast.node.strategy import EventId, Filter
 
 
 class Everything(NamedTuple):
@@ -27,7 +28,7 @@ SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_
 
 
 def test_a_message_arrives_equal_and_immutable():
-    decoded = codec.decode(Everything, codec.encode(SAMPLE._replace(events=[(1, 2, 3)])))
+    decoded = message_codec.decode(Everything, message_codec.encode(SAMPLE._replace(events=[(1, 2, 3)])))
     assert decoded == SAMPLE and decoded.events[0].sequence == 3
     with pytest.raises(TypeError):
         decoded.weights[1] = 1.0
@@ -38,17 +39,19 @@ def test_a_message_arrives_equal_and_immutable():
 )
 def test_a_wrong_field_is_an_error_at_the_sender(change):
     with pytest.raises(ValueError, match="Everything: found"):
-        codec.encode(SAMPLE._replace(**change))
+        message_codec.encode(SAMPLE._replace(**change))
 
 
 @given(st.integers(0, 5), st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=3), max_leaves=6))
 def test_a_receiver_gets_the_declared_types_or_nothing(index, value):
-    fields = cbor2.loads(codec.encode(SAMPLE))
+    fields = cbor2.loads(message_codec.encode(SAMPLE))
     fields[index] = value
-    if (decoded := codec.decode(Everything, cbor2.dumps(fields))) is not None:
-        assert type(decoded.number) is int and codec.decode(Everything, codec.encode(decoded)) == decoded
+    if (decoded := message_codec.decode(Everything, cbor2.dumps(fields))) is not None:
+        assert (
+            type(decoded.number) is int and message_codec.decode(Everything, message_codec.encode(decoded)) == decoded
+        )
 
 
 def test_an_unsupported_type_is_reported():
     with pytest.raises(TypeError, match=r"set\[int\]; use int, float"):
-        codec.check(NamedTuple("Bad", [("nodes", set[int])]))
+        message_codec.check(NamedTuple("Bad", [("nodes", set[int])]))

@@ -7,11 +7,11 @@ from typing import Any, ClassVar
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
+from roamcast.node.mesh.event import Event
+from roamcast.node.mesh.subscribers import WILDCARD, Subscribers
+from roamcast.node.routing import message_codec
+from roamcast.node.routing.services import BaseStrategy
 from roamcast.node.routing.strategy import Context
-from roamcast.node.strategy import codec
-from roamcast.node.strategy.base import BaseStrategy
-from roamcast.node.strategy.event import Event
-from roamcast.node.strategy.subscribers import WILDCARD, Subscribers
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
@@ -39,12 +39,13 @@ class MeshStrategy(BaseStrategy):
         super().__init__(ctx)
         assert ctx.transport is not None and ctx.store is not None
         if self.header is not None:
-            codec.check(self.header)
+            message_codec.check(self.header)
         self.subscribers = Subscribers(ctx.endpoint.limiter)
         self.__transport, self.__store = ctx.transport, ctx.store
         self.__recent: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
         self.__change_pending = False
         self._register_handler(wire.StrategyEvent, self.__received)
+        self.hop_handlers[wire.StrategyFragment] = ctx.transport.fragment_received
 
     # ---- callbacks
     def on_event(self, event: Event, sender: int | None, header: Any) -> None:
@@ -70,9 +71,14 @@ class MeshStrategy(BaseStrategy):
         """Return whether this node has received or published the event."""
         return self._seen.contains(*event_id)
 
-    def broadcast_event(self, event: Event, header: Any = None) -> None:
-        """Send an event once to all nodes in range. Raises ValueError unless `header` has the declared class."""
-        if (envelope := self.__wrap(event, header)) and self.__transport.broadcast(envelope):
+    def broadcast_event(self, event: Event, header: Any = None, retransmit: bool = True) -> None:
+        """Send an event once to all nodes in range. Raises ValueError unless `header` has the declared class.
+
+        `retransmit` matters only if the event exceeds a datagram. Each neighbor then gets its own, acknowledged
+        fragments. Without it, the fragments are broadcast once, and a node that misses one loses this copy.
+        """
+        broadcast = self.__transport.broadcast if retransmit else self.__transport.broadcast_once
+        if (envelope := self.__wrap(event, header)) and broadcast(envelope):
             self._env.record("event_sent", **record_fields(event.message), recipient=None)
 
     def send_event(self, neighbor: int, event: Event, header: Any = None, retransmit: bool = True) -> None:
@@ -134,25 +140,31 @@ class MeshStrategy(BaseStrategy):
             self._endpoint.dropped("not_repeated")
             return None
         try:
-            data = b"" if header is None else codec.encode(header)
+            data = b"" if header is None else message_codec.encode(header)
         except wire.TooLong as error:
-            self._endpoint.limiter.limit_reached("strategy_message_bytes", codec.MAX_BYTES, str(error))
+            self._endpoint.limiter.limit_reached("strategy_message_bytes", message_codec.MAX_BYTES, str(error))
             return None
         onward = wire.forwarded(event.message)
         return wire.StrategyEvent(data, age_of(event.published_at, self.now()), onward)
 
     def __received(self, sender: NodeId, envelope: wire.StrategyEvent) -> None:
         message, age = envelope.event, envelope.age / 1000
-        header = None if self.header is None else codec.decode(self.header, envelope.header)
+        header = None if self.header is None else message_codec.decode(self.header, envelope.header)
         if type(message) is not wire.Event or header is None and self.header is not None:
             self._endpoint.dropped("misplaced")
             return
         event = Event(message, self.now() - age)
-        if self.__recent.add_if_new(version_of(message)) and self._seen.add_if_new(
-            *key_of(message), event.published_at
-        ):
+        if self.__recent.add_if_new(version_of(message)) and self.__accept(event):
             self._env.record("event_received", **record_fields(event.message), sender=sender)
             self._deliver_locally(message, event.published_at if age > LATE_AFTER else None)
             self.on_event(event, sender, header)
         else:
             self.on_duplicate(event, sender, header)
+
+    def __accept(self, event: Event) -> bool:
+        """Return whether an event is new. Duplicates are routine, so record only one that is rejected as too old."""
+        if self._seen.add_if_new(*key_of(event.message), event.published_at):
+            return True
+        if self._seen.is_outside_window(*event.id):
+            self._env.record("duplicate", **record_fields(event.message), link=None)
+        return False

@@ -7,7 +7,7 @@ from typing import cast
 
 from roamcast.node import capacity
 from roamcast.node.filters import Filter, Index
-from roamcast.node.strategy.event import Event
+from roamcast.node.mesh.event import Event
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import RateLimiter
 

@@ -11,7 +11,9 @@ from collections import Counter
 from collections.abc import Mapping, Set
 
 from roamcast.node import wire
-from roamcast.node.routing.flooding import RECENT_EVENTS, Flooding
+from roamcast.node.mesh.base import RECENT_EVENTS
+from roamcast.node.mesh.event import Event
+from roamcast.node.mesh.flooding import Flooding
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import SeenSet
@@ -60,13 +62,13 @@ class MprFlooding(Flooding):
         else:
             self._selectors.discard(sender.node)
 
-    def _first_copy(self, sender: NodeId, event: wire.Event) -> None:
+    def _first_copy(self, event: Event, sender: int) -> None:
         if sender not in self._two_way:
-            self._undecided.add_if_new(version_of(event))
+            self._undecided.add_if_new(version_of(event.message))
         elif sender in self._selectors:
             self._schedule_rebroadcast(event)
 
-    def _further_copy(self, sender: NodeId, event: wire.Event) -> None:
-        if (version := version_of(event)) in self._undecided:
+    def on_duplicate(self, event: Event, sender: int, header: None) -> None:
+        if (version := version_of(event.message)) in self._undecided:
             del self._undecided[version]
-            self._first_copy(sender, event)
+            self._first_copy(event, sender)

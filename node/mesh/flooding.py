@@ -1,0 +1,83 @@
+"""Flooding without a tree: nodes rebroadcast each event at most once, without acknowledgements.
+
+These are the baselines for mobile ad hoc networks. A random delay reduces collisions among the receivers of one
+broadcast. The variants are from Ni et al., "The broadcast storm problem in a mobile ad hoc network", MobiCom 1999.
+mpr.py has another one.
+"""
+
+from __future__ import annotations
+
+from roamcast.node.mesh.base import RECENT_EVENTS, MeshStrategy
+from roamcast.node.mesh.event import Event
+from roamcast.node.routing.strategy import Context
+from roamcast.node.schema.record_values import FLOOD_RATE
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.ratelimit import Limit, Rate
+from roamcast.node.wire.events import EventVersion, version_of
+
+JITTER = 0.01  # s before a rebroadcast, at most
+
+
+def rebroadcast_rate(flood_rate: int) -> Rate:
+    """Return the token bucket for the setting `flood_rate`, which allows bursts of two seconds."""
+    return Rate(burst=2 * flood_rate, per_second=flood_rate)
+
+
+class Flooding(MeshStrategy):
+    """Rebroadcasts each new event. Events beyond the setting `flood_rate` are only delivered."""
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        rate = self.parameters.flood_rate
+        ctx.endpoint.limiter.configure(FLOOD_RATE, Limit(total=rebroadcast_rate(rate) if rate else None))
+        self.needs_beacons = self.parameters.flood_beacons
+
+    def on_event(self, event: Event, sender: int | None, header: None) -> None:
+        if sender is None:
+            self.broadcast_event(event, retransmit=False)
+        else:
+            self._first_copy(event, sender)
+
+    def _first_copy(self, event: Event, sender: int) -> None:
+        """Decide whether to rebroadcast another node's new event."""
+        self._schedule_rebroadcast(event)
+
+    def _schedule_rebroadcast(self, event: Event) -> None:
+        if self._endpoint.limiter.allow(FLOOD_RATE):
+            self.call_later(JITTER * self.random.random(), lambda: self._rebroadcast(event))
+        else:
+            self._endpoint.dropped("not_repeated")
+
+    def _rebroadcast(self, event: Event) -> None:
+        self.broadcast_event(event, retransmit=False)
+
+
+class ProbabilisticFlooding(Flooding):
+    """Rebroadcasts each new event with the probability `flood_probability` (Ni et al., section 3.1)."""
+
+    def _first_copy(self, event: Event, sender: int) -> None:
+        if self.random.random() < self.parameters.flood_probability:
+            self._schedule_rebroadcast(event)
+
+
+class CounterFlooding(Flooding):
+    """Cancels a rebroadcast once `flood_copies` copies, including the first, were heard (Ni et al., section 3.2).
+
+    The paper also cancels a frame that waits in the radio, which a UDP socket cannot do.
+    """
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self._copies: BoundedDict[EventVersion, int] = BoundedDict(RECENT_EVENTS)
+
+    def _first_copy(self, event: Event, sender: int) -> None:
+        self._copies.put(version_of(event.message), 1)
+        self._schedule_rebroadcast(event)
+
+    def on_duplicate(self, event: Event, sender: int, header: None) -> None:
+        if (version := version_of(event.message)) in self._copies:
+            self._copies[version] += 1
+
+    def _rebroadcast(self, event: Event) -> None:
+        if self._copies.pop(version_of(event.message), 1) < self.parameters.flood_copies:
+            super()._rebroadcast(event)
