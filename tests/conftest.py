@@ -1,4 +1,4 @@
-"""The test tiers, the markers `needs` and `real_time`, and the summary of tests that did not run."""
+"""The test tiers, the marker `needs`, and the summary of tests that did not run."""
 
 from __future__ import annotations
 
@@ -6,11 +6,8 @@ import gc
 import os
 import shutil
 import signal
-import subprocess
-import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
 from types import SimpleNamespace
 
 import pytest
@@ -36,6 +33,7 @@ PARAMETER_SETS = pytest.StashKey[Counter]()  # collected so far, by test functio
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.import_plugin("tests.support.real_time")
     config.stash[DESELECTED] = Counter()
     config.stash[PARAMETER_SETS] = Counter()
     # Subprocesses must import this checkout, also under plain `pytest`, and must not compile it again and again.
@@ -62,49 +60,6 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         for program in marker.args:
             if shutil.which(program) is None:
                 pytest.skip(f"{program} is not installed")
-
-
-BUSY = 0.1  # seconds of scheduling latency beyond which a real-time test measures the machine
-LATENCY_PROBE = """
-import select, sys, time
-print("begun", flush=True)
-worst, asleep, ended = 0.0, 0.02, []
-while not ended:
-    began = time.monotonic()
-    ended = select.select([sys.stdin], [], [], asleep)[0]
-    worst = max(worst, time.monotonic() - began - asleep)
-print(worst)
-"""
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
-    """Turn the failure of a `real_time` test into a skip if an independent process shows that the machine stalled."""
-    if item.get_closest_marker("real_time") is None:
-        return (yield)
-    with _latency_probe() as late:
-        try:
-            return (yield)
-        except (AssertionError, TimeoutError, subprocess.TimeoutExpired):
-            if (waited := late()) > BUSY:
-                pytest.skip(
-                    f"failed in real time on a busy machine, which let a process wait {waited:.1f} s: {item.name}"
-                )
-            raise
-
-
-@contextmanager
-def _latency_probe():
-    """Yield a function that returns the worst scheduling latency of a sleeping process so far, in seconds."""
-    process = subprocess.Popen(
-        [sys.executable, "-I", "-S", "-c", LATENCY_PROBE], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-    )
-    try:
-        process.stdout.readline()
-        yield lambda: float(process.communicate()[0])
-    finally:
-        process.kill()
-        process.communicate()
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:

@@ -14,6 +14,7 @@ import pytest
 from tests.node.support.field_hosts import own_port
 from tests.support import command, pages
 from tests.support.checkout import ROOT, copy_checkout
+from tests.support.netns import needs_netns
 
 pytestmark = pytest.mark.extended
 ADDED = ("tests/mobility/test_places.py", "tests/analysis/test_latency_p90.py")
@@ -219,12 +220,11 @@ def test_a_faulty_plugin_gives_a_one_line_error(folder, change, file, expected):
     assert expected in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))
 
 
+@needs_netns
 def test_plugins_run_in_namespaces(folder):
     done = roamcast(
         folder, "run", "near.toml", "--world", "netns", "--set", "run.duration=12", "--no-analysis", "--out", "netns"
     )
-    if done.returncode == 2 and "netns" in done.stderr and "near" not in done.stderr:
-        pytest.skip(done.stderr)
     assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which is irrelevant here
     lines = [json.loads(line) for text in records(folder / "netns").values() for line in text.splitlines()]
     routed = [line for line in lines if line["kind"] == "delivered" and not line["recovered"]]  # backfill has no limit

@@ -14,6 +14,7 @@ from tests.node.support.plugins import PROPHET, loaded
 from tests.node.support.radio_world import RadioWorld
 from tests.support import command, pages
 from tests.support.checkout import ROOT
+from tests.support.netns import needs_netns
 
 
 def network(plugin, strategy, **parameters):
@@ -101,6 +102,7 @@ def test_the_installed_package_is_swept_and_plotted(installed):
 
 
 @pytest.mark.extended
+@needs_netns
 def test_the_installed_package_runs_on_real_nodes_and_replays(installed):
     folder, roamcast = installed
     (folder / "chain.toml").write_text(
@@ -111,8 +113,6 @@ def test_the_installed_package_runs_on_real_nodes_and_replays(installed):
         "workload.publish = [{ hosts = [0], at = 5, event = { x = 1 } }]\n"
     )
     done = roamcast("run", "chain.toml", "--world", "netns", "--no-analysis", "--out", "run")
-    if done.returncode == 2 and "namespace" in done.stderr:
-        pytest.skip(done.stderr)
     assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which is irrelevant here
     records = map(json.loads, (folder / "run/nodes/2.jsonl").read_text().splitlines())
     assert {record["hops"] for record in records if record["kind"] == "delivered"} == {2}

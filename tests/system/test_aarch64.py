@@ -15,6 +15,7 @@ from roamcast.cli.bootstrap import debian, pip
 from roamcast.node.client import Client
 from roamcast.node.host import keyfile
 from tests.node.support.field_hosts import ROOT, environment, own_port, received, serves, until
+from tests.support.real_time import safety
 
 DEBIAN_12 = Path("/etc/debian_version").is_file() and Path("/etc/debian_version").read_text().startswith("12.")
 pytestmark = [
@@ -107,5 +108,6 @@ def test_a_node_exchanges_events_with_a_native_one(arm, extras, tmp_path):
             attributes = {"to": to, "float": -0.1, "large": 2**40, "text": "größe"}
             clients[to].subscribe(f"to = {to} and float < 0")
             event = received(clients[1 - to], clients[to], attributes)[1]
-            assert (event.attributes, event.payload) == (attributes, b"\x00payload")
+            with safety():
+                assert (event.attributes, event.payload) == (attributes, b"\x00payload")
     assert [node.returncode for node in nodes] == [0, 0]

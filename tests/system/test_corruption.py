@@ -23,6 +23,7 @@ from roamcast.topologies.validation.stabilization import corruptible_state
 from tests.analysis.support.injected_runs import LIMITS
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS
+from tests.support.real_time import safety
 
 TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}
 LEASED, WRAPPED = {"strategy": "leased", **TIMES}, {"strategy": "wrapped", **TIMES}
@@ -133,10 +134,12 @@ def test_the_entries_of_a_roaming_device_are_checked(tmp_path, node, verdict):
 def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
     limits = {"fidelity": LIMITS} if world == "netns" else {}
     found = run_and_analyse(chain(node, [corrupt()], roam=roam, world=world, **limits), tmp_path)
+    with safety():
+        assert found.numbers["twice"] == 0
     assert verdicts(found) == [HEALED], found.notes
     outcomes = found.tables.read("outcomes").to_pandas()
     after = outcomes[outcomes["published"] > found.episodes[0].last + found.episodes[0].tables]
-    assert len(after) > 20 and after["in_time"].all() and found.numbers["twice"] == 0
+    assert len(after) > 20 and after["in_time"].all()
 
 
 @pytest.mark.extended
@@ -225,7 +228,8 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
         unwritten = slice(second, replayed.index(written[second]))
         assert all(one["t"] > RESTART[0]["at"] - 0.1 for one in replayed[unwritten])
         del replayed[unwritten]
-    assert replayed == written
+    with safety():
+        assert replayed == written
 
 
 @pytest.mark.parametrize(

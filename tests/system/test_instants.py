@@ -8,6 +8,7 @@ from roamcast import topologies
 from roamcast.emulation.observe import observe
 from tests.support import runs
 from tests.support.netns import LIMITS, needs_netns
+from tests.support.real_time import safety
 
 TEXT = """
 [run]
@@ -52,6 +53,9 @@ def test_an_instant_restart_repeats_no_event_and_loses_no_freeze(tmp_path):
     faults = ((2, 0.5, "stop"), (2, 0.5, "start"), (2, 0.5, "freeze"), (2, 2, "thaw"), (1, 1, "stop"), (1, 1, "start"))
     run = runs.run(scenario(tmp_path, faults, f'world = "netns"\n{LIMITS}'), tmp_path / "run")
     kinds = [record["kind"] for record in runs.of_kind(run, "host_frozen", "host_thawed")]
+    events = [record["event"] for record in runs.of_kind(run, "published")]
+    with safety():
+        assert len(events) == len(set(events))
     assert kinds == ["host_frozen", "host_thawed"]
     assert [one["event"] for one in runs.of_kind(run, "published") if one["node"] == 1] == ["1.2.1", "1.2.2"]
 

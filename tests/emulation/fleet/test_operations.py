@@ -13,6 +13,7 @@ from roamcast.emulation.fleet import config, ssh, status
 from roamcast.emulation.fleet.device import agent
 from tests.support import testbed
 from tests.support.command import ENVIRONMENT, here, start
+from tests.support.real_time import safety
 
 pytestmark = [pytest.mark.extended, pytest.mark.needs(*testbed.PROGRAMS)]
 FAULTY = "roam-1.local (id 1)"
@@ -214,5 +215,6 @@ def test_a_signed_desk_replay_and_an_interrupted_collection(bed):
     interrupted.write_bytes(copies[interrupted][:-2000])
     shutil.copy(interrupted, rotated)
     assert "of which 2 kB are new" in fleet(bed, "collect", "--no-analysis", "--out", "desk").stdout
-    assert all(path.read_bytes() == data for path, data in copies.items())
+    with safety():
+        assert all(path.read_bytes() == data for path, data in copies.items())
     assert "does not hold run" in fleet(bed, "collect", "--out", "wheelhouse").stderr

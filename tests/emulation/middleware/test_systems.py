@@ -8,6 +8,7 @@ import pytest
 from roamcast.analysis.driver import analyse_run
 from tests.support import guest, runs
 from tests.support.netns import LIMITS, NETNS_MARKS
+from tests.support.real_time import safety
 
 pytestmark = [*NETNS_MARKS, pytest.mark.extended]
 CHAIN = f"""
@@ -69,8 +70,10 @@ def test_events_cross_a_relay_that_crashes(tmp_path, system, settings):
     assert not result.run.invalid_because
     # TCP's burst after the outage can fill the radio's queue.
     assert {item.code for item in result.diagnostics if item.level == "warning"} <= {"congestion"}
+    with safety():
+        assert numbers["twice"] == 0
     assert numbers["expected"] >= 8 and numbers["ratio"] == numbers["bound"] == 1
-    assert numbers["twice"] == numbers["beyond_bound"] == 0 and math.isnan(numbers["hops_mean"])
+    assert numbers["beyond_bound"] == 0 and math.isnan(numbers["hops_mean"])
     assert numbers["latency_p99"] > 0.5  # the events of the outage
     assert numbers["airtime_share"] * 25 > numbers["deliveries"] * 4000 * 8 / result.run.scenario["radio"]["data_rate"]
     assert runs.manifest(out)["middleware"]["settings"].keys() > settings.keys()

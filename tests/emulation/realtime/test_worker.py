@@ -14,6 +14,7 @@ from roamcast.emulation.realtime.client import Client
 from roamcast.node.host import journal_replay
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS, clique, deliveries
+from tests.support.real_time import safety
 
 pytestmark = [*NETNS_MARKS, pytest.mark.extended]
 
@@ -73,8 +74,9 @@ def test_a_fault_affects_only_its_node(tmp_path, one_worker):
     written = [list(records.read(out / "nodes" / f"{host}.jsonl")) for host in range(6)]
     assert [host for host in range(6) if not any(2.2 < r["t"] < 3.5 for r in written[host])] == [4]
     for host in range(6):
+        with safety():
+            assert list(journal_replay.replay(out / "journals" / f"{host}.journal")) == written[host]
         assert deliveries(out, host, after=6)
-        assert list(journal_replay.replay(out / "journals" / f"{host}.journal")) == written[host]
 
 
 def test_a_frozen_node_may_end_with_unread_datagrams(tmp_path, one_worker):

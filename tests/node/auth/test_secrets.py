@@ -16,6 +16,7 @@ from roamcast.node.host import keyfile
 from tests.node.support import field_hosts
 from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
 from tests.support.command import here
+from tests.support.real_time import safety
 
 DIGITS = "5a" * 32
 PASSPHRASE = "nobody may ever see this"
@@ -162,10 +163,12 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
                 assert subscriber.receive(field_hosts.PATIENCE).attributes == {"step": step}
     assert [len(host.kinds("node_started")) for host in three] == [1, 1, 1]
     three[0].end()
-    assert keyfile.read(path).sending_key.secret.hex() not in (tmp_path / "1.journal").read_text()
+    with safety():
+        assert keyfile.read(path).sending_key.secret.hex() not in (tmp_path / "1.journal").read_text()
     path.write_text(both)
     done = here("journal", "1.journal", "--check", "1.jsonl", "--keys", "keys", cwd=tmp_path)
-    assert "all the same" in done.stdout, done.stdout + done.stderr
+    with safety():
+        assert "all the same" in done.stdout, done.stdout + done.stderr
 
 
 @as_root

@@ -36,6 +36,7 @@ from tests.node.support.field_hosts import (
     until,
 )
 from tests.support.command import here
+from tests.support.real_time import safety
 
 __all__ = ["hosts", "three"]  # fixtures
 
@@ -59,7 +60,8 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         assert event.id.startswith(f"1.{one.epoch}.")
         assert received(one, other, sent)[1].attributes == sent
         one.publish({"kind": "temp", "value": 29})
-        assert all(event.attributes["value"] > 30 for event in iter(lambda: two.receive(0.5), None))
+        with safety():
+            assert all(event.attributes["value"] > 30 for event in iter(lambda: two.receive(0.5), None))
         other.publish(sent)
         until(lambda: two.receive(0), "an event by looks without a wait")
         assert two.receive(0) is None
@@ -72,7 +74,8 @@ def test_three_hosts_publish_subscribe_and_restart(three):
     b.start()
     b.ready()
     with Client(a.socket) as one, Client(b.socket) as two:
-        assert two.epoch != before  # with a key it is drawn at random
+        with safety():
+            assert two.epoch != before  # with a key it is drawn at random
         one.subscribe('kind = "again"')
         assert received(two, one, {"kind": "again"})[1].id.startswith(f"2.{two.epoch}.")
     assert {1, 3} <= {record["neighbor"] for record in b.kinds("neighbor_up")}
@@ -205,7 +208,8 @@ def test_garbage_on_both_sockets_changes_nothing(three):
                 program.sendall(rubbish)
                 if rubbish.endswith(b"\n"):
                     answer = json.loads(answers.readline())
-                    assert answer["ok"] is False and answer["error"]
+                    with safety():
+                        assert answer["ok"] is False and answer["error"]
             except ConnectionError:
                 assert len(rubbish) > protocol.MAX_LINE_BYTES  # disconnected while still sending
     with Client(a.socket) as one, Client(b.socket) as two:
@@ -216,8 +220,9 @@ def test_garbage_on_both_sockets_changes_nothing(three):
         with pytest.raises(ClientError, match="column 6"):
             one.subscribe("kind ==== 3")
     a.end()
+    with safety():
+        assert not {record["neighbor"] for record in a.kinds("neighbor_up")} - {2}
     assert sum(drop["datagrams"] for record in a.kinds("traffic") for drop in record["dropped"]) >= 1000
-    assert not {record["neighbor"] for record in a.kinds("neighbor_up")} - {2}
 
 
 @pytest.mark.needs("ip", "nsenter")
@@ -242,7 +247,8 @@ def test_the_journal_of_a_real_node_replays(three):
         capture_output=True,
         text=True,
     )
-    assert "all the same" in replayed.stdout, replayed.stdout + replayed.stderr
+    with safety():
+        assert "all the same" in replayed.stdout, replayed.stdout + replayed.stderr
     assert [{"key": "recovery", "value": "none"} in one["shared"] for one in a.kinds("settings")] == [True]
 
 

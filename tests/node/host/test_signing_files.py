@@ -25,6 +25,7 @@ from roamcast.node.types import Peer
 from tests.node.support import field_hosts
 from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
 from tests.support.command import ENVIRONMENT, here
+from tests.support.real_time import safety
 
 A, B, C = (signing.public_key(signing.emulated_key(node)).hex() for node in range(3))
 FILES = 'keys = "keys"\nsigning_key = "1.key"\nroster = "roster"\n'
@@ -204,6 +205,8 @@ def test_real_nodes_load_a_new_roster_and_a_new_key_and_their_journals_replay(th
     for host in three:
         host.end()
         private = roster.read(host.node, tmp_path / f"{host.node}.key", late).private
-        assert private.hex() not in (tmp_path / f"{host.node}.journal").read_text() + host.records.read_text()
+        with safety():
+            assert private.hex() not in (tmp_path / f"{host.node}.journal").read_text() + host.records.read_text()
         done = here("journal", f"{host.node}.journal", "--check", host.records, "--keys", "quick.toml", cwd=tmp_path)
-        assert "all the same" in done.stdout, done.stdout + done.stderr
+        with safety():
+            assert "all the same" in done.stdout, done.stdout + done.stderr

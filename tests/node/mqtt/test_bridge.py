@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ from tests.node.host.test_programs import node, nodes
 from tests.node.support.field_hosts import own_port, serves
 from tests.support import netns, runs
 from tests.support.command import ENVIRONMENT, here
+from tests.support.real_time import safety
 
 __all__ = ["node", "nodes"]  # fixtures
 pytestmark = [pytest.mark.extended, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
@@ -256,6 +258,9 @@ def test_messages_cross_three_hops_exactly_once_even_during_a_repair(tmp_path):
         expected.append(f"walk/picture {picture}")
         until(lambda: len(a.received()) >= len(expected))
         time.sleep(QUIET)
+        with safety():
+            assert Counter(a.received()) <= Counter(expected)
+            assert Counter(b.received()) <= Counter(expected)
         assert sorted(a.received()) == sorted(b.received()) == sorted(expected)
     bridged = [record for record in runs.of_kind(run, "delivered") if record["client"].startswith("local-")]
     arrivals = [record for record in bridged if not record["event"].startswith(f"{record['node']}.")]

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import json
-import os
 import sys
 
 import pytest
 
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS
+from tests.support.real_time import MAX_LATENCY, report_stall, safety
 
 pytestmark = NETNS_MARKS
 
 SECONDS, FROM, TO = 26, 8.0, 20.0  # s: the duration, and the window in which no event may be lost
-BUSY = 0.3  # s of lateness at which nodes start to time out live neighbors
 SCENARIO = """
 [run]
 duration = {seconds}
@@ -74,16 +73,20 @@ def walk(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTHONPATH", f"{runs.ROOT}/src:{runs.ROOT}")
         directory = runs.run(runs.scenario_file(folder, text), folder / "run")
-    late = runs.manifest(directory)["fidelity"]["nodes"]["p99"]
-    if late > BUSY:
-        pytest.skip(
-            f"the machine is too busy for a run in real time: its nodes were {late:.2f} s late (99th "
-            f"percentile), {BUSY:g} s may be; load {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores"
-        )
+    delivered = [(r["node"], r["client"], r["event"]) for r in runs.of_kind(directory, "delivered")]
+    with safety():
+        assert len(delivered) == len(set(delivered))
     return directory, folder
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(autouse=True)
+def report_late_nodes(walk):
+    """The tests share one run, which only the first test's latency probe observes."""
+    if runs.manifest(walk[0])["fidelity"]["nodes"]["worst"] > MAX_LATENCY:
+        report_stall()
+
+
+@pytest.fixture
 def program(walk):
     """Return the program's deliveries, its records, and the wall clock time at which the records start."""
     directory, folder = walk
@@ -91,10 +94,8 @@ def program(walk):
     began = float(log[0]) if log else float("inf")
     after = began - runs.manifest(directory)["epoch"]
     if after > FROM - 4:
-        pytest.skip(
-            f"the machine is too busy: the program was up {after:.1f} s after the run began, {FROM - 4:g} "
-            f"s may be; load {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores"
-        )
+        report_stall()
+    assert log, "the program did not start"
     came = [json.loads(line) for line in (folder / "program.jsonl").read_text().splitlines()]
     return came, [json.loads(line) for line in (folder / "program.records").read_text().splitlines()], began
 
@@ -110,7 +111,8 @@ def owed(directory, source: int) -> list[str]:
 
 def check(came: list[str], *owed: list[str]) -> None:
     """Assert exactly-once delivery, in order per publisher."""
-    assert len(came) == len(set(came))
+    with safety():
+        assert len(came) == len(set(came))
     for events in owed:
         assert len(events) > 10 and [event for event in came if event in set(events)] == events
 

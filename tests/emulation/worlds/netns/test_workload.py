@@ -6,6 +6,7 @@ import pytest
 
 from tests.support import runs
 from tests.support.netns import LIMITS, NETNS_MARKS
+from tests.support.real_time import safety
 
 pytestmark = NETNS_MARKS
 
@@ -49,9 +50,12 @@ def test_hosts_in_namespaces_run_the_same_workload_as_in_the_simulator(tmp_path)
         assert [[row[1:] for row in host] for host in found[0]] == [
             [row[1:] for row in host] for host in found[1]
         ] and any(found[1]), kind
-        assert all(
-            late[0] >= due[0] - 0.001 for mine, theirs in zip(*found) for late, due in zip(mine, theirs, strict=True)
-        ), kind
+        with safety():
+            assert all(
+                late[0] >= due[0] - 0.001
+                for mine, theirs in zip(*found)
+                for late, due in zip(mine, theirs, strict=True)
+            ), kind
     published = runs.of_kind(sim, "published")
     assert len(published) > 12 and sorted(
         round(row["t"], 6) for row in published if "logged" in str(row["attributes"])

@@ -28,6 +28,7 @@ from roamcast.node.schema.ieee80211 import DIFS, ETHERNET_BYTES, EXTRA_HEADER_BY
 from roamcast.topologies.schema.radio import UnitDiskRadio
 from tests.support import runs
 from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, TIMEOUT, environment, family, running, supervisor, until
+from tests.support.real_time import safety
 
 LATE = 0.2  # s; with more lateness, the results reflect the machine's load
 TCP_BYTES = 20 + 32  # of the headers of IPv4 and TCP, with its time stamps
@@ -95,12 +96,16 @@ def test_a_run_produces_the_same_output_as_the_simulator(tmp_path):
     def events(directory: Path, kind: str) -> list[tuple]:
         return [(record["node"], record["event"]) for record in runs.of_kind(directory, kind)]
 
+    with safety():
+        assert len(set(events(ours, "delivered"))) == len(events(ours, "delivered"))
     assert events(ours, "published") == events(sim, "published") != []
     assert sorted(events(ours, "delivered")) == sorted(events(sim, "delivered")) != []
     due = [2.5 + 0.25 * number for number in range(len(events(ours, "published")))]
-    assert all(record["t"] > at - 0.001 for at, record in zip(due, runs.of_kind(ours, "published"), strict=True))
+    with safety():
+        assert all(record["t"] > at - 0.001 for at, record in zip(due, runs.of_kind(ours, "published"), strict=True))
     for record in runs.of_kind(ours, *schema.records()):
-        assert not schema.record_errors(record)
+        with safety():
+            assert not schema.record_errors(record)
     truth = ("radio_up", "host_up")
     assert [{**r, "t": 0} for r in runs.of_kind(ours, *truth)] == [{**r, "t": 0} for r in runs.of_kind(sim, *truth)]
     assert not (ours / "control").exists() and not (ours / "live.json").exists()
@@ -132,6 +137,8 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
     for host, frames in enumerate(seen):
         sources = {frame[6:12] for frame in frames}
         near = {other for other in (host - 1, host, host + 1) if 0 <= other < 3}
+        with safety():
+            assert sources <= {addresses.mac(other) for other in near}
         assert sources == {addresses.mac(other) for other in near}
     decided = [json.loads(line) for line in (ours / "captures" / "medium.jsonl").read_text().splitlines()]
     assert {"delivered", "lost", "collided"} <= set(decided[0])
@@ -209,7 +216,8 @@ def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
         processes = family(pid)
         spaces = set(processes.values())
         assert len(processes) == 5 and len(spaces) == 4  # supervisor, medium, three nodes; ours and theirs
-        assert runs.interfaces() == before
+        with safety():
+            assert runs.interfaces() == before
         until(lambda: len(runs.of_kind(out, "node_started")) == 3, "the nodes do not start")
         os.kill({"caller": process.pid, "supervisor": pid, "medium": medium_of(out)}[victim], signal.SIGKILL)
         until(lambda: gone(processes), "processes that outlive the run")
@@ -224,7 +232,8 @@ def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
             assert runs.manifest(out)["outcome"] == "killed"
     left = set(Path("/var/run/netns").iterdir()) if Path("/var/run/netns").is_dir() else set()
     assert left <= named or all("roamcast" in name.name for name in left - named)  # other tests make theirs
-    assert not any(name == addresses.INTERFACE for _, name in socket.if_nameindex())
+    with safety():
+        assert not any(name == addresses.INTERFACE for _, name in socket.if_nameindex())
     assert len(runs.of_kind(out, "node_started")) == 3
 
 
@@ -244,6 +253,8 @@ def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
             last = {record["node"]: record["t"] for record in runs.of_kind(out, "traffic")}
             assert len(last) == 3 and min(last.values()) > manifest["ended"] - 0.2
             heard = {frame[6:12] for _, frame in pcap.read(out / "captures" / "0.pcap")}
+            with safety():
+                assert heard <= {addresses.mac(0), addresses.mac(1)}
             assert heard == {addresses.mac(0), addresses.mac(1)}
         assert gone(processes)
 

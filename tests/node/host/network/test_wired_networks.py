@@ -10,6 +10,7 @@ import pytest
 
 from roamcast.node.client import Client
 from tests.node.support.field_hosts import Host, as_root, hosts, inside, ip, joined, received, until
+from tests.support.real_time import safety
 
 __all__ = ["hosts"]  # a fixture
 pytestmark = [pytest.mark.needs("ip", "nsenter"), pytest.mark.real_time, pytest.mark.extended, as_root]
@@ -59,7 +60,10 @@ def assert_delivers_once(source: Host, target: Host, kind: str) -> None:
         for number in range(5):
             publisher.publish({"kind": kind, "number": number}, bytes(3000))
         events = iter(lambda: subscriber.receive(1.5), None)
-        assert sorted(event.attributes["number"] for event in events if "number" in event.attributes) == [*range(5)]
+        numbers = [event.attributes["number"] for event in events if "number" in event.attributes]
+        with safety():
+            assert len(numbers) == len(set(numbers))
+        assert sorted(numbers) == [*range(5)]
 
 
 @pytest.mark.parametrize("security", ["", ENCRYPTED], ids=["plain", "encrypted"])
