@@ -24,7 +24,6 @@ settings.load_profile("quick")
 # The markers of the tests that are left out by default. A test is counted under its first.
 TIER_HINTS = {
     "slow": "roamcast test --slow runs them too",
-    "hwsim": "roamcast test --hwsim runs them",
     "wifi": "roamcast test --wifi runs them",
     "extended": "roamcast test --all runs them too",
 }

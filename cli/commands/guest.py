@@ -13,7 +13,6 @@ HELP = "build the kernel for 802.11 in virtual time, or run a command in it"
 
 class Arguments(argparse.Namespace):
     verb: str
-    qemu: bool
     source: Path | None
     share: list[Path]
     command: list[str]
@@ -23,11 +22,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
     summary = "build the guest once, into ~/.cache/roamcast; needs no root"
     building = verbs.add_parser("build", help=summary, description=summary)
-    variants = building.add_mutually_exclusive_group()
-    variants.add_argument(
+    building.add_argument(
         "--source", type=Path, metavar="FILE", help="a source tarball of Linux 6.1 (default: download it through apt)"
     )
-    variants.add_argument("--qemu", action="store_true", help="use QEMU, which is slower but needs no compiler")
     summary = "run a command as the guest's root; only its changes to the current folder are kept"
     running = verbs.add_parser("run", help=summary, description=summary)
     running.add_argument(
@@ -45,14 +42,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return 0, or the command's exit code. Raises UserError."""
-    from roamcast.emulation.guest import GuestError, cache, machine
+    from roamcast.emulation.guest import GuestError, machine
     from roamcast.emulation.worlds.mininet import installation
 
     if args.verb == "build":
-        if not args.qemu:
-            for problem in installation.missing():
-                info(f"only for --world mininet: {problem}")
-        print(f"The guest is ready in {build('qemu' if args.qemu else 'uml', args.source)}")
+        for problem in installation.missing():
+            info(f"only for --world mininet: {problem}")
+        print(f"The guest is ready in {build(args.source)}")
         return 0
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
     try:
@@ -60,13 +56,13 @@ def run(args: Arguments) -> int:
         for share in shares:
             if not share.is_dir() or str(share.resolve()) in ("/", *machine.HIDDEN):
                 raise UserError(f"{share}: cannot be shared with the guest; use an existing folder of your own")
-        return machine.execute(cache.find(), command or ["/bin/sh"], shares)
+        return machine.execute(command or ["/bin/sh"], shares)
     except GuestError as error:
         raise UserError(str(error)) from None
 
 
-def build(name: str, source: Path | None = None) -> Path:
-    """Build that kind of guest unless it exists; returns its folder. Raises UserError."""
+def build(source: Path | None = None) -> Path:
+    """Build the guest unless it exists; returns its folder. Raises UserError."""
     from roamcast.emulation.guest import GuestError, cache
 
     shown: set[str] = set()
@@ -78,7 +74,7 @@ def build(name: str, source: Path | None = None) -> Path:
             info(line)
 
     try:
-        cache.build(cache.KINDS[name], info, step, source)
+        cache.build(info, step, source)
     except GuestError as error:
         raise UserError(str(error)) from None
-    return cache.folder(cache.KINDS[name])
+    return cache.folder()

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from roamcast.cli.arguments import integer
 from roamcast.cli.bootstrap import extras
+from roamcast.cli.commands import guest
 from roamcast.cli.errors import UserError
 
 HELP = "run the test suite; other arguments go to pytest"
@@ -55,25 +56,24 @@ class Tier(NamedTuple):
     markers: str  # pytest's -m
     programs: tuple[str, ...] = ()  # installed first, if possible
     static_checks: bool = False
-    guest: str | None = None  # built first
+    guest: bool = False  # built first
 
 
 TIERS = {
     "all": Tier(
         "also run the extended tier and the static checks",
-        "not (slow or hwsim or wifi)",
+        "not (slow or wifi)",
         EXTENDED_PROGRAMS,
         static_checks=True,
     ),
     "extended": Tier(
         "run only the part that --all adds, including the property tests with more examples",
-        "(extended or hypothesis) and not (slow or hwsim or wifi)",
+        "(extended or hypothesis) and not (slow or wifi)",
         EXTENDED_PROGRAMS,
         static_checks=True,
     ),
-    "slow": Tier("also run the extended tier and the long sweeps", "not (hwsim or wifi)", EXTENDED_PROGRAMS),
-    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", ("ip", "iw", "ping"), guest="uml"),
-    "hwsim": Tier("run only the 802.11 test in the QEMU guest", "hwsim", guest="qemu"),
+    "slow": Tier("also run the extended tier and the long sweeps", "not wifi", EXTENDED_PROGRAMS),
+    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", ("ip", "iw", "ping"), guest=True),
 }
 
 
@@ -119,9 +119,7 @@ def run(args: Arguments) -> int:
             return 1
         _install_programs(tier.programs)
         if tier.guest:
-            _prepare_guest(tier.guest)
-        if tier.guest == "qemu":
-            workers = 0
+            guest.build()
         options += ["-m", tier.markers, "--hypothesis-profile=thorough"]
     if not any(argument.startswith(("-n", "--numprocesses", "--pdb")) for argument in args.others):
         options += ["--dist", "worksteal", "-n", str(workers)]  # keeps most tests of a file, and its fixtures, together
@@ -140,15 +138,6 @@ def _run_static_checks() -> bool:
         print(f"{check}: failed\n{result.stdout}" if result.returncode else f"{check}: ok", flush=True)
         passed &= result.returncode == 0
     return passed
-
-
-def _prepare_guest(kind: str) -> None:
-    """Build that kind of guest if needed, and make the tests use it. Raises UserError."""
-    from roamcast.cli.commands import guest
-    from roamcast.emulation.guest import cache
-
-    guest.build(kind)
-    os.environ[cache.KIND_VARIABLE] = kind
 
 
 def _install_programs(programs: tuple[str, ...]) -> None:

@@ -3,7 +3,7 @@
 It sees this machine's files read-only and has no network to the outside (docs/how-to/virtual-time.md).
 
 packages    Debian packages: download, checksum, unpack
-uml, qemu   the two kinds of guest: how to build and boot each
+uml         how to compile and boot the kernel
 cache       builds a guest once, and finds it again
 machine     a running guest, seen from outside
 init        its first process

@@ -45,7 +45,6 @@ FILES = 1 << 16  # that a process may have open
 class Setup(NamedTuple):
     """The guest's configuration, pickled in the file `setup`."""
 
-    kind: str
     shares: list[Path]  # writable folders, at the same paths as outside
     read_only: list[Path]  # folders on the search paths that MOUNTS would hide
     job: list[str] | None
@@ -55,7 +54,7 @@ class Setup(NamedTuple):
 
 def main(scratch: Path) -> None:
     setup: Setup = pickle.loads((scratch / "setup").read_bytes())
-    _mount(setup.kind, [scratch, *setup.shares], setup.read_only, scratch.stat().st_uid)
+    _mount([scratch, *setup.shares], setup.read_only, scratch.stat().st_uid)
     log = os.open(scratch / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     for number in (1, 2):
         os.dup2(log, number)
@@ -67,7 +66,7 @@ def main(scratch: Path) -> None:
     for program in ("modprobe", "lsmod"):  # the drivers are already there, but Mininet-WiFi insists on these
         os.symlink("/bin/true", f"{STUBS}/{program}")
     path = f"{STUBS}:{setup.environment['PATH']}"
-    overrides = {virtual.VARIABLE: setup.kind, "TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
+    overrides = {virtual.VARIABLE: "1", "TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
     overrides[virtual.SHARES] = json.dumps(list(map(str, setup.shares)))
     (scratch / "setup").unlink()  # it holds the user's environment
     os.makedirs(setup.folder, exist_ok=True)  # it may be in /run or /dev/shm
@@ -85,7 +84,7 @@ def main(scratch: Path) -> None:
         time.sleep(TICK)
 
 
-def _mount(kind: str, shares: list[Path], read_only: list[Path], user: int) -> None:
+def _mount(shares: list[Path], read_only: list[Path], user: int) -> None:
     for system, at in MOUNTS:
         os.makedirs(at, exist_ok=True)
         kernel.mount(system, at, system)
@@ -101,10 +100,7 @@ def _mount(kind: str, shares: list[Path], read_only: list[Path], user: int) -> N
     kernel.mount("tmp", "/tmp", "overlay", options="lowerdir=/tmp,upperdir=/run/tmp/upper,workdir=/run/tmp/work")
     for share in sorted([*shares, *read_only]):
         share.mkdir(parents=True, exist_ok=True)
-        if kind == "uml":
-            kernel.mount("share", str(share), "hostfs", options=str(share))
-        else:
-            kernel.mount(f"/dev/.shared{share}", str(share), "none", kernel.MS_BIND)
+        kernel.mount("share", str(share), "hostfs", options=str(share))
         if share in read_only:
             kernel.mount("none", str(share), "none", kernel.MS_REMOUNT | kernel.MS_BIND | kernel.MS_RDONLY)
 

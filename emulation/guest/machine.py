@@ -21,8 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import ModuleType
 
-from roamcast.emulation.guest import GuestError, cache, init, relay, session
-from roamcast.emulation.guest.cache import Kind
+from roamcast.emulation.guest import GuestError, cache, init, relay, session, uml
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel, programs
 
@@ -46,10 +45,10 @@ rm -rf "$1" || { sleep 1; rm -rf "$1"; }
 class Machine:
     """One guest, made by `create`. After `boot`, call `poll` in a loop."""
 
-    def __init__(self, kind: Kind, scratch: Path, watchdog: subprocess.Popen[bytes]) -> None:
+    def __init__(self, scratch: Path, watchdog: subprocess.Popen[bytes]) -> None:
         self.scratch = scratch  # private, and shared with the guest
         self.paced = False  # whether to keep its clock from running faster than the wall clock
-        self._kind, self._watchdog = kind, watchdog
+        self._watchdog = watchdog
         self._process: subprocess.Popen[bytes] | None = None
         self._listeners = selectors.DefaultSelector()
         self._connections, self._count = Mailbox(scratch, "connect"), 0
@@ -63,14 +62,14 @@ class Machine:
         return self._clock > 0
 
     def boot(self, shares: Sequence[Path], job: list[str] | None, memory: int, date: int) -> None:
-        """Start the guest with these writable folders; `memory` and `date` as in cache.Kind. Raises GuestError."""
+        """Start the guest with these writable folders; `memory` and `date` as in uml.command. Raises GuestError."""
         scratch, folder = self.scratch, str(current_folder())
         check_visible(__file__, sys.prefix, sys.executable)
         writable = [share.resolve() for share in shares]
         hidden = programs.search_folders_under(Path(folder), "/run", "/dev/shm")
         read_only = [path for path in hidden if not any(map(path.is_relative_to, writable))]
         environment = {**os.environ, "PATH": programs.search_path()}
-        setup = init.Setup(self._kind.NAME, writable, read_only, job, environment, folder)
+        setup = init.Setup(writable, read_only, job, environment, folder)
         command = self.python_command(init)
         mask = os.umask(0)
         os.umask(mask)
@@ -83,7 +82,7 @@ class Machine:
         try:
             with (scratch / "console").open("ab") as console:
                 self._process = subprocess.Popen(
-                    self._kind.command(cache.folder(self._kind), scratch, memory, date),
+                    uml.command(cache.folder(), memory, date),
                     cwd=scratch,
                     env={"PATH": programs.search_path(), "TMPDIR": _memory_folder(memory)},
                     stdin=subprocess.DEVNULL,
@@ -165,8 +164,8 @@ class Machine:
         return "".join(file.read_text(errors="replace")[-relay.CHUNK :] for file in files)
 
     def _hint(self) -> str:
-        rebuild = f"if {cache.folder(self._kind)} is damaged, delete it and build the guest again"
-        return "try again" if self.booted else f"{rebuild}, or {self._kind.ALTERNATIVE}"
+        rebuild = f"if {cache.folder()} is damaged, delete it and build the guest again"
+        return "try again" if self.booted else rebuild
 
     def error_summary(self, code: int) -> str:
         """Return the first error line of `output`, or else a description of the exit code."""
@@ -192,7 +191,7 @@ class Machine:
 
 
 @contextlib.contextmanager
-def create(kind: Kind) -> Iterator[Machine]:
+def create() -> Iterator[Machine]:
     """Yield a machine that leaves no process or file behind, however this process ends. Raises GuestError."""
     try:
         scratch = Path(tempfile.mkdtemp(prefix="roamcast-guest-", dir=TEMPORARY)).resolve()
@@ -206,7 +205,7 @@ def create(kind: Kind) -> Iterator[Machine]:
         stderr=subprocess.DEVNULL,
         start_new_session=True,
     ) as watchdog:
-        machine = Machine(kind, scratch, watchdog)
+        machine = Machine(scratch, watchdog)
         try:
             yield machine
         finally:
@@ -241,8 +240,9 @@ def _memory_folder(memory: int) -> str:
     return str(cache.root())
 
 
-def execute(kind: Kind, command: list[str], shares: Sequence[Path]) -> int:
+def execute(command: list[str], shares: Sequence[Path]) -> int:
     """Run a command as root in a new guest, on our terminal or pipes; returns its exit code. Raises GuestError."""
+    cache.require_built()
     done = threading.Event()
 
     def poll(machine: Machine) -> None:
@@ -252,9 +252,9 @@ def execute(kind: Kind, command: list[str], shares: Sequence[Path]) -> int:
         finally:
             machine.end()
 
-    with create(kind) as machine, ThreadPoolExecutor(1) as pool:
+    with create() as machine, ThreadPoolExecutor(1) as pool:
         machine.boot(shares, None, 2 * MEMORY, int(time.time()))
-        machine.paced = kind.NAME == "uml" and os.isatty(0)
+        machine.paced = os.isatty(0)
         here, there = socket.socketpair()
         machine.connect(there, None)
         polling = pool.submit(poll, machine)

@@ -1,7 +1,6 @@
 """Messages and socket connections between this machine and the guest, through files in a private shared folder.
 
-Files work the same in both kinds of guest. They also cause no interrupts, which would make a run depend on this
-machine's timing.
+Files cause no interrupts, which would make a run depend on this machine's timing.
 """
 
 from __future__ import annotations

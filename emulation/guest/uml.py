@@ -29,8 +29,7 @@ PINNED_SOURCE = (
     "9305d1a151b8e83dcb88aa11361e7b9513f0c252bdf7f5647e4542762d99c094",
 )
 TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "xz": "xz-utils"}
-ALTERNATIVE = "use `roamcast guest build --qemu`, which needs no compiler"
-DISK_SPACE = 1_300_000_000
+DISK_SPACE = 1_300_000_000  # bytes, during the build
 EFFORT = "about 10 minutes of processor time"
 UNUSED = ("*/drivers/gpu/*.[ch]", "*/drivers/net/ethernet/*.[ch]", "*/boot/dts")  # large, and never compiled
 OBJECTS = 810  # files that the compiler produces, roughly
@@ -109,7 +108,7 @@ def _configure(tree: Path) -> None:
     (tree / "wanted.config").write_text("\n".join(wanted) + "\n")
     list(make(tree, "KCONFIG_ALLCONFIG=wanted.config", "allnoconfig"))
     if missing := sorted(set(wanted) - set((tree / ".config").read_text().splitlines())):
-        raise GuestError(f"the kernel cannot be configured with {', '.join(missing)} here; {ALTERNATIVE}")
+        raise GuestError(f"the kernel cannot be configured with {', '.join(missing)} here; use the Vagrantfile")
 
 
 def make(tree: Path, *arguments: str) -> Iterator[str]:
@@ -149,18 +148,21 @@ def _output(folder: Path, *command: str) -> Iterator[str]:
     if process.returncode:
         raise GuestError(
             f"the kernel build failed ({(problem or line).strip()[:200]}; see {path}); fix that and run "
-            f"`roamcast guest build` again to continue, or {ALTERNATIVE}"
+            "`roamcast guest build` again to continue"
         )
 
 
-def command(built: Path, scratch: Path, memory: int, date: int) -> list[str]:
-    """Return the command that boots the guest; see cache.Kind."""
+def command(built: Path, memory: int, date: int) -> list[str]:
+    """Return the command that, run in the shared folder, boots into the script `init` there.
+
+    `memory` is in MiB, and `date` is the guest's wall clock at boot in Unix seconds.
+    """
     return [
         str(built / "linux"),
         f"mem={memory}M",
         *("root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro"),
         *("time-travel=inf-cpu", f"time-travel-start={date * 10**9}", "mac80211_hwsim.radios=0"),
         *("con=null", "con0=null", "stderr=1", "console=stderr", "quiet", "uml_dir=.", "umid=uml"),
-        # The command line also seeds the random numbers, so it must not contain the name of `scratch`.
+        # The command line also seeds the random numbers, so it must not contain the name of the shared folder.
         *("init=/bin/sh", "--", "/proc/self/cwd/init"),
     ]

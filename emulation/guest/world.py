@@ -10,8 +10,7 @@ import shutil
 from pathlib import Path
 
 from roamcast.emulation import worlds
-from roamcast.emulation.guest import GuestError, cache, job, machine, qemu, session
-from roamcast.emulation.guest.cache import Kind
+from roamcast.emulation.guest import GuestError, cache, job, machine, session
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import programs
 from roamcast.emulation.realtime import launcher, virtual
@@ -31,7 +30,7 @@ MIN_FREE_BYTES = 1 << 20
 
 def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld:
     """Return a real-time world by name: in a guest if `virtual_time` is set or this kernel has no radios for it."""
-    if virtual.guest() is None:
+    if not virtual.in_guest():
         if virtual_time:
             return GuestWorld(name, "--virtual-time needs a guest")
         if name in NEED_RADIOS and (reason := radio.load_module()):
@@ -51,9 +50,7 @@ class GuestWorld:
         """Return a message, with its fix, for each missing prerequisite. The guest uses this machine's software."""
         problems = installation.missing() if self._name == "mininet" else []
         try:
-            if self._name == "mininet" and cache.selected().NAME == qemu.NAME:
-                problems.append(f"the QEMU guest does not support world mininet; {qemu.ALTERNATIVE}")
-            cache.find()
+            cache.require_built()
         except GuestError as error:
             problems += f"{self._reason}; {error}".splitlines()
         return problems
@@ -76,25 +73,21 @@ class GuestWorld:
             raise WorldError("\n".join(problems))
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> GuestRun:
+        cache.require_built()
         worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
         notify("starting the guest, to run in virtual time ...")
-        return GuestRun(cache.find(), scenario, movement, progress, notify)
+        return GuestRun(scenario, movement, progress, notify)
 
 
 class GuestRun:
     """A `Run` in a guest."""
 
-    def __init__(
-        self, kind: Kind, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify
-    ) -> None:
-        self._kind, self._scenario, self._movement, self._progress, self._notify = (
-            kind,
-            scenario,
-            movement,
-            progress,
-            notify,
-        )
-        self._status = job.Status(0.0, {"fidelity": virtual.annotate({}, kind.NAME)})
+    def __init__(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> None:
+        self._scenario = scenario
+        self._movement = movement
+        self._progress = progress
+        self._notify = notify
+        self._status = job.Status(0.0, {"fidelity": virtual.annotate({})})
         self.stopping = False
 
     @property
@@ -110,7 +103,7 @@ class GuestRun:
     def run(self, directory: RunDirectory) -> None:
         path = directory.path.resolve()
         try:
-            with machine.create(self._kind) as guest:
+            with machine.create() as guest:
                 self._listen(guest, path)
                 try:
                     self._follow(guest, path)

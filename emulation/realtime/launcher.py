@@ -52,7 +52,7 @@ class RealTimeWorld:
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> RealTimeRun:
         expected = forecast(scenario, movement)
         # In virtual time, the load only decides how long the run takes. That of another system is unknown.
-        if virtual.guest() is None and scenario.middleware is None:
+        if not virtual.in_guest() and scenario.middleware is None:
             notify(str(expected))
         if warning := _arp_table_warning(scenario):
             notify(warning)
@@ -149,14 +149,13 @@ class RealTimeRun:
 
     def manifest_entries(self) -> dict[str, object]:
         path_loss = self._backend.path_loss(self._scenario)
+        fidelity = {**self._fidelity, "expected_processors": round(self._expected.processors, 2)}
         return {
             **({} if path_loss is None else {"path_loss": path_loss._asdict()}),
             "epoch": self._epoch,
             "workload": self._workload,
             "limits": self._scenario.run.fidelity.model_dump(),
-            "fidelity": virtual.annotate(
-                {**self._fidelity, "expected_processors": round(self._expected.processors, 2)}, virtual.guest()
-            ),
+            "fidelity": virtual.annotate(fidelity) if virtual.in_guest() else fidelity,
         }
 
     def run(self, directory: RunDirectory) -> None:

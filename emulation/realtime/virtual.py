@@ -9,29 +9,24 @@ from typing import Any
 
 VARIABLE = "ROAMCAST_INSIDE_GUEST"  # set by the guest's first process
 SHARES = "ROAMCAST_GUEST_SHARES"  # likewise: a JSON list of the folders that it shares with the machine
-MEANING = {
-    "uml": "this run used virtual time (user-mode Linux): computing takes no time, so nothing can be late, and the "
-    "results do not show what the load would do to a real machine",
-    "qemu": "this run used virtual time (QEMU): its lateness is that of one emulated processor with 10^9 instructions "
-    "per second, not that of a real machine",
-}
+NOTE = (
+    "this run used virtual time (user-mode Linux): computing takes no time, so nothing can be late, and the "
+    "results do not show what the load would do to a real machine"
+)
 
 
-def guest() -> str | None:
-    """Return the kind of guest that this process runs in, or None."""
-    kind = os.environ.get(VARIABLE)
-    return kind if kind in MEANING else None
+def in_guest() -> bool:
+    """Return whether this process runs in the guest."""
+    return VARIABLE in os.environ
 
 
 def discards(path: Path) -> bool:
     """Return whether this process runs in a guest whose writes to `path` are lost when it ends."""
     shares = json.loads(os.environ.get(SHARES, "[]"))
-    return guest() is not None and not any(map(Path(os.path.realpath(path)).is_relative_to, shares))
+    return in_guest() and not any(map(Path(os.path.realpath(path)).is_relative_to, shares))
 
 
-def annotate(fidelity: dict[str, Any], kind: str | None) -> dict[str, Any]:
+def annotate(fidelity: dict[str, Any]) -> dict[str, Any]:
     """Return the manifest's fidelity table adapted to a guest, which cannot measure CPU time."""
-    if kind is None:
-        return fidelity
     kept = {key: value for key, value in fidelity.items() if "processor" not in key}
-    return {**kept, "real_time": False, "virtual_time": kind, "notes": [MEANING[kind], *fidelity.get("notes", ())]}
+    return {**kept, "real_time": False, "virtual_time": "uml", "notes": [NOTE, *fidelity.get("notes", ())]}

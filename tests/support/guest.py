@@ -51,7 +51,7 @@ def ordinary_user(folder: Path) -> dict[str, Any]:
         subprocess.run([CLI[0], "-c", ""], user=NOBODY, group=NOBODY, extra_groups=[], check=True)
     except PermissionError:
         pytest.skip("only root can start this Python")
-    built = cache.folder(cache.find())
+    built = cache.folder()
     shutil.copytree(built, folder / "roamcast/guest" / built.name, dirs_exist_ok=True)
     for path in (folder, folder / "roamcast/guest"):
         os.chown(path, NOBODY, NOBODY)

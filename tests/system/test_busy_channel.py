@@ -73,7 +73,7 @@ def test_a_slow_radio_gets_advice():
     assert not list(NodeConfig(base_rate=5000, time_scale=200).warnings())
 
 
-@pytest.mark.wifi  # the QEMU guest cannot keep up with this load
+@pytest.mark.wifi
 def test_a_burst_on_the_kernel_wifi_stack(tmp_path):
     path, out = SCENARIOS / "burst.toml", tmp_path / "run"
     done = roamcast(tmp_path, "run", path, "--world", "hwsim", "--virtual-time", "--no-analysis", "--out", out)

@@ -88,7 +88,7 @@ def test_churn_changes_the_rows_of_the_brief_table_but_not_their_number():
 
 
 def test_virtual_time_is_a_note_that_only_the_full_table_shows():
-    fidelity = virtual.annotate({"notes": ["wlan0 was removed"]}, "uml")
+    fidelity = virtual.annotate({"notes": ["wlan0 was removed"]})
     summary = Summary("park", [numbers()], list(check_fidelity(fidelity)))
     assert summary.warnings == ["wlan0 was removed [recording-problem]"]
     assert "note: " in summary.table() and "note: " not in summary.table(brief=True)

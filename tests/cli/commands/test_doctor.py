@@ -10,7 +10,7 @@ import pytest
 
 from roamcast.cli.commands import doctor
 from roamcast.emulation import worlds
-from roamcast.emulation.guest import cache, uml
+from roamcast.emulation.guest import cache
 from roamcast.emulation.linux import programs
 from roamcast.emulation.worlds.mininet import installation
 from tests.support import runs
@@ -32,7 +32,6 @@ def bare_machine(tmp_path, monkeypatch):
         "JAVA_HOME": str(fake_java(tmp_path / "java", "17.0.1")),
         "PYTHONPATH": "lib",
         "XDG_CACHE_HOME": str(tmp_path),
-        cache.KIND_VARIABLE: "",
     }.items():
         monkeypatch.setenv(name, value)
 
@@ -70,7 +69,7 @@ def test_doctor_run_and_build_list_the_same_problems(tmp_path):
 
 
 def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
-    cache.folder(uml).mkdir(parents=True)
+    cache.folder().mkdir(parents=True)
     install(tmp_path / "lib/mn_wifi/net.py")
     for program in (*installation.INSTALLER_OPTIONS, *installation.DEBIAN_PACKAGES):
         install(tmp_path / "bin" / program)

@@ -64,7 +64,7 @@ def test_what_does_not_run_is_reported_with_its_reason_in_one_line(small_suite, 
         "@pytest.mark.parametrize('number', range(4))\n"
         "@pytest.mark.skipif(True, reason='needs root')\ndef test_skipped(number): pass\n"
         "def test_gives_up(): pytest.skip('needs\\n namespaces')\n"
-        "@pytest.mark.hwsim\ndef test_radio(): pass\n"
+        "@pytest.mark.wifi\ndef test_radio(): pass\n"
     )
     (small_suite / "tests/test_whole.py").write_text(
         "import pytest\npytest.skip('no board', allow_module_level=True)\n"
@@ -72,7 +72,7 @@ def test_what_does_not_run_is_reported_with_its_reason_in_one_line(small_suite, 
     done = run_suite(small_suite, "-n", processes)
     printed = [line for line in done.stdout.splitlines() if line.startswith("not run here: ")]
     assert len(printed) == 1 and sorted(printed[0].split("; ")) == [
-        "1 (hwsim: roamcast test --hwsim runs them)",
+        "1 (wifi: roamcast test --wifi runs them)",
         "1 (needs namespaces)",
         "1 (no board)",
         "not run here: 7 tests: 4 (needs root)",

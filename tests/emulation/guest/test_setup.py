@@ -35,7 +35,6 @@ def empty_cache(tmp_path, monkeypatch):
     monkeypatch.setattr(installation, "missing", list)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    monkeypatch.delenv(cache.KIND_VARIABLE, raising=False)
     monkeypatch.chdir(tmp_path)
     Path("s.toml").write_text(PAIR)
 
@@ -50,10 +49,10 @@ def refused(capsys):
 
 
 @x86
-def test_a_build_without_a_compiler_suggests_qemu(refused, monkeypatch):
+def test_a_build_without_a_compiler_names_the_packages(refused, monkeypatch):
     monkeypatch.setattr(cache.programs, "which", lambda program: None)
     output = refused("guest", "build")
-    assert "apt install gcc make" in output and "--qemu" in output and not cache.root().exists()
+    assert "apt install gcc make" in output and not cache.root().exists()
 
 
 @x86
@@ -71,7 +70,7 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
     """A makefile of a few lines takes the place of the kernel's source."""
     for name, value in {"TOOLS": {}, "downloads": list, "DISK_SPACE": 0}.items():
         monkeypatch.setattr(uml, name, value)
-    tree = cache.folder(uml).with_suffix(".unfinished") / "source"
+    tree = cache.folder().with_suffix(".unfinished") / "source"
     (tree / uml.ENTROPY[0]).parent.mkdir(parents=True)
     (tree / uml.ENTROPY[0]).touch()
     (tree / "Makefile").write_text("allnoconfig:\n\tcp wanted.config .config\nlinux: part\n\tcp part linux\n")
@@ -82,7 +81,7 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
     fcntl.flock(other, fcntl.LOCK_EX)
     assert "wait for it to finish" in refused("guest", "build")
     os.close(other)
-    assert main(["guest", "build"]) == 0 and list(cache.root().iterdir()) == [cache.folder(cache.find())]
+    assert main(["guest", "build"]) == 0 and list(cache.root().iterdir()) == [cache.folder()]
 
 
 @pytest.mark.parametrize(
@@ -112,20 +111,15 @@ def test_a_cache_that_make_cannot_use_is_refused_before_the_download(refused, mo
     [("/bin/false", "(exit code 1)"), ("/dev/null", "Permission denied"), ("gone", "No such file")],
 )
 def test_a_damaged_guest_is_named_and_leaves_nothing(refused, words, kernel, fragment):
-    cache.folder(uml).mkdir(parents=True)
-    (cache.folder(uml) / "linux").symlink_to(kernel)
+    cache.folder().mkdir(parents=True)
+    (cache.folder() / "linux").symlink_to(kernel)
     output = refused(*words)
-    assert (
-        fragment in output
-        and f"{cache.folder(uml)} is damaged" in output
-        and "--qemu" in output
-        and not Path("run").exists()
-    )
+    assert fragment in output and f"{cache.folder()} is damaged" in output and not Path("run").exists()
 
 
 @pytest.mark.parametrize("words", [RUN, COMMAND])
 def test_an_unusable_temporary_folder_is_refused(refused, monkeypatch, words):
-    cache.folder(uml).mkdir(parents=True)
+    cache.folder().mkdir(parents=True)
     monkeypatch.setattr(machine, "TEMPORARY", "/proc")
     assert "/proc: cannot write the guest's files" in refused(*words) and not Path("run").exists()
 
@@ -159,7 +153,7 @@ def test_exec_tells_another_users_guest_nothing():
 
 def test_a_folder_that_cannot_hold_the_sockets_is_refused(tmp_path):
     scenario = topologies.load(Path("s.toml"), {"run.world": "netns"})
-    run = GuestRun(uml, scenario, scenario.movement(), None, print)
+    run = GuestRun(scenario, scenario.movement(), None, print)
     directory = RunDirectory(tmp_path / "run", "", world="netns", now=run.now)
     (directory.path / "control").touch()
     with pytest.raises(Refusal, match="cannot be shared with the guest .*--out"):
@@ -178,4 +172,4 @@ def test_a_build_accepts_a_tarball_of_the_tested_series_only(refused, monkeypatc
             for name in ("Makefile", uml.ENTROPY[0]):
                 tarball.add("Makefile", f"linux-{version}/{name}")
     assert "no source tarball of Linux 6.1" in refused("guest", "build", "--source", "linux-6.12.1.tar.gz")
-    assert main(["guest", "build", "--source", "linux-6.1.200.tar.gz"]) == 0 and cache.is_built(uml)
+    assert main(["guest", "build", "--source", "linux-6.1.200.tar.gz"]) == 0 and cache.is_built()

@@ -17,7 +17,7 @@ import pytest
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.io import run as runs
 from roamcast.cli.main import main
-from roamcast.emulation.guest import GuestError, cache, machine
+from roamcast.emulation.guest import GuestError, machine
 from roamcast.emulation.guest.relay import Mailbox
 from tests.support.guest import CLI, NOBODY, TIMEOUT, environment, ordinary_user, require_mininet, roamcast
 
@@ -120,13 +120,6 @@ def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path, world):
     assert any("nothing can be late" in note for note in analyse_run(runs.read(tmp_path / "run")).notes)
 
 
-@pytest.mark.hwsim
-def test_the_qemu_guest_runs_the_same_command_without_root():
-    with tempfile.TemporaryDirectory() as name:
-        assert recorded(Path(name), "hwsim", **ordinary_user(Path(name)))["run/captures/4.pcap"]
-        assert manifest(Path(name))["fidelity"]["virtual_time"] == "qemu"
-
-
 @pytest.mark.wifi
 def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_a_stall_does_not(tmp_path):
     with live(tmp_path, "hwsim") as (caller, kernel):
@@ -224,7 +217,7 @@ def test_ctrl_c_goes_to_the_command(tmp_path, terminal):
 
 @pytest.mark.wifi
 def test_the_output_of_a_job_that_crashes_is_kept():
-    with machine.create(cache.find()) as guest:
+    with machine.create() as guest:
         guest.boot([], [CLI[0], "-S", "-c", "print('before'); 1 / 0"], machine.MEMORY, 0)
         until(lambda: guest.poll() or any(Mailbox(guest.scratch, "exit").received()))
         assert "before" in guest.output() and guest.error_summary(1) == "ZeroDivisionError: division by zero"
@@ -232,7 +225,7 @@ def test_the_output_of_a_job_that_crashes_is_kept():
 
 @pytest.mark.wifi
 def test_a_program_that_never_waits_ends_the_guest(monkeypatch):
-    with machine.create(cache.find()) as guest:
+    with machine.create() as guest:
         guest.boot([], ["/bin/sh", "-c", "echo spinning; while :; do :; done"], machine.MEMORY, 0)
         until(lambda: guest.poll() or "spinning" in guest.output())
         monkeypatch.setattr(machine, "STALL_TIMEOUT", 1.0)
