@@ -61,7 +61,7 @@ def run(args: Arguments) -> int:
         info(f"{args.journal}: earlier incarnations are in separate files, up to {earlier[-1].name}; replay each one")
     until = float("inf") if args.until is None else args.until
     if not until >= 0:
-        raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
+        raise UserError(f"--until {until:g}: expected a number of seconds, 0 or more")
     try:
         if args.until is not None and (position := _find_skipped_restart(args.journal, until)):
             info(

@@ -45,7 +45,7 @@ def _create_signing_key(args: Arguments) -> None:
     from roamcast.node.host.settings import value_error
 
     if (problem := value_error({"id": args.id})) is not None:
-        raise UserError(f"--id {problem[1]}: it takes {problem[2]}")
+        raise UserError(f"--id {problem[1]}: expected {problem[2]}")
     new, count = roster.enroll(args.id, args.file, args.roster)
     print(f"{args.file}: {'wrote' if new else 'kept'} the signing key of node {args.id}; {args.roster} lists it")
     if count == 1:

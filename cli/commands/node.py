@@ -132,9 +132,9 @@ def _overrides(args: Arguments) -> dict[str, Any]:
         flags |= split_interfaces(args.interface, "--interface")
     if problem := value_error({key: value for key, value in flags.items() if not isinstance(value, Path)}):
         key, found, expected = problem
-        raise UserError(f"--{'bind' if key == 'address' else key} {found}: it takes {expected}")
+        raise UserError(f"--{'bind' if key == 'address' else key} {found}: expected {expected}")
     if args.began is not None and not abs(time.time() - args.began) <= MAX_UPTIME:
-        raise UserError(f"--began {args.began:g}: it takes a Unix time within three years of now")
+        raise UserError(f"--began {args.began:g}: expected a Unix time within three years of now")
     return {("node" if key == "id" else key): value for key, value in flags.items()}
 
 

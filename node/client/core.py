@@ -43,7 +43,7 @@ class Received(NamedTuple):
 def as_payload(value: object) -> bytes:
     """Return a bytes-like payload as bytes. Raises ClientError for any other type."""
     if not isinstance(value, (bytes, bytearray, memoryview)):
-        raise ClientError(f"payload: found {type(value).__name__}; it takes bytes, so encode it first")
+        raise ClientError(f"payload: found {type(value).__name__}; expected bytes, so encode it first")
     return bytes(value)
 
 
@@ -59,7 +59,7 @@ def report_denied(denied: list[str], filter: str) -> None:
 def publication(attributes: Mapping[str, object], payload: bytes, **options: object) -> dict[str, object]:
     """Return a publish request, without the options that are None or False. Raises ClientError."""
     for name in (name for name in attributes if not isinstance(name, str)):
-        raise ClientError(f"attribute's name: found {name!r}; expected text")
+        raise ClientError(f"attribute name: found {name!r}; expected text")
     request: dict[str, object] = {"do": "publish", "attributes": protocol.encode_attributes(attributes)}
     if len(payload := as_payload(payload)) > protocol.MAX_PAYLOAD:
         raise ClientError(f"payload: found {len(payload)} bytes; expected at most {protocol.MAX_PAYLOAD}, so split it")

@@ -94,7 +94,7 @@ class RoamingClient:
         paths = {"keys": keys, "state": state, "records": records, "signing_key": signing_key, "roster": roster}
         given = {"id": id, "interface": interface, "address": address, "port": port, **paths}
         if problem := value_error(given) or path_error(given):
-            raise ClientError(f"{problem[0]}: found {problem[1]}; it takes {problem[2]}")
+            raise ClientError(f"{problem[0]}: found {problem[1]}; expected {problem[2]}")
         _check_config(config := config or NodeConfig())
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
@@ -264,7 +264,7 @@ class RoamingClient:
             self._started.set()
         env.tick()
         if unsent := self._device.unsent:
-            _LOG.warning("closed with %d events that no broker is known to have; wait until `unsent` is 0", unsent)
+            _LOG.warning("closed with %d events that no broker has acknowledged; wait until `unsent` is 0", unsent)
         self._device.stop()
         env.records.close()
 
@@ -305,7 +305,7 @@ class RoamingClient:
 def _check_config(config: NodeConfig) -> None:
     """Validate a configuration as for a node. Raises ClientError, and logs warnings."""
     for key, found, expected in config.errors():
-        raise ClientError(f"config.{key}: found {found}; it takes {expected}")
+        raise ClientError(f"config.{key}: found {found}; expected {expected}")
     for key, allowed in (("advertisements", ["off"]), ("tree", ["maodv", "none"])):
         if (value := getattr(config, key)) not in allowed:
             found = f'{key} = "{value}", with which brokers serve no roaming clients'

@@ -148,7 +148,7 @@ def _path(match: re.Match[str]) -> str:
 
 
 def _doubled_quote(match: re.Match[str]) -> str:
-    return f"write a quote inside a text with a backslash, or use the other quotes: {_value(match.group())}"
+    return f"write a quote inside a string with a backslash, or use the other quotes: {_value(match.group())}"
 
 
 def _rule(pattern: str, hint: Hint) -> tuple[re.Pattern[str], Hint]:

@@ -51,10 +51,10 @@ class FilterError(ValueError):
 def check_name(name: Any) -> None:
     """Raise FilterError unless this is a valid attribute name: 1 to 64 bytes of UTF-8."""
     if type(name) is not str:
-        raise FilterError(f"attribute's name: found {name!r}; expected text")
+        raise FilterError(f"attribute name: found {name!r}; expected text")
     size = len(name) if name.isascii() else _utf8_size(name)
     if not 1 <= size <= MAX_NAME:
-        raise FilterError(f"attribute's name: found {size} bytes; expected 1 to {MAX_NAME}")
+        raise FilterError(f"attribute name: found {size} bytes; expected 1 to {MAX_NAME}")
 
 
 def check_value(value: Any) -> None:
@@ -63,7 +63,7 @@ def check_value(value: Any) -> None:
     if kind is str:
         size = len(value) if value.isascii() else _utf8_size(value)
         if size > MAX_VALUE:
-            raise FilterError(f"found a text of {size} bytes; expected at most {MAX_VALUE}")
+            raise FilterError(f"found a string of {size} bytes; expected at most {MAX_VALUE}")
     elif kind is int:
         if not -MAX_INTEGER <= value <= MAX_INTEGER:
             raise FilterError("found an integer out of range; expected -2**53 to 2**53")
@@ -326,7 +326,7 @@ def _utf8_size(text: str) -> int:
     try:
         return len(text.encode())
     except UnicodeEncodeError:
-        raise FilterError("found half a surrogate pair in text; give text that UTF-8 can encode") from None
+        raise FilterError("found an unpaired surrogate; give a string that UTF-8 can encode") from None
 
 
 def _canonical(op: Any, values: tuple[Any, ...]) -> tuple[str, tuple[Value, ...]]:

@@ -84,13 +84,13 @@ def _tokens(text: str) -> list[Token]:
         if not found:
             if text[position] in "\"'":
                 raise _SyntaxError(
-                    f"column {position + 1}: found a text without a closing {text[position]}",
+                    f"column {position + 1}: found a string without a closing {text[position]}",
                     f"write {text[position]} at its end",
                 )
             start = text[position:].split(maxsplit=1)[0]
             raise _SyntaxError(
                 f"column {position + 1}: found `{start[:40]}`, which is not a name, operator or value",
-                "put text, and names with unusual letters, in quotes",
+                "quote strings and names with special characters",
             )
         kind = str(found.lastgroup)  # every alternative is a group
         if kind != "space":
@@ -215,14 +215,14 @@ def _number(token: Token) -> int | float:
         raise FilterError(f"{found}, a number of {len(token.text)} characters; expected at most 400")
     if re.match(r"[-+]?0[0-9]", token.text):  # a code, an octal number, or the 000 of `in [1,000]`
         raise FilterError(
-            f"{found}, with a leading zero; write a number without it and without commas, or a text in quotes"
+            f"{found}, with a leading zero; write a number without it and without commas, or a quoted string"
         )
     try:
         return int(token.text)
     except ValueError:
         value = float(token.text)
     if value == 0.0 and re.search("[1-9]", re.split("[eE]", token.text)[0]):
-        raise FilterError(f"{found}, which is too close to 0 to tell apart; write 0")
+        raise FilterError(f"{found}, which is too close to 0 to represent; write 0")
     if loses_precision(token.text):
         raise FilterError(f"{found}, which has more digits than a number can hold; write {value!r}, its nearest value")
     return value

@@ -1,6 +1,6 @@
 """Records which nodes a real host hears. `roamcast fleet collect` builds a walk's radio links from these records.
 
-The neighbor table would not do: it reports a link seconds late, and omits brief and one-way links.
+The neighbor table is not sufficient: it reports a link seconds late, and omits brief and one-way links.
 """
 
 from __future__ import annotations

@@ -123,7 +123,7 @@ def _rekey(path: Path, env: HostEnvironment, broker: Broker) -> None:
     try:
         keys = keyfile.read(path)
     except keyfile.KeyFileError as error:
-        print_status(f"{error}; the node keeps the keys that it has")
+        print_status(f"{error}; the node keeps its current keys")
         return
     env.tick()
     broker.rekey(keys)
@@ -134,7 +134,7 @@ def _change_signing(key: Path, path: Path, env: HostEnvironment, broker: Broker)
     try:
         signing = roster.read(broker.local.node, key, path)
     except keyfile.KeyFileError as error:
-        print_status(f"{error}; the node keeps the signing key and the roster that it has")
+        print_status(f"{error}; the node keeps its current signing key and roster")
         return
     env.tick()
     broker.change_signing(signing)

@@ -137,7 +137,7 @@ class HostEnvironment:
         elif kind == "traffic":
             for problem in filter(None, (INCOMPATIBLE.get(row["reason"]) for row in fields["dropped"])):
                 self._warn_once(
-                    f"dropped datagrams that {problem}; if the sender is one of your nodes, set both up alike"
+                    f"dropped datagrams that {problem}; if the sender is one of your nodes, give both the same settings"
                 )
         elif kind == "event_rejected":
             publisher = fields["event"].partition(".")[0]

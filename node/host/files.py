@@ -61,7 +61,7 @@ def check_appendable(path: Path, description: str, *prefixes: bytes) -> None:
             raise OSError(errno.EEXIST, f"it holds something other than {description}")
         file.seek(-1, os.SEEK_END)
         if file.read() != b"\n":
-            print_status(f"{path}: its last line was cut short, and is left out")
+            print_status(f"{path}: its last line is incomplete, and is skipped")
 
 
 def truncate_partial_line(file: BinaryIO) -> None:

@@ -74,7 +74,7 @@ def replay(path: str | Path, warn: Warn = lambda warning: None, keys: Keyring | 
         except (LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
             raise JournalError(f"{where}: damaged line ({type(error).__name__}: {error}); {_RESTORE}") from None
     if node is None:
-        raise NotAJournalError(f"{path}: there is no whole line in it")
+        raise NotAJournalError(f"{path}: contains no complete line")
     yield from node.run_pending()
     node.check_stopped()
 
@@ -84,7 +84,7 @@ def read_lines(path: str | Path, expected: str, warn: Warn = lambda _: None) -> 
     with open(path, "rb") as file:
         for number, raw in enumerate(iter(lambda: file.readline(MAX_LINE_BYTES), b""), 1):
             if not raw.endswith(b"\n") and len(raw) < MAX_LINE_BYTES:
-                warn(f"{path}:{number}: cut short, and left out")
+                warn(f"{path}:{number}: skipped an incomplete line")
                 return
             try:
                 line = json.loads(raw)
@@ -175,7 +175,7 @@ class _Incarnation:
 
     def check_stopped(self) -> None:
         if not self._stopped:
-            self._warn("ends while the node runs: it crashed, or the journal was full or is cut")
+            self._warn("ends while the node runs: it crashed, or the journal was full or is truncated")
 
     def _check_code(self, header: dict[str, Any]) -> None:
         """Compare the journal's format, settings, sources and plugins with this installation."""
@@ -197,7 +197,7 @@ class _Incarnation:
                 current = f"that of {plugin.source} is {plugin.sha256[:12]}"
                 raise JournalError(f"{name} had the SHA-256 {sha256[:12]}, and {current}; {advice}")
             if journaled.get("code", sha256) != source_digest(plugin):
-                self._warn(f"{name} had other modules or another package than now, {_MAY_DIFFER}")
+                self._warn(f"{name} had different modules or a different package version, {_MAY_DIFFER}")
 
     def _keyring(self, line: Mapping[str, Any]) -> Keyring:
         """Return the group keys that a line refers to."""

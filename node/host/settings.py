@@ -40,11 +40,11 @@ TOP_LEVEL_KEYS |= dict.fromkeys(PAIRS, list)
 RADIO_KEYS = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
 RATES = ("base_rate", "data_rate")  # of a scenario's [radio]
 _TYPE_NAMES = {
-    str: "a text",
+    str: "a string",
     bool: "true or false",
     int: "a whole number",
     float: "a number",
-    list: "a list of texts",
+    list: "a list of strings",
     dict: "a table",
 }
 
@@ -120,7 +120,7 @@ def parse(path: Path, document: Mapping[str, Any]) -> NodeFile:
     _check_types(path, "", keys, TOP_LEVEL_KEYS, ("node", "radio"))
     keys |= interfaces
     if (problem := value_error(keys)) is not None:
-        raise SettingsError(f"{path}: {problem[0]}: found {problem[1]}; it takes {problem[2]}")
+        raise SettingsError(f"{path}: {problem[0]}: found {problem[1]}; expected {problem[2]}")
     if "interface" in keys and "address" in keys:
         raise SettingsError(f"{path}: address: found together with interface; give only one of the two")
     keys = {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
@@ -131,7 +131,7 @@ def parse(path: Path, document: Mapping[str, Any]) -> NodeFile:
 def split_interfaces(names: Sequence[object], where: str) -> dict[str, Any]:
     """Return the settings `interface` and `more_interfaces` for a list of names. Raises SettingsError."""
     if not names or not all(isinstance(name, str) and name for name in names) or len(set(names)) < len(names):
-        raise SettingsError(f'{where}: found {names!r}; it takes one name, or different ones as in ["wlan0", "eth0"]')
+        raise SettingsError(f'{where}: found {names!r}; expected one name, or different ones as in ["wlan0", "eth0"]')
     return {"interface": names[0], "more_interfaces": tuple(names[1:])}
 
 
@@ -148,7 +148,7 @@ def _from_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) 
         )
     if _table(path, document, "hosts").get("numbers") == "names" and "root" in _table(path, document, "node"):
         raise SettingsError(
-            f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node takes it for an id; '
+            f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node reads it as an id; '
             "give the scenario.toml of a run directory, which has the id"
         )
     radio, node = _table(path, document, "radio"), _table(path, document, "node")
@@ -200,10 +200,10 @@ def path_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
     for key in PATHS:
         if keys.get(key) is not None:
             if str(keys[key]).startswith("~") or "\0" in str(keys[key]):
-                return key, repr(str(keys[key])), "a path written out; only a shell expands `~`"
+                return key, repr(str(keys[key])), "a literal path; only a shell expands `~`"
             path = Path(os.path.realpath(keys[key]))
             if path in paths:
-                return key, str(keys[key]), f"another path than {paths[path]}"
+                return key, str(keys[key]), f"a different path from {paths[path]}"
             paths[path] = key
     if keys.get("disk") is not None and keys.get("records") is None and keys.get("journal") is None:
         return "disk", f"{keys['disk']}", "records or journal as well, since it limits their size"
@@ -229,7 +229,7 @@ def _check_types(
         expected = keys[key]
         if type(value) is not expected or expected is list and any(type(item) is not str for item in value):
             shown = "another type" if key == "secret" else repr(value)
-            raise SettingsError(f"{path}: {section}{key}: found {shown}; it takes {_TYPE_NAMES[expected]}")
+            raise SettingsError(f"{path}: {section}{key}: found {shown}; expected {_TYPE_NAMES[expected]}")
 
 
 def _network(path: Path, table: Mapping[str, Any]) -> wifi_setup.Network:
@@ -265,7 +265,7 @@ def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> Node
     _check_types(path, f"{section}.", values, types)
     config = NodeConfig(**values)
     for name, found, advice in config.errors():
-        raise SettingsError(f"{path}: {section}.{name}: found {found}; it takes {advice}")
+        raise SettingsError(f"{path}: {section}.{name}: found {found}; expected {advice}")
     for name, found, advice in config.conflicts():
         raise SettingsError(f"{path}: {section}.{name}: found {found}; {advice}")
     return config

@@ -53,7 +53,7 @@ class Key(NamedTuple):
 
 
 _PYTHON_TYPES: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": str, "choice": str}
-_TYPE_NAMES = {"int": "a whole number", "float": "a number", "bool": "true or false", "text": "a text"}
+_TYPE_NAMES = {"int": "a whole number", "float": "a number", "bool": "true or false", "text": "a string"}
 _LISTS = ("supplies", "needs", "excludes", "keys")  # fields of a choice
 PLUGIN_KEYS = ("strategy", "reconcile")  # keys to which plugins can add choices
 FLOODING_STRATEGIES = ("flood", "counter_flood", "probabilistic_flood", "mpr_flood")
@@ -106,7 +106,7 @@ def _plugin_choice(plugin: Plugin, where: str, name: object, table: object) -> C
     for field in _LISTS:
         names = table.get(field, ())
         if isinstance(names, str) or not all(isinstance(item, str) for item in names):
-            raise PluginError(f"{where} {field}: found {names!r}; give a list of texts")
+            raise PluginError(f"{where} {field}: found {names!r}; give a list of strings")
         known = builtin_keys() if field == "keys" else features()
         if unknown := [item for item in names if item not in known]:
             advice = "see docs/reference/node-settings.md" if field == "keys" else f"known are {', '.join(known)}"
@@ -134,7 +134,7 @@ def _parameters(where: str, tables: object) -> dict[str, Key]:
         default, bounds = table["default"], table.get("range")
         kind = next((kind for kind, python in _PYTHON_TYPES.items() if type(default) is python), None)
         if kind is None:
-            raise SchemaError(f"{where}.{name} default: found {default!r}; give a number, a text, True or False")
+            raise SchemaError(f"{where}.{name} default: found {default!r}; give a number, a string, True or False")
         is_pair = isinstance(bounds, list | tuple) and len(bounds) == 2
         if bounds is not None and not (is_pair and {type(item) for item in (default, *bounds)} <= {int, float}):
             raise SchemaError(f"{where}.{name} range: found {bounds!r}; give [minimum, maximum], only for a number")
@@ -219,7 +219,7 @@ def keys_from(tables: Mapping[str, Any]) -> dict[str, Key]:
         if unknown := sorted(mentioned - {"", *tables["supplies"]}):
             raise SchemaError(f"{where} names {unknown[0]}, which is not in [supplies]")
         if list(_check_value(key, key.default)) or type(key.default) is not key.python:
-            raise SchemaError(f"{where} default: {key.default!r} is not what the key takes")
+            raise SchemaError(f"{where} default: {key.default!r} is not valid for this key")
     return found
 
 

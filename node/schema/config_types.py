@@ -37,7 +37,7 @@ class Keys:
     base_rate: float = 6000000.0  # bit/s: broadcast rate that the node assumes, and `radio up` sets; in a scenario, the one in [radio]
     data_rate: float = 24000000.0  # bit/s: unicast rate that the node assumes, as for base_rate
     leader_interval: float = 2.0  # s: interval between the beacons that a leader sends down the tree
-    leader_losses: int = 2  # missed leader beacons before the link to the parent is closed, plus 0.5 to 5 by depth and chance
+    leader_losses: int = 2  # missed leader beacons before the link to the parent is closed, plus 0.5 to 5 for depth and jitter
     parent_selection: str = "etx"  # how a node that has lost its parent finds and chooses a new one
     request_wait: float = 0.15  # s: how long to collect replies to the first route request; it doubles with each further one
     request_attempts: int = 3  # maximum number of route requests before an orphan makes itself leader
@@ -45,7 +45,7 @@ class Keys:
     join_wait: float = 0.5  # s: how long to wait for the reply to a join request; proportionally longer beyond 10 hops
     merge_wait: float = 0.3  # s: how long a leader collects merge offers
     seeds: str = ""  # the brokers to contact first, as a list of ADDRESS or ADDRESS:PORT; in a scenario also hosts by id or name, and the first three if empty
-    max_degree: int = 4  # the most tree links of a broker on a fixed network; one of them is reserved for its parent
+    max_degree: int = 4  # maximum number of tree links of a broker on a fixed network; one of them is reserved for its parent
     replay_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: no backfill
     location_tables: bool = False  # send subscriptions and events for an area only towards that area; areas work without the tables too
     location_margin: int = 50  # m: the grid size of the location tables, and about how far a broker moves between two updates
@@ -77,7 +77,7 @@ class Keys:
     forward_delay: float = 0.04  # s: delay of a rebroadcast at a node that has met no subscriber within contact_memory; up to a quarter of it is added as jitter
     contact_memory: float = 30.0  # s: time since the last contact with a subscriber at which the estimated distance reaches its maximum
     horizon: int = 2  # hops: how far a subscription spreads; 0: purely probabilistic routing
-    link_fraction: float = 0.5  # least share of a node's other links that an event takes, rounded up; 0: purely deterministic routing
+    link_fraction: float = 0.5  # minimum share of a node's other links that an event takes, rounded up; 0: purely deterministic routing
     digest: bool = True  # use digests in beacons to compare and repair subscription tables
     lease: float = 30.0  # s: leasing period; an entry that is not renewed expires after one to two of these
     refresh: float = 10.0  # s: interval at which every subscription is renewed
@@ -85,7 +85,7 @@ class Keys:
     hierarchical: bool = False  # with leased or wrapped routing, subscriptions go only up to the root, and so do all events
     diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers, which the colored tree does not accept
     root: int = 0  # id of the colored tree's root
-    max_children: int = 8  # a broker of the colored tree with this many children points newcomers to one of them; over radio it takes those that find no other place
+    max_children: int = 8  # a broker of the colored tree with this many children redirects newcomers to one of them; over radio it accepts those that find no other parent
     max_links: int = 64  # a broker with this many tree links takes no further child; a host that hears no other broker then stays out of the tree
     hop_delay_min: float = 0.0  # s: shortest time that a message is assumed to take over one tree link; it delays nothing
     hop_delay_max: float = 0.25  # s: longest time that a message is assumed to take over one tree link; a slower message counts as a fault

@@ -24,7 +24,7 @@ def redacted(secret: str) -> str:
 
 def warning(secret: str) -> str | None:
     if _REFERENCE.fullmatch(secret):
-        return "looks like a path or a variable, but this very text is the passphrase; give a key file as `keys`"
+        return "looks like a path or a variable, but is used literally as the passphrase; give a key file as `keys`"
     if is_private(secret) and len(secret) < MIN_LENGTH:
         return (
             f"has fewer than {MIN_LENGTH} characters, so an outsider may guess it from one datagram; use a longer one"

@@ -20,5 +20,5 @@ Transitions = Mapping[S, Set[S]]
 
 def transition(table: Transitions[S], before: S, after: S) -> S:
     """Return `after`, asserting that the table allows the transition. Staying in a state is always allowed."""
-    assert after is before or after in table[before], f"{before} may not become {after}"
+    assert after is before or after in table[before], f"{before} cannot transition to {after}"
     return after

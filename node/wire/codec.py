@@ -268,7 +268,7 @@ class _MessageType(FieldType):
                 raise Malformed("field", f"{form.table.name} has {len(types)} fields, not {count}")
             types = types[:count]
         if depth >= MAX_DEPTH:
-            raise Malformed("cbor", "nested too deep")
+            raise Malformed("cbor", "nested too deeply")
         values: list[Any] = []
         try:
             pos = fields.read_items(types, data, pos, depth + 1, values)

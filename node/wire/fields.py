@@ -125,7 +125,7 @@ def write_items(types: list[FieldType], values: tuple[Any, ...], out: list[bytes
 def read_items(types: list[FieldType], data: bytes, pos: int, depth: int, out: list[Any]) -> int:
     """Call `FieldType.read` for each type."""
     if depth > MAX_DEPTH and types:
-        raise Invalid("is nested too deep")
+        raise Invalid("is nested too deeply")
     for kind in types:
         if kind.high < 0:
             pos = kind.read(data, pos, depth, out)
@@ -319,7 +319,7 @@ class AttributesType(FieldType):
                 short_names = False
             attributes[name], pos = _read_scalar(data, pos)
         if len(attributes) != count:
-            raise Invalid("has a name twice")
+            raise Invalid("has a duplicate name")
         if not short_names or pos - start > MAX_VALUE:  # otherwise no name or string can be out of bounds
             _check(attributes)
         out.append(MappingProxyType(attributes))

@@ -1240,7 +1240,7 @@ class Rrep(Message):
         self.depth: Final = depth  # depth of the replier
         self.path: Final = path  # root path of the replier, itself first, up to where it meets the requester's former one
         self.seeking: Final = seeking  # the replier's fragment has no leader either
-        self.cost: Final = cost  # of the non-tree link, in hops: 1 for a flawless link, and more by its ETX
+        self.cost: Final = cost  # of the non-tree link, in hops: 1 for a lossless link, and more by its ETX
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:

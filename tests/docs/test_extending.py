@@ -239,7 +239,7 @@ def test_a_field_node_checks_and_loads_plugins(folder):
     )
     message = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
     assert (
-        'node.strategy: found "near"; it takes "subscription"' in message
+        'node.strategy: found "near"; expected "subscription"' in message
         and "a plugin, whose file ROAMCAST_ROUTING_PLUGINS names" in message
     )
     text = (folder / "near.py").read_text()
@@ -318,4 +318,6 @@ def test_a_replay_warns_that_a_module_of_a_plugin_has_changed(folder):
         "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}",
     }
     done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)
-    assert done.stdout.count("strategy 'near' had other modules") == 1 and done.stdout.startswith("same\n"), done.stderr
+    assert done.stdout.count("strategy 'near' had different modules") == 1 and done.stdout.startswith("same\n"), (
+        done.stderr
+    )

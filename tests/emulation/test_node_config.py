@@ -193,9 +193,9 @@ GOOD = {
         ("pause", {"type": "real"}, r"\[pause\] type: 'real' is none of int, float"),
         ("pause", {"range": None}, r"\[pause\]: a number has a range"),
         ("tree", {"range": [0, 1]}, r"\[tree\]: a number has a range"),
-        ("pause", {"default": 3.0}, r"\[pause\] default: 3.0 is not what the key takes"),
-        ("pause", {"default": 1}, r"\[pause\] default: 1 is not what the key takes"),
-        ("tree", {"default": "elm"}, r"\[tree\] default: 'elm' is not what the key takes"),
+        ("pause", {"default": 3.0}, r"\[pause\] default: 3.0 is not valid for this key"),
+        ("pause", {"default": 1}, r"\[pause\] default: 1 is not valid for this key"),
+        ("tree", {"default": "elm"}, r"\[tree\] default: 'elm' is not valid for this key"),
         ("pause", {"at_most": "rest"}, r"\[pause\] names the key rest, which is unknown"),
         ("tree", {"choices": {"oak": {"doc": "an oak", "keys": ["rest"]}}}, r"\[tree\] names the key rest"),
         (

@@ -70,7 +70,7 @@ _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
     "position": {"x": (float, True), "y": (float, True)},
 }
 _TYPE_NAMES = {
-    str: "a text",
+    str: "a string",
     dict: "an object of names and values",
     bool: "true or false",
     float: "a number",
@@ -82,7 +82,7 @@ def check_request(request: Mapping[str, Any]) -> None:
     operation = request.get("do")
     keys = _REQUESTS.get(operation) if isinstance(operation, str) else None
     if keys is None:
-        raise ProtocolError(f'"do" is one of {", ".join(_REQUESTS)}')
+        raise ProtocolError(f'"do" must be one of {", ".join(_REQUESTS)}')
     for key, value in request.items():
         if key != "do" and key not in keys:
             raise ProtocolError(f'"{operation}" takes no {key!r}; it takes {" and ".join(keys) or "nothing"}')
@@ -90,12 +90,12 @@ def check_request(request: Mapping[str, Any]) -> None:
         if expected is object or expected is float and type(value) is int:  # the broker checks an `object`
             continue
         if type(value) is not expected:
-            raise ProtocolError(f'"{operation}" takes "{key}", {_TYPE_NAMES[expected]}')
+            raise ProtocolError(f'"{operation}" expects "{key}" to be {_TYPE_NAMES[expected]}')
     for key, (expected, required) in keys.items():
         if required and key not in request:
-            raise ProtocolError(f'"{operation}" takes "{key}", {_TYPE_NAMES[expected]}')
+            raise ProtocolError(f'"{operation}" expects "{key}" to be {_TYPE_NAMES[expected]}')
     if operation == "settle" and not 0 <= request["within"] <= MAX_SETTLE_TIME:
-        raise ProtocolError(f'"within" is a number of seconds from 0 to {MAX_SETTLE_TIME:g}')
+        raise ProtocolError(f'"within" must be a number of seconds from 0 to {MAX_SETTLE_TIME:g}')
 
 
 def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:
@@ -108,7 +108,7 @@ def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:
 def decode_attributes(encoded: object) -> dict[str, object]:
     """Decode the attributes of a line, without checking their limits. Raises ProtocolError."""
     if not isinstance(encoded, dict):
-        raise ProtocolError('"attributes" is an object of names and values')
+        raise ProtocolError('"attributes" must be an object of names and values')
     return {name: _decode_value(name, value) if type(value) is dict else value for name, value in encoded.items()}
 
 

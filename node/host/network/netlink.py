@@ -27,7 +27,7 @@ def attributes(data: bytes, offset: int, end: int | None = None) -> dict[int, by
     while offset + 4 <= end:
         length, kind = struct.unpack_from("=HH", data, offset)
         if length < 4 or offset + length > end:
-            raise ValueError("an attribute that is cut off")
+            raise ValueError("truncated attribute")
         found[kind & 0x3FFF] = data[offset + 4 : offset + length]
         offset += (length + 3) & ~3
     return found

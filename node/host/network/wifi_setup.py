@@ -106,7 +106,7 @@ def _forbidden(flags: str) -> str:
     if "disabled" in flags:
         return "it is disabled"
     if "radar" in flags:
-        return "radar has precedence there"
+        return "it requires radar detection"
     if any(flag in flags for flag in ("no IR", "no IBSS", "passive")):
         return "nothing may be sent there unless an access point is heard first"
     return ""
@@ -132,7 +132,7 @@ def find_interface(found: Sequence[Interface], name: str, others: Sequence[str])
         if interface.name == name:
             return interface
     radios = ", ".join(i.name for i in found if i.name)
-    available = f"the radios here are {radios}" if radios else "this host has no radio that the kernel drives"
+    available = f"the radios here are {radios}" if radios else "this host has no radio with a kernel driver"
     if name in others:
         raise WirelessError(f"{name} is not a radio; {available}")
     raise WirelessError(f"there is no interface {name}; {available}")
@@ -256,7 +256,7 @@ def up(interface: Interface, network: Network, megahertz: int, base_rate: float 
         Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "usable at once", True),
         *_accept_routers(dev, False),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
-        Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True),
+        Step(("iw", "dev", dev, "set", "power_save", "off"), "disable power saving, which adds 100 ms per frame", True),
     ]
     if network.mode == "ibss":
         cell = (network.bssid,) if network.bssid else ()
@@ -282,7 +282,7 @@ def _accept_routers(dev: str, accept: bool) -> list[Step]:
 
 def country_steps(network: Network) -> list[Step]:
     """Return the command that sets the regulatory domain. It must run before the channel is checked."""
-    return [Step(("iw", "reg", "set", network.country), "the rules of the country")] if network.country else []
+    return [Step(("iw", "reg", "set", network.country), "set the regulatory domain")] if network.country else []
 
 
 def down(interface: Interface) -> list[Step]:
@@ -306,7 +306,7 @@ def explain(step: Step, output: str) -> str:
     if "RF-kill" in output or "-132" in output:
         advice = "the radio is blocked: `rfkill unblock wifi`; Raspberry Pi OS blocks it until a country is set"
     elif "(-16)" in output or "busy" in output.lower():
-        advice = "something else holds the radio, wpa_supplicant perhaps: `pgrep -a wpa_supplicant`, and stop it"
+        advice = "another program uses the radio, perhaps wpa_supplicant: `pgrep -a wpa_supplicant`, and stop it"
     elif "(-95)" in output or "not supported" in output.lower():
         advice = "its driver cannot do that; use another radio, for example a USB one"
     return f"`{command}` failed ({output}); {advice}"

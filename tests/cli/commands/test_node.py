@@ -42,7 +42,7 @@ def field(tmp_path, monkeypatch, capsys):
     ("node", "message"),
     [
         ({"gossip_interval": 1.0}, "has no effect"),  # its default
-        ({"secret": "$ROAMCAST_SECRET_2"}, "this very text"),
+        ({"secret": "$ROAMCAST_SECRET_2"}, "used literally"),
     ],
 )
 def test_a_field_node_and_a_scenario_warn_about_the_same_values(park, field, node, message):

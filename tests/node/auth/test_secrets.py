@@ -158,7 +158,7 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
             for host in three:
                 host.process.send_signal(signal.SIGHUP)
                 said = next(line for line in host.process.stderr if str(path) in line)
-                assert ("keeps the keys" if text == "damaged" else "sending with key") in said
+                assert ("keeps its current keys" if text == "damaged" else "sending with key") in said
                 publisher.publish({"step": step})
                 assert subscriber.receive(field_hosts.PATIENCE).attributes == {"step": step}
     assert [len(host.kinds("node_started")) for host in three] == [1, 1, 1]

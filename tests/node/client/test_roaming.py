@@ -42,13 +42,13 @@ def test_the_settings_of_a_network_without_a_tree_are_accepted(strategy):
 @pytest.mark.parametrize(
     ("given", "reported"),
     [
-        ({"config": NodeConfig(roam_margin=30)}, "config.roam_margin: found 30; it takes a number from 0 to 1"),
-        ({"config": NodeConfig(retransmission="false")}, "config.retransmission: found str; it takes bool"),
-        ({"config": NodeConfig(advertisements=True)}, "config.advertisements: found bool; it takes str"),
-        ({"port": 0}, "port: found 0; it takes a number from 1"),
-        ({"id": -1}, "id: found -1; it takes a number from 0"),
-        ({"records": "~/a.jsonl"}, "records: found '~/a.jsonl'; it takes a literal path"),
-        ({"id": 7, "records": "a", "state": "./a"}, "state: found ./a; it takes another path than records"),
+        ({"config": NodeConfig(roam_margin=30)}, "config.roam_margin: found 30; expected a number from 0 to 1"),
+        ({"config": NodeConfig(retransmission="false")}, "config.retransmission: found str; expected bool"),
+        ({"config": NodeConfig(advertisements=True)}, "config.advertisements: found bool; expected str"),
+        ({"port": 0}, "port: found 0; expected a number from 1"),
+        ({"id": -1}, "id: found -1; expected a number from 0"),
+        ({"records": "~/a.jsonl"}, "records: found '~/a.jsonl'; expected a literal path"),
+        ({"id": 7, "records": "a", "state": "./a"}, "state: found ./a; expected a different path from records"),
     ],
 )
 def test_invalid_settings(tmp_path, monkeypatch, given, reported):
@@ -76,7 +76,7 @@ def test_unsent_events_and_failures_are_reported(caplog):
                     client.publish({"a": 1})
             client.close()
         os.close(tap)
-        assert caplog.messages == ["closed with 2 events that no broker is known to have; wait until `unsent` is 0"]
+        assert caplog.messages == ["closed with 2 events that no broker has acknowledged; wait until `unsent` is 0"]
         assert list(client) == []
         client._failure = OSError("no more")
         list(client)

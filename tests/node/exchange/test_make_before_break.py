@@ -297,7 +297,7 @@ def test_signal_levels_are_read_from_a_station_dump():
     heard, unheard = (attribute(rssi.SIGNAL, struct.pack("b", dbm)) for dbm in (-71, 0))
     dump = [endpoint(b"first!", attribute(1, bytes(4)), heard), endpoint(b"second", unheard), endpoint(b"third!")]
     assert rssi.parse_station_dump(dump) == {b"first!": -71}
-    with pytest.raises(ValueError, match="cut off"):
+    with pytest.raises(ValueError, match="truncated"):
         rssi.parse_station_dump([dump[0][:-6]])
 
 

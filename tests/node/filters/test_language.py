@@ -116,17 +116,17 @@ def test_matching(text, matches):
             "in = 3",
             'column 1: found `in`; expected the name of an attribute (put it in quotes if you mean one: "in")',
         ),
-        ('b = 1 and a = "x', 'column 15: found a text without a closing "; write " at its end'),
+        ('b = 1 and a = "x', 'column 15: found a string without a closing "; write " at its end'),
         ("a = 0xabc", "column 5: found `0xabc`, which is not bytes; write pairs of hex digits, as in 0xdeadbeef"),
         (
             "a = ü",
-            "column 5: found `ü`, which is not a name, operator or value; put text, and names with unusual letters, "
-            "in quotes",
+            "column 5: found `ü`, which is not a name, operator or value; "
+            "quote strings and names with special characters",
         ),
         (
             "a = 3x",
-            "column 5: found `3x`, which is not a name, operator or value; put text, and names with unusual letters, "
-            "in quotes",
+            "column 5: found `3x`, which is not a name, operator or value; "
+            "quote strings and names with special characters",
         ),
         (r'a = "\q"', r"""column 6: found `\q`, which is not an escape; use \" \' \\ \n \r \t \uXXXX"""),
         (
@@ -136,7 +136,7 @@ def test_matching(text, matches):
         ),
         ("b = 1 and a > true", "column 11: found true or false for `>`; expected a number, text or bytes"),
         ("a prefix 3", "column 1: found 3 for `prefix`; expected text or bytes"),
-        ("a > 1e-400", "column 5: found `1e-400`, which is too close to 0 to tell apart; write 0"),
+        ("a > 1e-400", "column 5: found `1e-400`, which is too close to 0 to represent; write 0"),
         (
             "a = 9007199254740993.0",
             "column 5: found `9007199254740993.0`, which has more digits than a number can hold; write "

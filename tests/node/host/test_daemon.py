@@ -68,7 +68,7 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         before = two.epoch
         b.end()
     [left], [stopped] = b.kinds("unsubscribed"), b.kinds("node_stopped")
-    assert left["t"] == stopped["t"], "or the analysis takes it for the program's will"
+    assert left["t"] == stopped["t"], "or the analysis counts it as deliberate"
     assert b.process.returncode == 0 and not b.socket.exists()
     assert [record["epoch"] for record in b.kinds("node_stopped")] == [before]
     b.start()
@@ -290,10 +290,10 @@ def test_startup_errors(three, tmp_path):
     assert "is not a socket" in b.fails("--port", "4711", "--control", str(tmp_path / "file"))
     assert "cannot be locked" in b.fails("--port", "4711", "--state", str(tmp_path / "file/state"))
     assert "did you mean hello_losses" in b.fails("--config", config(tmp_path, "hello_loses = 3"))
-    assert "node.ack_delay: found 11; it takes a number from 0 to 10" in b.fails(
+    assert "node.ack_delay: found 11; expected a number from 0 to 10" in b.fails(
         "--config", config(tmp_path, "ack_delay = 11")
     )
-    assert "node.hello_up: found 9; it takes at most node.hello_window = 8" in b.fails(
+    assert "node.hello_up: found 9; expected at most node.hello_window = 8" in b.fails(
         "--config", config(tmp_path, "hello_up = 9")
     )
     a.end(signal.SIGKILL)

@@ -216,9 +216,9 @@ BAD = {  # content of node.toml, expected error
     "id = " + "[" * 5000 + "]" * 5000: ("not a TOML file", ""),
     f"[node]\nhello_interval = {'9' * 400}": ("node.hello_interval: found a whole number beyond 2**63", "smaller"),
     f"[node]\nhello_losses = -{'9' * 400}": ("node.hello_losses: found a whole number beyond 2**63", "smaller"),
-    'id = 1\ninterface = "lo"\ncontrol = "~/node.sock"': ("control: found '~/node.sock'", "it takes a literal path"),
-    'id = 1\ninterface = "lo"\nrecords = "a\\u0000b"': ("records: found 'a\\x00b'", "a path written out"),
-    'id = 1\ninterface = "lo"\nrecords = "a"\njournal = "b/../a"': ("journal", "another path than records"),
+    'id = 1\ninterface = "lo"\ncontrol = "~/node.sock"': ("control: found '~/node.sock'", "expected a literal path"),
+    'id = 1\ninterface = "lo"\nrecords = "a\\u0000b"': ("records: found 'a\\x00b'", "a literal path"),
+    'id = 1\ninterface = "lo"\nrecords = "a"\njournal = "b/../a"': ("journal", "a different path from records"),
 }
 
 
@@ -249,8 +249,8 @@ def test_a_missing_file_and_invalid_flags(tmp_path):
     code, said = command("node", "--config", str(tmp_path / "gone.toml"))
     assert code == 2 and "gone.toml: No such file or directory" in said
     for flags, part in (
-        (["--port", "70000"], "--port 70000: it takes a number from 1 to 65535"),
-        (["--broadcast", "ten"], "--broadcast 'ten': it takes an IPv4 address"),
+        (["--port", "70000"], "--port 70000: expected a number from 1 to 65535"),
+        (["--broadcast", "ten"], "--broadcast 'ten': expected an IPv4 address"),
         (["--interface", "wlan9"], "there is no interface wlan9; there are"),
     ):
         code, said = command("node", "--id", "1", *([] if "--interface" in flags else ["--interface", "lo"]), *flags)
@@ -276,15 +276,15 @@ def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
     ("text", "flags", "expected"),
     [
         ("[radio]\n", [], "radio: found neither ibss nor mesh"),
-        ('records = "a"\njournal = "a"\n', [], "journal: found a; it takes another path than records"),
-        ('records = "a"\n', ["--state", "a"], "state: found a; it takes another path than records"),
-        ('records = "~/a"\n', [], "records: found '~/a'; it takes a literal path; no shell expands it"),
-        ('state = "$HOME/a"\n', [], "state: found '$HOME/a'; it takes a literal path"),
+        ('records = "a"\njournal = "a"\n', [], "journal: found a; expected a different path from records"),
+        ('records = "a"\n', ["--state", "a"], "state: found a; expected a different path from records"),
+        ('records = "~/a"\n', [], "records: found '~/a'; expected a literal path; no shell expands it"),
+        ('state = "$HOME/a"\n', [], "state: found '$HOME/a'; expected a literal path"),
         ("[hosts]\ncount = 3\n", [], "id: found together with [run] or [hosts], which mark a scenario"),
         ("[run]\n", [], "id: found together with [run] or [hosts]"),
-        ("disk = 5\n", [], "disk: found 5; it takes records or journal as well"),
+        ("disk = 5\n", [], "disk: found 5; expected records or journal as well"),
         ("", ["--began", "nan"], "--began: invalid float value: 'nan'"),
-        ("", ["--began", "0"], "--began 0: it takes a Unix time within three years"),
+        ("", ["--began", "0"], "--began 0: expected a Unix time within three years"),
     ],
 )
 @pytest.mark.extended_after(1)

@@ -40,7 +40,7 @@ def test_without_an_origin_a_fix_has_only_degrees():
 )
 def test_a_bad_setting_is_refused(tmp_path, line):
     (tmp_path / "node.toml").write_text(line)
-    with pytest.raises(settings.SettingsError, match=f"node.toml: {line.split()[0]}: found .*; it takes"):
+    with pytest.raises(settings.SettingsError, match=f"node.toml: {line.split()[0]}: found .*; expected"):
         settings.read(tmp_path / "node.toml")
 
 

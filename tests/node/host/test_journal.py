@@ -285,7 +285,7 @@ def test_unusable_files(run, tmp_path):
 def test_a_file_without_a_complete_line_is_not_a_journal(tmp_path, capsys, content):
     (tmp_path / "1.journal").write_bytes(content)
     for more in ((), ("--check", tmp_path / "1.journal")):
-        with pytest.raises(UserError, match="1.journal: there is no whole line in it; a journal holds"):
+        with pytest.raises(UserError, match="1.journal: contains no complete line; a journal holds"):
             roamcast(tmp_path / "1.journal", *more)
     assert capsys.readouterr().out == ""
 

@@ -37,7 +37,7 @@ def test_an_unknown_choice_is_refused(tmp_path, key):
         assert read(tmp_path / "node.toml").config.secret == "nonsense"
         return
     expected = "IPv4 addresses" if key == "seeds" else " or "
-    with pytest.raises(SettingsError, match=f'node.{key}: found "nonsense"; it takes .*{expected}'):
+    with pytest.raises(SettingsError, match=f'node.{key}: found "nonsense"; expected .*{expected}'):
         read(tmp_path / "node.toml")
 
 

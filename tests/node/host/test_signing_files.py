@@ -194,7 +194,7 @@ def test_real_nodes_load_a_new_roster_and_a_new_key_and_their_journals_replay(th
         refuser = field_hosts.until(lambda: [host for host in three if host.kinds("event_rejected")], "no record")[0]
         assert "node 3 (unknown_signer)" in next(line for line in refuser.process.stderr if "dropped" in line)
         path.write_text("damaged")
-        assert ["keeps the signing key" in said for said in reload()] == [True, True, False]
+        assert ["keeps its current signing key" in said for said in reload()] == [True, True, False]
         roster.enroll(3, tmp_path / "next.key", late)
         path.write_text(late.read_text())
         for step in (1, 2):

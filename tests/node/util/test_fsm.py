@@ -41,5 +41,5 @@ def test_an_unlisted_transition_fails():
                 if after in allowed or after is before:
                     assert transition(table, before, after) is after
                 else:
-                    with pytest.raises(AssertionError, match=f"{before} may not become {after}"):
+                    with pytest.raises(AssertionError, match=f"{before} cannot transition to {after}"):
                         transition(table, before, after)

@@ -11,16 +11,16 @@ from roamcast.node.host.control import protocol
     ("request_", "expected"),
     [
         ({"do": "subscribe", "fitler": "*"}, "takes no 'fitler'; it takes filter"),
-        ({"do": "subscribe"}, '"subscribe" takes "filter", a text'),
+        ({"do": "subscribe"}, '"subscribe" expects "filter" to be a string'),
         (
             {"do": "publish", "attributes": {}, "sync": True},
             "takes no 'sync'; it takes attributes and payload and synced",
         ),
-        ({"do": "publish", "attributes": {}, "synced": 1}, '"publish" takes "synced", true or false'),
-        ({"do": "publish", "attributes": {}, "payload": None}, '"publish" takes "payload", a text'),
-        ({"do": "settle", "within": 1e9}, '"within" is a number of seconds from 0 to 60'),
-        ({"do": "settle", "within": float("nan")}, '"within" is a number of seconds from 0 to 60'),
-        ({"do": "leave"}, '"do" is one of subscribe, unsubscribe, publish, settle, advertise, unadvertise'),
+        ({"do": "publish", "attributes": {}, "synced": 1}, '"publish" expects "synced" to be true or false'),
+        ({"do": "publish", "attributes": {}, "payload": None}, '"publish" expects "payload" to be a string'),
+        ({"do": "settle", "within": 1e9}, '"within" must be a number of seconds from 0 to 60'),
+        ({"do": "settle", "within": float("nan")}, '"within" must be a number of seconds from 0 to 60'),
+        ({"do": "leave"}, '"do" must be one of subscribe, unsubscribe, publish, settle, advertise, unadvertise'),
     ],
 )
 def test_invalid_requests(request_, expected):

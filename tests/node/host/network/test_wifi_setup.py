@@ -115,7 +115,7 @@ def test_modes_and_channels_of_old_and_new_iw():
             PHY,
             "channel 14 is forbidden in the regulatory domain US: it is disabled; use one of 1, 11, 36",
         ),
-        (Network("ibss", "manet", 52), PHY, "radar has precedence there"),
+        (Network("ibss", "manet", 52), PHY, "it requires radar detection"),
         (Network("ibss", "manet", 169), PHY, "unless an access point is heard first"),
         (Network("ibss", "manet", 7), PHY, "this radio has no channel 7; it may use 1, 11, 36"),
         (Network("mesh", "web", 1), PI, "does not support mesh point mode.*a USB one"),
