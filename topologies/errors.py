@@ -29,7 +29,7 @@ MAX_KEY_LENGTH = 64  # characters of one part of a key that are shown
 _TYPE_HINTS = {
     "float_type": "expected a number",
     "int_type": "expected a whole number",
-    "string_type": "expected a text in quotes",
+    "string_type": "expected a string in quotes",
     "bool_type": "expected true or false",
     "tuple_type": "expected a list, [..]",
     "dict_type": "expected a table, {..}",
@@ -37,7 +37,7 @@ _TYPE_HINTS = {
     "model_attributes_type": "expected a table, {..}",
     "union_tag_not_found": "expected a table, {..}",
     "int_from_float": "expected a whole number",
-    "attribute_type": "expected a text, a finite number, true or false",
+    "attribute_type": "expected a string, a finite number, true or false",
 }
 
 

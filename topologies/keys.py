@@ -28,7 +28,7 @@ def split_key(key: str) -> list[str]:
             if not match[3]:
                 return names
             position = match.end()
-    hint = 'give names joined by dots, and put one with other signs than _ and - in quotes: workload.event."a.b"'
+    hint = 'give names joined by dots, and put one with characters other than _ and - in quotes: workload.event."a.b"'
     raise ScenarioError([f"found the key {show(key)}; {hint}"])
 
 

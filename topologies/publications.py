@@ -182,7 +182,7 @@ def _parse_header(header: list[str]) -> list[tuple[str, str | None]]:
         if colon and (name, kind) not in (("time", "number"), ("host", "text")) and name in ("time", "host"):
             raise LogError(f"the column {show(heading)}", f"call it {name}; its type cannot be chosen")
         if name.startswith('"'):  # CSV takes quotes after a blank literally
-            raise LogError(f"the column {show(heading)}, with quotes in its name", "remove the blank before them")
+            raise LogError(f"the column {show(heading)}, with quotes in its name", "remove the space before them")
         if not name:
             raise LogError("a column without a name", "name every column in the first line")
         if name in (known for known, _ in columns):
@@ -192,7 +192,7 @@ def _parse_header(header: list[str]) -> list[tuple[str, str | None]]:
         if needed not in (name for name, _ in columns):
             raise LogError(f"no column {show(needed)}", "expected a first line such as time,host,kind,value")
     if len(columns) < 3:
-        raise LogError("no column of an attribute", "expected a first line such as time,host,kind,value")
+        raise LogError("no attribute column", "expected a first line such as time,host,kind,value")
     return columns
 
 

@@ -141,7 +141,7 @@ def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Stu
 
 
 def parse_seeds(text: str) -> tuple[int, ...]:
-    """Return the seeds of a text such as "1,4,10-12", in that order. Raises ValueError with a hint."""
+    """Return the seeds of a string such as "1,4,10-12", in that order. Raises ValueError with a hint."""
     spans = []
     for part in text.split(","):
         if not (match := _SEED_RANGE.fullmatch(part.strip())):
@@ -241,7 +241,10 @@ def _expand_list(
             isinstance(label, str) and 0 < len(label) <= MAX_LABEL_LENGTH and label.isprintable()
         ):
             raise ScenarioError.at(
-                path, f"settings[{index}].label", show(label), f"expected a text of 1 to {MAX_LABEL_LENGTH} characters"
+                path,
+                f"settings[{index}].label",
+                show(label),
+                f"expected a string of 1 to {MAX_LABEL_LENGTH} characters",
             )
         expanded.append(
             (label, _unique_values(path, flatten({key: value for key, value in given.items() if key != "label"})))

@@ -31,7 +31,7 @@ DROPS = {
     "congestion": ("congestion", "a node dropped it from an overloaded send queue"),
     "overflow": ("overflow", "a queue on the way was full"),
     "link_lost": ("link_broke", "a link broke while it carried the event"),
-    "hops": ("stale_route", "it reached the limit of hops"),
+    "hops": ("stale_route", "it reached the hop limit"),
 }
 # Details by the reason in `buffer_dropped`. Any other reason ended the session.
 EVICTIONS = {
@@ -295,7 +295,7 @@ class LossClassifier:
         if self._records_missing({near, far}, self._deadline):
             return "unknown", "records of a host on its way are missing"
         if queued is None:
-            unaware = "stale_route", "a host on the way did not know that it was wanted"
+            unaware = "stale_route", "a host on the way had no matching subscription"
             return self._unusable_link(remaining, self._trace.seen[near]) or unaware
         if self._config.retransmits or self._event.payload > FRAGMENT_SIZE:
             return self._sent_reliably(host, remaining, queued)
@@ -305,7 +305,7 @@ class LossClassifier:
         if self._closed(remaining[0].near, remaining[0].link) <= at:
             return LINK_CLOSED
         if self._subscriptions_withheld(remaining, at):
-            return "stale_route", "a host on the way had not heard that it was wanted: a reconciler held that back"
+            return "stale_route", "a host on the way lacked the subscription: a reconciler held it back"
         return None
 
     def _sent_reliably(self, host: int, remaining: list[Hop], queued: float) -> Cause:
@@ -330,7 +330,7 @@ class LossClassifier:
         if self._closed(near, link) <= self._deadline:
             return (
                 "unknown",
-                "it was sent over the last link and not dropped, and the subscriber's host says nothing of it",
+                "it was sent over the last link and not dropped, and the subscriber's host has no record of it",
             )
         return "radio", "sent over the last link, but did not arrive in time"
 
@@ -364,7 +364,7 @@ class LossClassifier:
             return "radio", "sent once over a link, and not seen beyond it"
         return (
             "unknown",
-            "sent once over a link: lost in the air, or the host there had not heard yet where it was wanted",
+            "sent once over a link: lost in the air, or the host there had no route for it yet",
         )
 
     # Queries

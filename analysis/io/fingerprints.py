@@ -1,4 +1,4 @@
-"""Compares a run's files with the fingerprints in its manifest. A truncated or swapped file can look sound."""
+"""Compares a run's files with the fingerprints in its manifest. A truncated or swapped file can look intact."""
 
 from __future__ import annotations
 

@@ -165,7 +165,7 @@ def _check_counts(expected: int, beyond_bound: int, republished: int) -> Iterato
 def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
     if repeated := result.totals["repeats_after_restart"]:
         message = (
-            f"{repeated:,} deliveries that count as twice came after their host had restarted: a node does not "
+            f"{repeated:,} duplicate deliveries came after their host had restarted: a node does not "
             "remember its deliveries across a restart"
         )
         yield Diagnostic("safety-violation", "", message)

@@ -16,7 +16,7 @@ def enumerate_briefly(items: Iterable[object]) -> str:
 
 
 def list_counts(counts: Mapping[Any, int]) -> str:
-    """Return a text such as "EVENT (2), SUB (1)"."""
+    """Return a string such as "EVENT (2), SUB (1)"."""
     return enumerate_briefly(f"{name} ({count:,})" for name, count in sorted(counts.items()))
 
 
@@ -26,11 +26,11 @@ def list_names(hosts: Iterable[int], names: Mapping[int, str]) -> str:
 
 
 def list_hosts(hosts: Iterable[int], names: Mapping[int, str]) -> str:
-    """Return a text such as "host a" or "hosts a, b"."""
+    """Return a string such as "host a" or "hosts a, b"."""
     distinct = set(hosts)
     return f"host{'s' if len(distinct) > 1 else ''} {list_names(distinct, names)}"
 
 
 def format_times(count: int) -> str:
-    """Return "once" or a text such as "3 times"."""
+    """Return "once" or a string such as "3 times"."""
     return "once" if count == 1 else f"{count:,} times"

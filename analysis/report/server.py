@@ -141,7 +141,7 @@ def _open(folder: Path) -> Path | LiveMap:
 
 @lru_cache(maxsize=8)
 def _live_map(path: Path, created: int) -> LiveMap:
-    """Keep a run's map between requests. `created` tells it from an earlier run at the same path."""
+    """Cache a run's map between requests. `created` distinguishes it from an earlier run at the same path."""
     return follow_run(path)
 
 

@@ -132,7 +132,7 @@ def _analyse_small_runs(
             path, tables = runs[index]
             try:
                 if not path.is_dir():
-                    raise AnalysisError("a Spark worker does not find it; share the folder with the workers, or use S3")
+                    raise AnalysisError("a Spark worker cannot find it; share the folder with the workers, or use S3")
                 analyse_run(path, tables, report=reports)
             except Exception as error:  # a failed task would abort the other runs
                 yield pa.record_batch({"id": [index], "error": [_describe(path, error)]})

@@ -232,7 +232,7 @@ def _translate(error: Exception) -> AnalysisError:
         )
     if match := re.search(r"FileNotFoundError: \[Errno 2\] No such file or directory: '([^'\n]*)'", text):
         return AnalysisError(
-            f"a Spark worker does not find {match[1]}; share the folder under the same path on every worker, or use S3"
+            f"a Spark worker cannot find {match[1]}; share the folder under the same path on every worker, or use S3"
         )
     if re.search(r"Python worker (exited unexpectedly|failed)|ExecutorLostFailure", text):
         return WorkerLostError("a Spark worker died: it was killed, or ran out of memory; run the command again")

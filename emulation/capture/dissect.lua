@@ -250,7 +250,7 @@ end
 
 local function add_body(tree, tvb, stop, names)
   local body = read(tvb, HEADER_BYTES, 0)
-  if body.major ~= 4 then error("the body is no array") end
+  if body.major ~= 4 then error("the body is not an array") end
   for _, item in ipairs(body.value) do add_message(tree, tvb, item, names) end
   if body.from + body.size ~= stop then error("bytes are left over") end
 end

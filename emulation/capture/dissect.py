@@ -134,7 +134,7 @@ class _Count(Field[int | None, int | None]):
     def getfield(self, pkt: Packet, s: bytes) -> tuple[bytes, int]:
         size = {24: 1, 25: 2}.get(s[0] & 31, 0)
         if s[0] >> 5 != 4 or s[0] & 31 > 25 or len(s) <= size:
-            raise ValueError("the body is no array")
+            raise ValueError("the body is not an array")
         return s[1 + size :], int.from_bytes(s[1 : 1 + size], "big") if size else s[0] & 31
 
     def addfield(self, pkt: Packet, s: bytes, val: int | None) -> bytes:

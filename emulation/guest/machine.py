@@ -174,7 +174,7 @@ class Machine:
         return errors[0].strip()[:200] if errors else f"signal {-code}" if code < 0 else f"exit code {code}"
 
     def end(self) -> None:
-        """Kill the guest, and close its connections once they have delivered what they hold."""
+        """Kill the guest, and close its connections once their buffers are drained."""
         if self._stopped.is_set():
             return
         if self._process is not None:

@@ -57,7 +57,7 @@ def attributes(data: bytes) -> dict[int, bytes]:
     """Return the attributes of one message. Raises ValueError if it is truncated."""
     end = int.from_bytes(data[:4], sys.byteorder)
     if end > len(data):
-        raise ValueError("a message that is cut off")
+        raise ValueError("a truncated message")
     return netlink.attributes(data, HEADERS_BYTES, end)
 
 

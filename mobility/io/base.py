@@ -89,7 +89,7 @@ class Source:
         """Report a file that breaks off, as after a flat battery or an interrupted simulation."""
         self.count("truncated files read in part")
         if not self.options.truncated:
-            message = f"{error.path.name} breaks off in line {error.line}, so only the records before it are used"
+            message = f"{error.path.name} is truncated in line {error.line}, so only the records before it are used"
             self.warn("incomplete-trace", message, 'give the complete file, or use truncated = "keep"')
 
 

@@ -1,4 +1,4 @@
-"""Reduces a movement to what a format can hold, and states what is lost."""
+"""Reduces a movement to the features that a format supports, and reports the losses."""
 
 from __future__ import annotations
 

@@ -175,7 +175,7 @@ class Samples:
         self._source.count("duplicate times dropped", len(repeats))
         conflicts = repeats[np.hypot(*(table[repeats, _X:_Z] - table[repeats - 1, _X:_Z]).T) > _GPS_ERROR]
         if not keep and len(conflicts) > _MAX_CONFLICTS * len(table):
-            message = f"{len(conflicts)} of {len(table)} records put a host in a second place at once, and are dropped"
+            message = f"{len(conflicts)} of {len(table)} records give a host two positions at one time, and are dropped"
             hint = 'give each host its own name (in a table, a column "node"), or use duplicates = "first" or "last"'
             self._source.warn("conflicting-positions", message, hint)
         return np.delete(table, repeats - (keep == "last"), axis=0)

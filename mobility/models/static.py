@@ -39,7 +39,7 @@ class StaticGrid(Model):
 
 
 class StaticRandom(Model):
-    """BonnMotion's Static. Hosts are dealt to the levels in turn, so adding hosts moves nobody."""
+    """BonnMotion's Static. Hosts are assigned to the levels round-robin, so adding hosts does not move the others."""
 
     model: Literal["static_random"] = Field("static_random", description="stand at uniformly random positions")
     densityLevels: int = Field(

@@ -56,7 +56,7 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
     ("text", "message"),
     [
         ("", 'no column "time"'),
-        ("time,host\n1,0\n", "no column of an attribute"),
+        ("time,host\n1,0\n", "no attribute column"),
         ("time,host,a,a\n", 'the column "a" twice'),
         ("time,host,a:word\n", 'the column "a:word"; expected one of :text, :number, :truth'),
         ("time,host,a\n1,0\n", "2 cells in line 2; expected 3"),

@@ -116,7 +116,7 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
             'seeds = "1-3"\n[[settings]]\nlabel = "a"\n[[settings]]\nlabel = "a"\nradio.loss = 0.1',
             'mine.toml: settings: found two with the label "a"',
         ),
-        ('seeds = "1-3"\n[[settings]]\nlabel = 3', "mine.toml: settings[0].label: found 3; expected a text"),
+        ('seeds = "1-3"\n[[settings]]\nlabel = 3', "mine.toml: settings[0].label: found 3; expected a string"),
         (
             f'seeds = "1-1000000"\n[grid]\nradio.loss = [{", ".join(f"{at / 2000}" for at in range(1000))}]',
             f"mine.toml: found 1,000,000,000 runs (1,000 settings, 1,000,000 seeds each); a study has at "

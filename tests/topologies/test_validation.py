@@ -75,7 +75,7 @@ ONE_PROBLEM = [
         {"tail": "[workload.publish]\nevent = { a = 1 }\n"},
         "workload.publish: found one table; expected a list of tables, each under [[workload.publish]]",
     ),
-    ({"run": "duration = 60\nname = 3"}, "run.name: found 3; expected a text in quotes"),
+    ({"run": "duration = 60\nname = 3"}, "run.name: found 3; expected a string in quotes"),
     ({"run": "duration = inf"}, "run.duration: found Infinity; expected a finite number"),
     ({"run": "duration = 60\nwarm_up = true"}, "run.warm_up: found true; expected a number"),
     ({"mobility": 'model = "random_waypoint"\narea = 300'}, "mobility.area: found 300; expected a list, [..]"),
@@ -111,9 +111,12 @@ ONE_PROBLEM = [
     ),
     (
         {"tail": "[[workload.publish]]\nevent = { a = [1, 2] }\n"},
-        "workload.publish[0].event.a: found [1, 2]; expected a text, a finite number, true or false",
+        "workload.publish[0].event.a: found [1, 2]; expected a string, a finite number, true or false",
     ),
-    ({"tail": "[[workload.publish]]\nevent = { a = nan }\n"}, "event.a: found NaN; expected a text, a finite number,"),
+    (
+        {"tail": "[[workload.publish]]\nevent = { a = nan }\n"},
+        "event.a: found NaN; expected a string, a finite number,",
+    ),
     ({"node": "hello = 5"}, 'node.hello: found an unknown key; did you mean "hello_up"?'),
     ({"tail": "[workloud]\n"}, 'workloud: found an unknown key; did you mean "workload"?'),
     (

@@ -65,7 +65,7 @@ class Subscribe(Section):
 
     @property
     def all_filters(self) -> tuple[str, ...]:
-        """The texts of the filters, restricted to `area` (node/location/attributes.py)."""
+        """The filter expressions, restricted to `area` (node/location/attributes.py)."""
         texts = self.filters if self.filter is None else (self.filter, *self.filters)
         if self.area is None:
             return texts

@@ -55,7 +55,11 @@ def check_mininet_table(scenario: Scenario) -> Iterator[Finding]:
         yield "mininet", f'this table or --cli in world "{scenario.run.world}"', 'use the world "mininet"'
     if path is not None:
         if not os.path.isfile(path) or not os.access(path, os.R_OK):
-            yield "mininet.topology", f"{show(path)}, which is not a readable file", "give its path from the scenario"
+            yield (
+                "mininet.topology",
+                f"{show(path)}, which is not a readable file",
+                "give its path relative to the scenario",
+            )
         elif os.path.getsize(path) > MAX_SCRIPT_BYTES:
             yield "mininet.topology", f"a file of more than {MAX_SCRIPT_BYTES >> 20} MiB", "give a Python script"
     if table.attached and (path or table.cli):

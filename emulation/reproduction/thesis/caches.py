@@ -45,7 +45,7 @@ def _bit_set(bits: NDArray[np.bool_]) -> int:
 
 
 class _Filter(bytes):
-    """Many brokers look up much the same events in a filter, so it answers once for a whole span of events."""
+    """Many brokers query nearly the same events, so the result is computed once for a whole range of events."""
 
     bits: NDArray[np.bool_]
     passing: dict[int, int]  # by span: a bit for each event

@@ -95,7 +95,7 @@ def _rewire(world: Overlay, share: float) -> None:
 
 
 def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
-    """Put a random, well-formed message on its way to the far end of the link."""
+    """Send a random, well-formed message to the far end of the link."""
     draw, far, count = world.draw, link.other_end(sender), len(world.brokers)
     color, depth, flag = draw.randrange(COLORS + 1), draw.randrange(count), draw.random() < 0.5
     asked, wanted = world.brokers[far].tree.joiner.asked, draw.choice(FILTERS)

@@ -85,7 +85,7 @@ class Experiment:
 
     def __init__(self, scenario: Scenario, settings: Settings) -> None:
         if settings.heuristic == "associativity" and not settings.subscriptions:
-            raise ValueError("subscriptions: found false; associativity decides by them, so give true")
+            raise ValueError("subscriptions: found false; associativity needs them, so give true")
         self.workload = workload = Workload(scenario)
         self.meter, self._settings = Meter(workload), settings
         delays = workload.conditions[0].delays * TICK

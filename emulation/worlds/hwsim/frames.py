@@ -60,7 +60,7 @@ def read(raw: bytes) -> Sent | Refused | None:
     kind = HEADER.unpack_from(raw)[1]
     if kind == NLMSG_ERROR:
         if len(raw) < 2 * HEADER.size + 4:
-            raise ValueError("a refusal that is cut off")
+            raise ValueError("a truncated error message")
         (code,) = struct.unpack_from("=i", raw, HEADER.size)
         return Refused(HEADER.unpack_from(raw, HEADER.size + 4)[3]) if code else None
     if raw[HEADER.size] != FRAME:

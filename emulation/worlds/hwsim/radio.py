@@ -80,7 +80,7 @@ def attach() -> socket.socket:
     except OSError as error:
         if error.errno == errno.EOPNOTSUPP:
             raise kernel.Unsupported(
-                f"{MODULE} has radios with several channels and then takes no medium; reload it "
+                f"{MODULE} has radios with several channels and cannot use an external medium; reload it "
                 f"as root (modprobe -r {MODULE}; modprobe {MODULE} radios=0)"
             ) from None
         raise kernel.Unsupported(f"{MODULE} cannot create a radio ({error.strerror}); use --world netns") from None

@@ -83,7 +83,7 @@ def _name(path: Path, key: str, node: Any) -> str:
     identifier = next((node[name] for name in _ID_KEYS if name in node), None) if isinstance(node, dict) else node
     parts = identifier if isinstance(identifier, list) else [identifier]
     if not parts or not all(type(part) in (int, str) and part != "" for part in parts):
-        raise TraceError(path, None, f"{key}: found the id {reprlib.repr(identifier)}; expected a text or an integer")
+        raise TraceError(path, None, f"{key}: found the id {reprlib.repr(identifier)}; expected a string or an integer")
     return re.sub(r"[\s:]", "-", "_".join(map(str, parts)))  # so that a scenario can name a host by its MAC address
 
 

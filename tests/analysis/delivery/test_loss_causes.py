@@ -58,13 +58,13 @@ def outcomes(tmp_path_factory):
 @pytest.mark.parametrize(
     "number, node, reason, detail, hop",
     [
-        (1, 3, "stale_route", "did not know that it was wanted", (1, 2)),
-        (2, 3, "stale_route", "did not know that it was wanted", (1, 2)),
-        (2, 4, "stale_route", "did not know that it was wanted", (1, 4)),
+        (1, 3, "stale_route", "had no matching subscription", (1, 2)),
+        (2, 3, "stale_route", "had no matching subscription", (1, 2)),
+        (2, 4, "stale_route", "had no matching subscription", (1, 4)),
         (3, 3, "link_broke", "a link broke while it carried the event", (1, 2)),
         (4, 3, "stale_route", "had no route onward", (1, 2)),
-        (5, 3, "stale_route", "limit of hops", (1, 2)),
-        (5, 4, "stale_route", "limit of hops", (1, 4)),
+        (5, 3, "stale_route", "hop limit", (1, 2)),
+        (5, 4, "stale_route", "hop limit", (1, 4)),
     ],
 )
 def test_cause_and_hop(outcomes, number, node, reason, detail, hop):

@@ -33,7 +33,7 @@ def test_a_running_session_is_reused_and_never_replaced(spark):
 @pytest.mark.parametrize(
     ("function", "argument", "message"),
     [
-        (open, "/nowhere/0.jsonl", "a Spark worker does not find /nowhere/0.jsonl"),
+        (open, "/nowhere/0.jsonl", "a Spark worker cannot find /nowhere/0.jsonl"),
         (__import__, "gone", "a Spark worker cannot run Roamcast .No module named 'gone'"),
         (int, "x", "a Spark task failed: ValueError: invalid literal"),
         (read, "/nowhere", "/nowhere: no such folder"),

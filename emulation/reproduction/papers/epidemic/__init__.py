@@ -14,8 +14,10 @@ TUNED = ("gossip_interval", "gossip_adaptive", "cache_bytes", "cache_eviction", 
 
 
 def normalize(given: Params) -> Params:
-    """Without recovery there is nothing to tune, so one run serves a sweep over it. Without reconfigurations no link
-    is replaced."""
+    """Runs without recovery ignore its parameters, so one run serves a whole sweep.
+
+    Likewise, the replacement rule has no effect without reconfigurations.
+    """
     if given.get("rate") == 0 and "replacement" in given:
         given = given | {"replacement": "seeker"}
     if given.get("recovery") != "none":

@@ -1,4 +1,4 @@
-"""The figures on recovery as data: what is swept, which curves there are, which quantity they show.
+"""The figures on recovery as data: their swept parameters, curves and quantities.
 
 The axes are those of Costa, Migliavacca, Picco, Cugola, "Epidemic Algorithms for Reliable Content-Based
 Publish-Subscribe: An Evaluation" (ICDCS 2004): link error rate, interval between reconfigurations, buffer size, gossip

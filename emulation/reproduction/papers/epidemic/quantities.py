@@ -39,7 +39,7 @@ def _predicted(result: Result) -> float:
 
 
 def _overhead(result: Result) -> float:
-    """Bits of recovery's messages and of the tags in events, over those of the events themselves, from `first` on."""
+    """Return the bits of recovery messages and event tags, divided by the bits of events, from `first` on."""
     return (
         100 * _bits(result) / (sum(counts(result, "events")[_span(result).start :]) * parameter(result, "event_bits"))
     )

@@ -16,7 +16,7 @@ FIGURES = (*SWEPT, "rate", "interest")
 
 
 def swept(tables: Tables, figures: tuple[str, ...], quantity: str, name: str) -> list[tuple[str, Swept, Point]]:
-    """The points of a curve in those of the figures that were run: (figure, x, point)."""
+    """A curve's (figure, x, point) in the figures that were run."""
     found = [
         (figure, x, point)
         for figure in figures

@@ -114,7 +114,7 @@ def _degrees() -> tuple[Panel, Panel]:
 
 
 def _associativity() -> tuple[Panel, ...]:
-    """These runs have real subscriptions, because associativity decides by them, and their messages count."""
+    """These runs have real subscriptions, because associativity needs them, and their messages count."""
 
     def panel(letter: str, title: str, quantity: str, ylabel: str, static: Series) -> Panel:
         base = {"subscriptions": True, "ticks": COMPARED[1]}
