@@ -70,7 +70,10 @@ def analyse(
     sources: dict[AnyPath, list[RunSummary]] = {}
     directories, failed = [], []
     patterns = paths if isinstance(paths, Iterable) and not isinstance(paths, str) else [paths]
-    for path in dict.fromkeys(catalog.find(patterns)):
+    found = catalog.find(patterns)
+    if out is not None or reports:  # both need a new analysis of the records
+        found = catalog.expand_studies(found)
+    for path in dict.fromkeys(found):
         with file_errors(path):
             if not catalog.is_study(path) and not is_warehouse(path):
                 sources[path] = []

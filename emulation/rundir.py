@@ -51,10 +51,14 @@ class RunDirError(RoamcastError):
     """The run directory cannot be created. The message is one line and ends with a hint."""
 
 
-def default_path(name: str, seed: int) -> Path:
-    """Return runs/<name>-s<seed>-<yyyymmdd-hhmmss>, with the name made safe for a file system."""
+def default_path(name: str, seed: int | None = None) -> Path:
+    """Return runs/<name>-s<seed>-<yyyymmdd-hhmmss>, with the name made safe for a file system.
+
+    Without a seed, return runs/<name>-seeds-<yyyymmdd-hhmmss>, the folder for a sweep of several.
+    """
     slug = re.sub(r"[^\w.-]+", "-", name).strip(".-").encode()[:MAX_NAME_BYTES].decode(errors="ignore") or "run"
-    return Path("runs") / f"{slug}-s{seed}-{datetime.now():%Y%m%d-%H%M%S}"
+    seeds = "seeds" if seed is None else f"s{seed}"
+    return Path("runs") / f"{slug}-{seeds}-{datetime.now():%Y%m%d-%H%M%S}"
 
 
 class RunDirectory:

@@ -48,7 +48,7 @@ RESERVED = {  # keys that a setting cannot have, with the reason
     **dict.fromkeys(("run.seed", "run.name"), "all settings run the same seeds, under the study's name"),
     **dict.fromkeys(
         ("run.journal", "run.capture", "run.capture_limit"),
-        "it changes no number, and --keep decides what a sweep records",
+        "it changes no number, and a sweep keeps the same files for all settings",
     ),
 }
 TABLES = ("grid", "settings", "seeds", "stop")  # a file with one of these is a study
@@ -82,21 +82,18 @@ class Setting(NamedTuple):
 
     label: str
     values: Mapping[str, Any]  # dotted key -> value, as it is written
-    scenario: Scenario  # complete; with the study's first seed
+    scenario: Scenario  # complete; each run replaces its seed
 
 
 class Study(NamedTuple):
     """A validated study."""
 
     path: Path
+    name: str
     keys: tuple[str, ...]  # the keys that vary, in the order of the file
     settings: tuple[Setting, ...]
     seeds: tuple[int, ...]
     stop: Stop | None
-
-    @property
-    def name(self) -> str:
-        return self.path.stem
 
     @property
     def runs(self) -> int:
@@ -133,11 +130,18 @@ def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Stu
         )
     return Study(
         path,
+        path.stem,
         tuple(dict.fromkeys(key for _, values in settings for key in values)),
         tuple(_build_settings(path, base or loader.read_bases(path, file.base), settings, seeds[0])),
         seeds,
         file.stop,
     )
+
+
+def of_scenario(scenario: Scenario, seeds: str) -> Study:
+    """Return the study whose only setting is the scenario, without a label. Raises ScenarioError for bad seeds."""
+    path = Path(scenario.run.name)
+    return Study(path, scenario.run.name, (), (Setting("", {}, scenario),), _read_seeds(path, seeds), None)
 
 
 def parse_seeds(text: str) -> tuple[int, ...]:

@@ -13,7 +13,7 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io import study_table
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, expand
 from roamcast.analysis.io.schema import TABLES
-from roamcast.analysis.io.warehouse import RunTables, Warehouse, is_warehouse, read_table
+from roamcast.analysis.io.warehouse import REPORT_FILE, RunTables, Warehouse, is_warehouse, read_table
 from roamcast.diagnostics import Diagnostic
 
 MAX_DEPTH = 3  # of the search for runs, as in runs/PROTOCOL/RATE/SEED
@@ -64,12 +64,12 @@ def find(patterns: Iterable[PathLike]) -> Iterator[AnyPath]:
 
 
 def _runs_below(folder: AnyPath, depth: int) -> Iterator[AnyPath]:
-    """Yield the run directories down to `depth` levels, except those that belong to a study."""
+    """Yield the run directories down to `depth` levels. A study that has kept its runs stands for them."""
     children: list[AnyPath] = [*folder.iterdir()]
     for child in sorted(children, key=lambda child: (len(child.name), child.name)):  # s2 before s10
         if child.name.startswith("."):
             continue
-        if _is_run(child):
+        if _is_run(child) or _has_kept_runs(child):
             yield child
         elif depth > 1 and child.is_dir() and not is_study(child) and not is_warehouse(child):
             yield from _runs_below(child, depth - 1)
@@ -77,6 +77,18 @@ def _runs_below(folder: AnyPath, depth: int) -> Iterator[AnyPath]:
 
 def _is_run(path: AnyPath) -> bool:
     return (path / "scenario.toml").exists() or (path / "manifest.json").exists()
+
+
+def _has_kept_runs(path: AnyPath) -> bool:
+    return (path / study_table.NAME).is_file() and (path / study_table.RUN_DIRECTORIES).is_dir()
+
+
+def expand_studies(paths: Iterable[AnyPath]) -> Iterator[AnyPath]:
+    """Replace each study that has kept all its runs with their directories. Raises AnalysisError."""
+    for path in paths:
+        runs = read_study(path)[0] if _has_kept_runs(path) else []
+        directories = [run.path for run in runs if run.path]
+        yield from directories if runs and len(directories) == len(runs) else [path]
 
 
 def is_study(path: AnyPath) -> bool:
@@ -116,7 +128,7 @@ def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
     """Return the runs of a study in its order, and one line for each failed run. Raises AnalysisError."""
     warehouse, runs, failed = Warehouse(folder / study_table.WAREHOUSE), [], []
     for row in study_table.read(folder).rows:
-        description = f"{row.setting}, seed {row.seed}"
+        description = f"{row.setting}, seed {row.seed}" if row.setting else f"seed {row.seed}"
         if row.failed:
             failed.append(f"{description}: {row.failed}")
         elif row.run_id and (run := read_run(warehouse.partition(row.run_id))):
@@ -124,7 +136,9 @@ def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
             scalars = {key: value for key, value in row.values.items() if not isinstance(run.keys.get(key), list)}
             is_kept = run.path is not None and run.path.name == row.run_id
             path = folder / study_table.RUN_DIRECTORIES / row.run_id if is_kept else None
-            runs.append(replace(run, setting=row.setting, keys={**row.values, **run.keys, **scalars}, path=path))
+            report = path / REPORT_FILE if path and (path / REPORT_FILE).is_file() else None
+            keys = {**row.values, **run.keys, **scalars}
+            runs.append(replace(run, setting=row.setting, keys=keys, path=path, report=report))
         else:
             run = RunSummary(f"{folder}: {description}", folder.name, row.seed, row.values, row.numbers, row.setting)
             warnings = [Diagnostic("recording-problem", "", line) for line in row.notes.splitlines()]

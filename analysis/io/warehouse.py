@@ -26,6 +26,7 @@ import pyarrow.parquet as pq
 from roamcast.analysis.io import records
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove_tree, write_atomic
 from roamcast.analysis.io.schema import TABLES, arrow_schema
+from roamcast.analysis.io.study_table import RUN_DIRECTORIES
 from roamcast.mobility import plugins
 from roamcast.node import schema as node_schema
 
@@ -38,6 +39,7 @@ SCHEMA_VERSION = 11  # increment when a table or a counting rule changes, so tha
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
 SUMMARY_FILE = "summary.json"  # in the run directory
+REPORT_FILE = "report.html"
 # Each file repeats its partition's key, so that Spark can read files of several warehouses at once. Arrow infers this
 # type from the folder names, and refuses a column of another.
 _RUN_ID = pa.field("run_id", pa.dictionary(pa.int32(), pa.string()))
@@ -151,9 +153,13 @@ class RunTables:
         """Return whether these are the tables in the run's own directory."""
         return self.root == run.tables.resolve()
 
+    def owns(self, run: Run) -> bool:
+        """Return whether the analysis writes into the run directory: the tables are the run's own, or its study's."""
+        return self.is_inside(run) or run.path.resolve() == self.root.parent / RUN_DIRECTORIES / self.run_id
+
     def report_path(self, run: Run) -> AnyPath:
         """Return the place of the HTML report. An analysis into a separate warehouse leaves the run untouched."""
-        return run.path / "report.html" if self.is_inside(run) else self.root / "reports" / f"{self.run_id}.html"
+        return run.path / REPORT_FILE if self.owns(run) else self.root / "reports" / f"{self.run_id}.html"
 
     def is_current(self, run: Run) -> bool:
         """Return whether the tables are committed, and a new analysis of `run` would give the same."""

@@ -146,8 +146,12 @@ def _live_map(path: Path, created: int) -> LiveMap:
 
 
 def find_runs(folder: Path) -> list[str]:
-    """Return the relative paths of the runs in a folder and in its subfolders, which `run --seeds` creates."""
-    scenarios = [*folder.glob("*/scenario.toml"), *folder.glob("*/*/scenario.toml")]
+    """Return the relative paths of the runs in a folder, in its subfolders and in its studies."""
+    scenarios = [
+        *folder.glob("*/scenario.toml"),
+        *folder.glob("*/*/scenario.toml"),
+        *folder.glob("*/runs/*/scenario.toml"),
+    ]
     return [path.parent.relative_to(folder).as_posix() for path in scenarios if _is_servable(path, folder)]
 
 

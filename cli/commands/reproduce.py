@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from roamcast.cli.arguments import add_verbosity
-from roamcast.cli.commands._batch import batch_help, run_batch
 from roamcast.cli.console import raw, warn
 from roamcast.cli.errors import FAILED, UserError
 from roamcast.cli.progress import for_runs
@@ -86,7 +85,7 @@ class Arguments(argparse.Namespace):
     seeds: int
     parameters: list[str]
     json: bool
-    batch: str | None
+    reuse_old: bool
     replacement: str | None
     memory: str | None
     events: str | None
@@ -113,8 +112,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "--out",
             type=Path,
             metavar="DIR",
-            help="folder for the results, figures and page; existing runs are not repeated (default: "
+            help="folder for the results, figures and page; runs of the same code are not repeated (default: "
             f"reproduction/{name})",
+        )
+        paper.add_argument(
+            "--reuse-old", action="store_true", help="also reuse the results of other versions of the code"
         )
         add_verbosity(paper)
     _add_overlay_arguments(subparsers.add_parser("overlay", help=OVERLAY_HELP, description=OVERLAY_HELP))
@@ -136,12 +138,12 @@ def _run_evaluation(args: Arguments) -> int:
     start = time.monotonic()
     try:
         with for_runs(raw(sys.stderr)) as progress:
-            outcome = reproduce(evaluation, out, args.figure, args.seeds, options, progress)
+            outcome = reproduce(evaluation, out, args.figure, args.seeds, options, progress, args.reuse_old)
     except AnalysisError as error:
         raise UserError(str(error)) from None
     _print_outcome(outcome, evaluation, time.monotonic() - start)
     if args.seeds == 1:
-        print("warning:one seed gives no intervals, so a verdict on measured numbers may be chance")
+        print("warning: one seed gives no intervals, so a verdict on measured numbers may be chance")
     return FAILED if outcome.tables.missing else 0
 
 
@@ -150,9 +152,10 @@ def _print_outcome(outcome: Outcome, evaluation: Evaluation, seconds: float) -> 
         f"{outcome.done} runs in {seconds:.0f} s"
         + (f", {outcome.damaged} of them because their result was damaged" if outcome.damaged else "")
         + (f", {outcome.retried} that had failed" if outcome.retried else "")
+        + (f", {outcome.other_code} because the code has changed" if outcome.other_code else "")
     )
     for note in outcome.tables.notes:
-        print(f"warning:{note}")
+        print(f"warning: {note}")
     for figure, claim, measured, verdict in outcome.verdicts:
         place = f"figure {figure}" if figure in map(str, evaluation.figures) else figure
         print(f"{verdict:<10} {place}: {claim}\n{'':<11}ours: {measured}")
@@ -170,8 +173,6 @@ def _add_overlay_arguments(parser: argparse.ArgumentParser) -> None:
         help="parameter, such as protocol=informed rate=30 (default: Table I without events)",
     )
     parser.add_argument("--json", action="store_true", help="print all counts as JSON")
-    parser.add_argument("--batch", metavar="FILE", help=batch_help('{"key": "a", "parameters": {"rate": 30, ...}}'))
-    parser.add_argument("--out", type=Path, metavar="DIR", help="folder for the KEY.json files of a batch")
 
 
 def _describe_defaults() -> str:
@@ -187,14 +188,7 @@ def _describe_defaults() -> str:
 def _run_overlay(args: Arguments) -> int:
     from roamcast.emulation.reproduction import overlay
     from roamcast.emulation.reproduction.overlay.network import Storm
-    from roamcast.emulation.reproduction.simulators import OVERLAY
 
-    if args.batch is not None:
-        if args.out is None or args.parameters or args.json:
-            raise UserError("--batch FILE goes with --out DIR, and with nothing else")
-        return run_batch(args.batch, args.out, OVERLAY)
-    if args.out is not None:
-        raise UserError("--out DIR goes with --batch FILE; a single run is printed (in full with --json)")
     try:
         parameters = overlay.Parameters.of(_parse_assignments(args.parameters))
         for warning in parameters.warnings():

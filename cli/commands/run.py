@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli import progress, scenarios, spark_options
 from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.bootstrap import extras
-from roamcast.cli.commands._batch import batch_help, run_batch
 from roamcast.cli.commands.analyse import add_full, print_results, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
 from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError
@@ -38,8 +37,7 @@ Manifest = dict[str, Any]
 
 
 class Arguments(argparse.Namespace):
-    scenario: Path | None
-    batch: str | None
+    scenario: Path
     measure: bool
     json: bool
     full: bool
@@ -68,16 +66,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "exit codes: 0 done; 1 a run failed or was cut short; 2 bad input; 3 the run is not valid "
         "(see [run.fidelity]); 130 interrupted"
     )
-    source = parser.add_mutually_exclusive_group(required=True)
-    source.add_argument(
-        "scenario",
-        type=Path,
-        nargs="?",
-        metavar="SCENARIO",
-        help="scenario, a TOML file such as topologies/park-30.toml",
-    )
-    source.add_argument(
-        "--batch", metavar="FILE", help=batch_help('{"key": "a", "parameters": {"hosts.count": 50, ...}}')
+    parser.add_argument(
+        "scenario", type=Path, metavar="SCENARIO", help="scenario, a TOML file such as topologies/park-30.toml"
     )
     parser.add_argument(
         "--measure",
@@ -100,14 +90,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     seeds.add_argument(
         "--seeds",
         metavar="LIST",
-        help="run several seeds, such as 1-30 or 1,4,10-12; writes one run directory per seed and prints the means",
+        help="sweep several seeds, such as 1-30 or 1,4,10-12; keeps each run directory and prints the means",
     )
     parser.add_argument(
         "-j",
         dest="jobs",
         type=integer(1, 4096, "parallel runs"),
         metavar="N",
-        help="with --seeds or --batch: number of parallel runs, in sim (default: one per processor)",
+        help="with --seeds: number of parallel runs, in sim (default: one per processor)",
     )
     scenarios.add_set(parser)
     parser.add_argument(
@@ -133,8 +123,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--out",
         type=Path,
         metavar="DIR",
-        help="run directory to create (default: runs/NAME-sSEED-DATE-TIME); with --seeds, folder for "
-        "the run directories; with --batch, for the KEY.json files",
+        help="run directory to create (default: runs/NAME-sSEED-DATE-TIME); with --seeds, the folder of the "
+        "sweep, whose finished runs are not repeated",
     )
     display = parser.add_mutually_exclusive_group()
     display.add_argument("--watch", action="store_true", help="show a live line per host (in every world but sim)")
@@ -147,13 +137,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     if args.json and not args.measure:
         raise UserError("--json needs --measure; other runs write their numbers to summary.json")
-    if args.batch is not None:
-        from roamcast.emulation.studies.backends import MEASURE
-
-        if args.out is None:
-            raise UserError("--batch FILE goes with --out DIR, the folder for its KEY.json files")
-        _refuse_with("--batch", args, "world", "seed", "seeds", "values", "journal", "virtual_time", "watch", "cli")
-        return run_batch(args.batch, args.out, MEASURE, args.jobs)
     if args.measure:
         _refuse_with("--measure", args, "out", "seeds", "journal")
         return _measure(args)
@@ -174,7 +157,6 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
     from roamcast.emulation import runner
 
-    assert args.scenario is not None
     options = {
         "run.world": args.world,
         "run.seed": seed,
@@ -225,27 +207,25 @@ def _measure(args: Arguments) -> int:
 
 
 def _run_seeds(args: Arguments, text: str) -> int:
-    """Record one run per seed, in parallel, and print their means."""
-    from roamcast.emulation.studies import seeds as replications
+    """Sweep the seeds, and print their means."""
+    from roamcast import api
+    from roamcast.emulation import rundir
     from roamcast.topologies.study import parse_seeds
 
+    if args.no_analysis:
+        raise UserError("--no-analysis: found together with --seeds, which analyses each run as it ends; leave it out")
     try:
         seeds = parse_seeds(text)
     except ValueError as error:
         raise UserError(f"--seeds: {error}") from None
-    if len(seeds) > replications.MAX_SEEDS:
-        raise UserError(
-            f"--seeds: found {len(seeds):,} runs; each needs a run directory, so give at most "
-            f"{replications.MAX_SEEDS:,}, or use `roamcast sweep`, which keeps only tables"
-        )
     scenario = _load(args, seeds[0])
-    with analysis_errors(), progress.for_runs(raw(sys.stderr)) as report:
-        paths, failures = replications.run(scenario, seeds, args.out, report, args.jobs, args.master, args.remote)
-    for seed, reason in failures.items():
-        print_error(f"failed: seed {seed}: {reason}")
-    print(f"Recorded {len(paths)} runs in {paths[0].parent}" if paths else "No run was recorded")
-    code = _analyse(args, paths) if paths and not args.no_analysis else 0
-    return FAILED if failures else code
+    out = args.out or rundir.default_path(scenario.run.name)
+    with progress.for_runs(raw(sys.stderr)) as report:
+        results = api.run(
+            scenario, out, seeds=seeds, jobs=args.jobs, progress=report, master=args.master, remote=args.remote
+        )
+    print(f"{len(results)} runs are in {out}")
+    return print_results(results, args.full)
 
 
 def _run_once(args: Arguments) -> int:

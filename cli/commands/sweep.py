@@ -73,7 +73,7 @@ def run(args: Arguments) -> int:
     """Return 0, or 1 if some runs failed or violated safety. Raises UserError if nothing could be started."""
     from roamcast import api
 
-    study = _load(args.study)
+    study = _load(args.study, args.keep)
     spark_options.check(args)
     info(f"{study.name}: {_describe_size(study)} ...")
     with analysis_errors(), for_runs(raw(sys.stderr)) as progress:
@@ -83,7 +83,7 @@ def run(args: Arguments) -> int:
     return _print_outcome(study, results.outcome, results.folder)
 
 
-def _load(path: Path) -> Study:
+def _load(path: Path, keep: str) -> Study:
     """Load and validate a study, and print its warnings. Raises UserError."""
     from roamcast import topologies
     from roamcast.emulation.studies.study import check
@@ -93,7 +93,7 @@ def _load(path: Path) -> Study:
         loaded = study.load(path)
         for summary in dict.fromkeys(filter(None, (setting.scenario.trace_summary() for setting in loaded.settings))):
             info(escape(summary))
-        for warning in check(loaded):
+        for warning in check(loaded, keep):
             warn(warning)
     except topologies.ScenarioError as error:
         raise UserError(str(error)) from None

@@ -42,10 +42,7 @@ class Tables:
     def notes(self) -> list[str]:
         """Warnings about the runs behind the points."""
         counts = (
-            (
-                self.other_code,
-                "results come from a different version of the code; remove the results folder to rerun them",
-            ),
+            (self.other_code, "results come from a different version of the code"),
             (self.unsafe, "runs VIOLATE safety (nothing twice, unpublished, unsubscribed)"),
             (self.noted, "runs have notes, in their files in the results folder"),
         )

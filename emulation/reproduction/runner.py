@@ -1,4 +1,4 @@
-"""Runs an evaluation from end to end. A second start executes only the missing, failed or corrupt runs.
+"""Runs an evaluation from end to end. As in a sweep, a second start reuses the results of the same code.
 
 The output folder holds `evaluation` (the name), results/ (one file per run), figure-*.csv, figure-*.svg, figure-*.png,
 verdicts.csv and reproduction.html.
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import csv
 import io
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
@@ -18,7 +19,7 @@ from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, requi
 from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.studies import engine, store
 from roamcast.emulation.studies.engine import Params, Progress, Result
-from roamcast.emulation.studies.store import locked_folder
+from roamcast.emulation.studies.store import Miss, locked_folder
 from roamcast.util.atomic_write import write_atomic
 from roamcast.util.stages import stage
 
@@ -32,6 +33,7 @@ class Outcome(NamedTuple):
     done: int  # newly executed runs
     damaged: int  # of `done`, runs whose file was corrupt
     retried: int  # of `done`, runs that had failed
+    other_code: int  # of `done`, runs whose stored result came from another version
 
 
 def reproduce(
@@ -41,15 +43,19 @@ def reproduce(
     seeds: int = 30,
     options: Params | None = None,
     progress: Progress = lambda done, of, failed: None,
+    reuse_old: bool = False,
 ) -> Outcome:
-    """Reproduce the figures (by default all) in `out`. `options` override the evaluation's. Raises AnalysisError."""
+    """Reproduce the figures (by default all) in `out`. `options` override the evaluation's. Raises AnalysisError.
+
+    `reuse_old` also accepts the results of other versions of the code. The page then says so.
+    """
     selected = _select_figures(evaluation, figures)
     if not 1 <= seeds <= MAX_SEEDS:
         raise AnalysisError(f"seeds: found {seeds}; give 1 to {MAX_SEEDS}, at least 2 for confidence intervals")
     all_options = evaluation.options | (options or {})
     try:
         with locked_folder(out, "evaluation", evaluation.name, "page") as folder:
-            return _reproduce(evaluation, out, folder, selected, seeds, all_options, progress)
+            return _reproduce(evaluation, out, folder, selected, seeds, all_options, progress, reuse_old)
     except OSError as error:
         raise AnalysisError(
             f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
@@ -64,9 +70,10 @@ def _reproduce(
     seeds: int,
     all_options: Params,
     progress: Progress,
+    reuse_old: bool,
 ) -> Outcome:
     panels = evaluation.panels_of(selected)
-    pending, damaged, failed = store.missing(folder, required_runs(evaluation, panels, seeds, all_options))
+    pending, misses = pending_runs(folder, required_runs(evaluation, panels, seeds, all_options), reuse_old)
     if pending:
         with stage("runs"):
             execute(evaluation, pending, folder, progress)
@@ -83,7 +90,27 @@ def _reproduce(
     csv.writer(lines, lineterminator="\n").writerows([verdicts.Verdict._fields, *judgments])
     write_atomic(out / "verdicts.csv", lines.getvalue())
     report.write(out / "reproduction.html", evaluation, panels, drawings, judgments, points, seeds, all_options)
-    return Outcome(out / "reproduction.html", judgments, points, len(pending), damaged, failed)
+    return Outcome(
+        out / "reproduction.html",
+        judgments,
+        points,
+        done=len(pending),
+        damaged=misses[Miss.CORRUPT],
+        retried=misses[Miss.FAILED],
+        other_code=misses[Miss.OTHER_CODE],
+    )
+
+
+def pending_runs(folder: Path, runs: Iterable[Params], reuse_old: bool = False) -> tuple[list[Params], Counter[Miss]]:
+    """Return the runs without a reusable result in `folder`, and their number by reason. Raises AnalysisError."""
+    pending = []
+    misses: Counter[Miss] = Counter()
+    for params in runs:
+        code = None if reuse_old else simulators.backend_for(params).code
+        if isinstance(stored := store.lookup(folder / f"{store.key(params)}.json", code), Miss):
+            pending.append(params)
+            misses[stored] += 1
+    return pending, misses
 
 
 def execute(

@@ -1,5 +1,5 @@
-"""Many simulated runs in parallel: `roamcast sweep`, `run --seeds` and `run --batch`.
+"""Many simulated runs in parallel: `roamcast sweep`, `run --seeds` and the runs of `reproduce`.
 
-`study`, `seeds` and `batch` decide which runs to make. `engine` distributes the runs with Spark, `backends` executes
-one run, and `store` keeps the results. `savings` estimates the effect of filtering without a run.
+`study` decides which runs to make. `engine` distributes the runs with Spark, `backends` executes one run, and `store`
+keeps the results and decides which to reuse. `savings` estimates the effect of filtering without a run.
 """

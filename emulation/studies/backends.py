@@ -96,16 +96,6 @@ def _time_limit(seconds: int) -> Iterator[None]:
         signal.signal(signal.SIGALRM, previous)
 
 
-class MeasureError(Exception):
-    """The parameters do not describe a scenario that can be measured."""
-
-
-def require_sim(world: str) -> None:
-    """Raise MeasureError unless the world is `sim`."""
-    if world != "sim":
-        raise MeasureError(f'run.world: found "{world}"; measure takes "sim"')
-
-
 def warnings(scenario: Scenario) -> list[Diagnostic]:
     """Return the scenario's warnings, including those about keys that need a run directory."""
     unused = [f"run.{key}" for key in ("journal", "capture_limit") if getattr(scenario.run, key)]
@@ -116,11 +106,9 @@ def warnings(scenario: Scenario) -> list[Diagnostic]:
 
 
 def measure_keys(values: dict[str, Any]) -> dict[str, Any]:
-    """Measure a scenario given as dotted keys. Raises MeasureError and the errors of `topologies.build`."""
+    """Measure a scenario given as dotted keys. Raises ScenarioError."""
     scenario = topologies.build(tables_of(values))
-    require_sim(scenario.run.world)
-    about = {"units": units} if (units := scenario.trace_summary()) else {}
-    return {"parameters": values} | about | measure_scenario(scenario, warnings(scenario))
+    return {"parameters": values} | measure_scenario(scenario, warnings(scenario))
 
 
 def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic] = ()) -> dict[str, Any]:
@@ -150,17 +138,13 @@ def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic]
 
 
 def tables_of(values: dict[str, Any]) -> dict[str, Any]:
-    """Convert dotted keys to nested tables. Raises MeasureError if keys conflict."""
+    """Convert dotted keys to nested tables."""
     tables: dict[str, Any] = {}
     for key, value in values.items():
         *sections, last = split_key(key)
         table = tables
         for section in sections:
             table = table.setdefault(section, {})
-            if not isinstance(table, dict):
-                raise MeasureError(f"{key}: {section!r} is also given as a value; give one of them")
-        if last in table:
-            raise MeasureError(f"{key}: also given as a table; give one of them")
         table[last] = copy.deepcopy(value)  # `build` modifies the tables, but the result repeats the input
     return tables
 
@@ -175,30 +159,27 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
     from roamcast.analysis.io.warehouse import Warehouse
 
-    scenario, run_id, folder = topologies.build(params["scenario"]), params["run_id"], params["folder"]
+    scenario = topologies.build(params["scenario"], replaced_lists=params.get("replaced_lists", ()))
+    run_id = params["run_id"]
+    folder = params["folder"]
     with _scratch_folder() as scratch:
         path = Path(folder, RUN_DIRECTORIES, run_id) if folder else scratch / "run"
         tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
         tables.clear()
         shutil.rmtree(path, ignore_errors=True)  # of an earlier attempt
         runner.run(scenario, path)
-        if (reason := failure_reason(path)) is not None:
-            raise OSError(reason)
-        result = analyse_run(path, tables, setting=params["setting"], keep_records=bool(folder))
+        manifest = json.loads((path / "manifest.json").read_text())
+        if manifest["outcome"] != rundir.COMPLETE:
+            raise OSError(f"the run ended early: {manifest['outcome']}, {manifest['reason']}")
+        result = analyse_run(
+            path, tables, setting=params["setting"], keep_records=bool(folder), report=params.get("report", False)
+        )
         files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
         return {
             "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
             "notes": [str(item) for item in result.diagnostics if item.level == "warning"],
             "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
         }
-
-
-def failure_reason(path: Path) -> str | None:
-    """Return the reason why a recorded run ended early, or None if it is complete."""
-    manifest = json.loads((path / "manifest.json").read_text())
-    if manifest["outcome"] == rundir.COMPLETE:
-        return None
-    return f"the run ended early: {manifest['outcome']}, {manifest['reason']}"
 
 
 @contextmanager

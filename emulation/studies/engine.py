@@ -1,4 +1,4 @@
-"""Parallel execution of runs on Spark, for sweeps, evaluations, batches and lists of seeds.
+"""Parallel execution of runs on Spark, for sweeps and evaluations.
 
 Each run is a Spark job of its own, submitted from a thread. A result can thus be stored as soon as its run ends, and a
 crashed worker fails only one run. Results return through Spark: remote workers need the code and the traces under the

@@ -13,6 +13,7 @@ import os
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from enum import Enum, auto
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +28,15 @@ _TEMPORARY = re.compile(rf"\.[0-9a-f]+{re.escape(TEMP_SUFFIX)}")
 
 class CorruptResult(ValueError):
     """A result file whose digest does not match, or that belongs to another run."""
+
+
+class Miss(Enum):
+    """The reason why a run has no result to reuse."""
+
+    ABSENT = auto()
+    CORRUPT = auto()
+    FAILED = auto()
+    OTHER_CODE = auto()
 
 
 def key(parameters: dict[str, Any]) -> str:
@@ -58,24 +68,22 @@ def remove_temporary_files(folder: Path) -> None:
             path.unlink(missing_ok=True)
 
 
-def missing(folder: Path, runs: Iterable[dict[str, Any]]) -> tuple[list[dict[str, Any]], int, int]:
-    """Return the runs without a good result, and how many of them were corrupt (now removed) or had failed."""
-    pending, damaged, failed = [], 0, 0
-    for parameters in runs:
-        path = folder / f"{key(parameters)}.json"
-        try:
-            if "failed" not in read(path):
-                continue
-            failed += 1
-        except FileNotFoundError:
-            pass
-        except CorruptResult:
-            damaged += 1
-            path.unlink()
-        except OSError as error:
-            raise AnalysisError(f"{path}: cannot be read: {error.strerror}") from None
-        pending.append(parameters)
-    return pending, damaged, failed
+def lookup(path: Path, code: str | None) -> dict[str, Any] | Miss:
+    """Return a stored result if it can be reused, or else the reason to execute its run.
+
+    `code` is the backend's source digest, or None to accept a result of any code. Raises AnalysisError.
+    """
+    try:
+        result = read(path)
+    except FileNotFoundError:
+        return Miss.ABSENT
+    except CorruptResult:
+        return Miss.CORRUPT
+    except OSError as error:
+        raise AnalysisError(f"{path}: cannot be read: {error.strerror}") from None
+    if "failed" in result:
+        return Miss.FAILED
+    return result if code in (None, result.get("code")) else Miss.OTHER_CODE
 
 
 @contextmanager
@@ -88,7 +96,7 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
     folder = out / "results"
     for other in {"evaluation", "study"} - {kind}:
         if (out / other).exists():
-            raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another --out")
+            raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another folder")
     try:
         if folder.is_symlink():
             check_destination(folder)
@@ -96,21 +104,22 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
         check_destination(out / kind)
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
-        raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another --out") from None
+        raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another folder") from None
     with file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             raise AnalysisError(
-                f"{out}: another `roamcast {'sweep' if kind == 'study' else 'reproduce'}` is using it; wait until it "
-                "ends, or give another --out"
+                f"{out}: another process is using it; wait until it ends, or give another folder"
             ) from None
         except OSError:  # a file system that has no locks
             pass
         file.seek(0)
         owner = file.read(1000).strip()
         if owner not in ("", name):
-            raise AnalysisError(f"{out}: holds the {kind} {owner!r}, whose {product} would be lost; give another --out")
+            raise AnalysisError(
+                f"{out}: holds the {kind} {owner!r}, whose {product} would be lost; give another folder"
+            )
         if not owner:
             print(name, file=file, flush=True)
         remove_temporary_files(folder)

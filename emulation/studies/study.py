@@ -17,7 +17,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcast.analysis.api import Results
+from roamcast.analysis.api import MAX_DEFAULT_REPORTS, Results
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, filesystem, study_table
 from roamcast.analysis.io.warehouse import COMMITS, Warehouse
@@ -76,7 +76,7 @@ class SweepResults(Results):
         self.folder, self.outcome = folder, outcome
 
 
-def check(study: Study) -> list[str]:
+def check(study: Study, keep: str = "tables") -> list[str]:
     """Validate the study beyond its schema, and return its warnings. Raises ScenarioError or TraceError."""
     for setting in study.settings:
         if (world := setting.scenario.run.world) != "sim":
@@ -89,14 +89,15 @@ def check(study: Study) -> list[str]:
         matches = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
         hint = f'did you mean "{matches[0]}"?' if matches else "docs/reference/metrics.md lists them by their keys"
         raise ScenarioError.at(study.path, "stop.metric", f"{show(study.stop.metric)}, which is not a metric", hint)
-    return list(_setting_warnings(study))
+    return list(_setting_warnings(study, keep))
 
 
-def _setting_warnings(study: Study) -> Iterator[str]:
+def _setting_warnings(study: Study, keep: str) -> Iterator[str]:
     """Yield each warning once, and name a setting unless the warning applies to all."""
+    warnings = backends.warnings if keep == "tables" else runner.warnings
     labels: dict[str, list[str]] = {}
     for setting in study.settings:
-        for warning in dict.fromkeys(map(str, backends.warnings(setting.scenario))):
+        for warning in dict.fromkeys(map(str, warnings(setting.scenario))):
             labels.setdefault(warning, []).append(setting.label)
     for warning, (first, *others) in labels.items():
         more = f" and {len(others)} more of {len(study.settings)}" if others else ""
@@ -121,7 +122,7 @@ def sweep(
     try:
         if not (out / "study").exists():
             for path in (out / name for name in names if (out / name).is_file()):
-                raise AnalysisError(f"{path}: would be replaced, but no sweep made this folder; give another --out")
+                raise AnalysisError(f"{path}: would be replaced, but no sweep made this folder; give another folder")
         with locked_folder(out, "study", study.name, "table") as folder:
             for name in names:
                 check_destination(out / name)
@@ -199,16 +200,16 @@ class _Sweep:
         if stored and not any(run.key in stored for run in self._plan(self._study.seeds)):
             raise AnalysisError(
                 f"{self._out}: holds the results of {len(stored)} runs, but none belongs to this study: they come "
-                "from another one, or the scenario was changed; give another --out, or remove the folder"
+                "from another one, or the scenario was changed; give another folder, or remove this one"
             )
 
     def _execute(self, planned: list[PlannedRun]) -> None:
         """Load or compute the result of each run."""
         pending = []
         for run in planned:
-            stored = self._read(run.key)
-            if stored is None or "failed" in stored or stored.get("code") != self._code or not self._has_files(run):
-                self._other_code += stored is not None and "failed" not in stored and stored.get("code") != self._code
+            stored = store.lookup(self._folder / f"{run.key}.json", self._code)
+            if isinstance(stored, store.Miss) or not self._has_files(run):
+                self._other_code += stored is store.Miss.OTHER_CODE
                 pending.append(self._params(run))
             else:
                 self._results[run.key] = stored
@@ -235,24 +236,32 @@ class _Sweep:
         self._done += ended
 
     def _params(self, run: PlannedRun) -> dict[str, Any]:
-        output = {"name": self._study.name, "capture": self._keep == "captures"}
+        is_kept = self._keep != "tables"
+        output = {
+            "name": self._study.name,
+            "capture": self._keep == "captures",
+            "journal": is_kept and run.setting.scenario.run.journal,
+        }
         return {
             "scenario": run.scenario | {"run": run.scenario["run"] | output},
             "key": run.key,
             "run_id": run.run_id,
             "setting": run.setting.label,
-            "folder": None if self._keep == "tables" else str(self._out.resolve()),
+            "folder": str(self._out.resolve()) if is_kept else None,
+            "report": is_kept and self._study.runs <= MAX_DEFAULT_REPORTS,
+            "replaced_lists": run.setting.scenario.replaced_lists,
         }
 
     def _has_files(self, run: PlannedRun) -> bool:
-        """Return whether the run's tables are committed, and its records and captures exist if they are wanted."""
+        """Return whether the run's tables are committed, and the wanted records, captures and journals exist."""
         marker = self._warehouse.partition(run.run_id).marker()
         if marker is None or self._keep == "tables":
             return marker is not None
-        wanted = (
-            self._out / study_table.RUN_DIRECTORIES / run.run_id / ("nodes" if self._keep == "records" else "captures")
-        )
-        return Path(marker["path"]).name == run.run_id and any(wanted.glob("*"))
+        directory = self._out / study_table.RUN_DIRECTORIES / run.run_id
+        wanted = ["nodes" if self._keep == "records" else "captures"]
+        if run.setting.scenario.run.journal:
+            wanted.append("journals")
+        return Path(marker["path"]).name == run.run_id and all(any((directory / name).glob("*")) for name in wanted)
 
     def _store_tables(self, run_id: str, files: dict[str, bytes]) -> None:
         """Write the files that a worker returned, with the commit marker last."""
@@ -263,12 +272,6 @@ class _Sweep:
                 filesystem.write_atomic(self._warehouse.root / name, files[name])
         elif tables.marker() is None:
             raise AnalysisError(f"{self._out}: to keep {self._keep}, share this folder with the workers")
-
-    def _read(self, key: str) -> dict[str, Any] | None:
-        try:
-            return store.read(self._folder / f"{key}.json")
-        except (FileNotFoundError, store.CorruptResult):
-            return None
 
     def _table(self, planned: Sequence[PlannedRun]) -> study_table.Table:
         keys = [

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from roamcast import analysis, topologies
-from roamcast.emulation import runner
+from roamcast.emulation import rundir, runner
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.topologies import ScenarioError, inheritance, loader
 from roamcast.topologies import study as studies
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Notify, Report
 
 FilePath = str | os.PathLike[str]
+MAX_KEPT_SEEDS = 1000  # for `run`, where each seed has a run directory
 
 
 class Scenario:
@@ -81,10 +82,12 @@ class Scenario:
 
 
 def run(
-    scenario: Scenario | FilePath,
+    scenario: Scenario | topologies.Scenario | FilePath,
     out: FilePath | None = None,
     *,
     seeds: str | Iterable[int] | None = None,
+    jobs: int | None = None,
+    progress: Progress | None = None,
     allow_commands: bool = False,
     spark: SparkSession | None = None,
     master: str | None = None,
@@ -94,8 +97,10 @@ def run(
 
     Args:
         scenario: A scenario, or its file.
-        out: The run directory to create, or with `seeds` their parent. By default, a new folder in `runs/`.
-        seeds: Simulate these seeds in parallel, such as `range(1, 11)` or `"1-10"`.
+        out: The run directory to create, or with `seeds` the sweep's folder. By default, a new folder in `runs/`.
+        seeds: Such as `range(1, 11)` or `"1-10"`. This is a `sweep` of one setting that keeps its run directories.
+        jobs: With `seeds`, as for `sweep`.
+        progress: With `seeds`, as for `sweep`.
         allow_commands: Run the scenario's host commands and topology script with your privileges.
     """
     resolved = _resolve(scenario)
@@ -104,17 +109,24 @@ def run(
             start_spark(master, remote)
         path = record(resolved, out, allow_commands=allow_commands)
         return analysis.analyse(path, spark=spark, master=master, remote=remote)
-    from roamcast.emulation.studies import seeds as replications
-
     if resolved.run.world != "sim":
         raise ScenarioError([f'run.world: found "{resolved.run.world}"; parallel seeds need "sim"'])
-    numbers, folder = studies.parse_seeds(_seeds_text(seeds)), None if out is None else Path(out).expanduser()
-    paths, failures = replications.run(resolved, numbers, folder, _print_progress, None, master, remote, spark)
-    failed = [f"seed {seed}: {reason}" for seed, reason in failures.items()]
-    if not paths:
-        raise analysis.AnalysisError(f"every run failed; {failed[0]}")
-    results = analysis.analyse(paths, spark=spark, master=master, remote=remote)
-    results.failed += failed
+    study = studies.of_scenario(resolved, _seeds_text(seeds))
+    if study.runs > MAX_KEPT_SEEDS:
+        advice = f"give at most {MAX_KEPT_SEEDS:,}, or use a sweep, which keeps only tables"
+        raise ScenarioError([f"seeds: found {study.runs:,} runs, each with a run directory; {advice}"])
+    results = sweep(
+        study,
+        out or rundir.default_path(study.name),
+        keep="captures" if resolved.run.capture else "records",
+        jobs=jobs,
+        progress=progress,
+        spark=spark,
+        master=master,
+        remote=remote,
+    )
+    if not results.runs:
+        raise analysis.AnalysisError(f"every run failed; {results.failed[0]}")
     return results
 
 
@@ -184,7 +196,7 @@ def sweep(
         else:
             base = study if isinstance(study, Scenario) else Scenario(study)
             study = studies.build(base._path, tables | {"base": base._path.name}, base._layers)
-        sweeps.check(study)
+        sweeps.check(study, keep)
     folder = Path("studies", study.name) if out is None else Path(out).expanduser()
     outcome = sweeps.sweep(study, folder, progress or _print_progress, jobs, master, remote, spark, keep)
     return sweeps.SweepResults(folder, outcome, spark, master, remote)

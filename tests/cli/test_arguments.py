@@ -78,7 +78,7 @@ def test_a_negative_value_is_refused_by_the_command(tmp_path, arguments):
 @pytest.mark.parametrize(
     "arguments",
     [
-        "run --batch x --out y --seed 0",
+        "run x --measure --out y",
         "fleet collect f.toml --config n",
         "fleet collect f.toml cards",
         "fleet collect cards --run 1",

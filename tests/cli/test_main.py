@@ -79,18 +79,11 @@ WORDS = [
     ["exec"],
     ["exec", "gone", "0", "ls"],
     ["reproduce", "overlay", "x"],
-    ["reproduce", "overlay", "rate=1", "--batch", "walk.toml", "--out", "out"],
-    ["reproduce", "overlay", "--batch", "walk.toml"],
     ["reproduce", "x"],
     ["reproduce"],
     ["measure", "walk.toml"],
     ["overlay"],
-    *(
-        ["run", "walk.toml", "--measure", *more]
-        for more in (["--out", "run"], ["--journal"], ["--world", "netns"], ["--batch", "walk.toml"])
-    ),
-    ["run", "--batch", "walk.toml"],
-    ["run", "--batch", "walk.toml", "--out", "out", "--seed", "3"],
+    *(["run", "walk.toml", "--measure", *more] for more in (["--out", "run"], ["--journal"], ["--world", "netns"])),
     ["\x1b[31mred"],
     ["\u00e9\n"],
     ["--bogus"],

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.cli.commands.reproduce import PAPERS
-from roamcast.emulation.reproduction import papers
+from roamcast.emulation.reproduction import papers, simulators
 from roamcast.emulation.studies import engine
 from tests.bench.measured import ROOT
 from tests.bench.papers import __main__ as command
@@ -29,7 +29,7 @@ def test_seeds_are_added_within_the_time_budget_and_never_repeated(tmp_path, mon
     def run_all(run, runs, save):
         for params in runs:
             executed.append(params["run.seed"])
-            save(params, {})
+            save(params, {"code": simulators.backend_for(params).code})
 
     monkeypatch.setattr(engine, "run_all", run_all)
     monkeypatch.setattr(command, "time", SimpleNamespace(monotonic=lambda: len(executed)))  # a run takes a second

@@ -36,3 +36,10 @@ def test_a_repeated_run_counts_once_and_warns_if_its_results_differ(tmp_path, se
         tables.commit(summary=summary, scenario={}, setting="", version="1", commit="", path=name)
     results = load(tmp_path / "*")
     assert [run.metrics["ratio"] for run in results.runs] == [second_ratio] and len(results.warnings) == warnings
+
+
+def test_a_folder_yields_the_studies_that_kept_their_runs(tmp_path):
+    for name in ("kept/runs", "discarded/tables"):
+        (tmp_path / name).mkdir(parents=True)
+        (tmp_path / name).with_name("runs.parquet").touch()
+    assert list(find([tmp_path])) == [tmp_path / "kept"]

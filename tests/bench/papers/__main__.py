@@ -1,6 +1,6 @@
 """Run a paper's evaluation with as many seeds as a time budget allows, and write its page in docs/results.
 
-    python -m tests.bench.papers NAME [--minutes M] [--seeds N] [--keep DIR] [--write]
+    python -m tests.bench.papers NAME [--minutes M] [--seeds N] [--keep DIR] [--reuse-old] [--write]
 
 Seeds are added one at a time, each with all points. A second start continues from the runs in DIR, and `--minutes 0`
 only reports them.
@@ -23,14 +23,14 @@ from tests.bench import measured
 from tests.bench.papers.pages import PAGES, Page, blocks, figures_by_seeds
 
 
-def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float) -> int:
+def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float, reuse_old: bool = False) -> int:
     """Execute seeds while another is expected to end within `seconds`. Return the number of seeds in `out`."""
     deadline, per_run = time.monotonic() + seconds, 0.0
     with store.locked_folder(out, "evaluation", evaluation.name, "page") as folder:
         for seed in range(1, page.seeds + 1):
             panels = [panel for panel in evaluation.panels if seed <= page.max_seeds.get(panel.figure, seed)]
             runs = required_runs(evaluation, panels, seed, evaluation.options, first_seed=seed)
-            pending, _, _ = store.missing(folder, runs + page.extra_runs(seed))
+            pending, _ = runner.pending_runs(folder, runs + page.extra_runs(seed), reuse_old)
             if not pending:
                 continue
             start = time.monotonic()
@@ -50,15 +50,19 @@ def main() -> None:
     parser.add_argument("--minutes", type=float, default=math.inf, help="wall-clock budget (default: none)")
     parser.add_argument("--seeds", type=int, help="at most this many (default: as in the paper, or 30)")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="folder of the runs (default: reproduction/NAME)")
+    parser.add_argument("--reuse-old", action="store_true", help="also reuse the runs of other versions of the code")
     parser.add_argument("--write", action="store_true", help="replace the page's measured block and figures")
     args = parser.parse_args()
     evaluation, page = papers.load(args.name), PAGES[args.name]
     out, stamp = args.keep or measured.ROOT / "reproduction" / args.name, measured.stamp(load=False)
-    seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes)
+    seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes, args.reuse_old)
     if not seeds:
         sys.exit(f"{out}: no seed is complete; give more --minutes")
     figures = figures_by_seeds(evaluation, page, seeds)
-    outcomes = {count: runner.reproduce(evaluation, out, group, count) for count, group in figures.items()}
+    outcomes = {
+        count: runner.reproduce(evaluation, out, group, count, reuse_old=args.reuse_old)
+        for count, group in figures.items()
+    }
     if missing := [run for outcome in outcomes.values() for run in outcome.tables.missing]:
         sys.exit("\n".join([f"{len(missing)} runs failed:", *missing[:5]]))
     texts = blocks(evaluation, page, outcomes)

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.emulation.reproduction import simulators
+from roamcast.emulation.reproduction.runner import pending_runs
 from roamcast.emulation.studies import engine, store
 from tests.bench import measured
 
@@ -86,13 +87,13 @@ def measure(rows: list[Row], seeds: range, folder: Path) -> str:
 
     def numbers(given: dict[str, object]) -> dict[str, float]:
         result = store.read(file(given))
-        if "failed" in result or result["code"] != simulators.backend_for(given).code:
-            sys.exit(f"{file(given)}: {result.get('failed', 'made by other code; remove it')}")
+        if "failed" in result:
+            sys.exit(f"{file(given)}: {result['failed']}")
         return result["numbers"]
 
     folder.mkdir(parents=True, exist_ok=True)
     runs = [row.parameters(setting, seed) for seed in seeds for row in rows for setting in row.settings]
-    todo, _, _ = store.missing(folder, runs)
+    todo, _ = pending_runs(folder, runs)
     engine.run_all(simulators.execute, todo, lambda given, result: store.write(file(given), result))
     return "\n".join(
         line(row, setting, [numbers(row.parameters(setting, seed)) for seed in seeds])

@@ -1,4 +1,4 @@
-"""`roamcast reproduce`: options, single runs and batches."""
+"""`roamcast reproduce`: options and single runs."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import re
 
 import pytest
 
-from roamcast.emulation.studies import store
 from tests.support.command import here
 
 
@@ -27,21 +26,13 @@ def test_what_the_command_line_offers_is_what_the_simulator_knows():
 
 
 @pytest.mark.extended
-def test_the_command_line_of_one_run_and_of_a_batch(tmp_path):
+def test_overlay_prints_the_costs_of_one_run(tmp_path):
     done = here(
         "reproduce", "overlay", "protocol=informed", "dispatchers=12", "available=12", "patterns=2", cwd=tmp_path
     )
     assert done.returncode == 0
     assert re.search(r"^INFORMED_ACTIVATE +\d", done.stdout, re.M) and "tables at the end: right" in done.stdout
     assert here("reproduce", "overlay", "protocol=inform", cwd=tmp_path).returncode == 2
-    lines = tmp_path / "batch"
-    lines.write_text(
-        '{"key": "a", "parameters": {"dispatchers": 12, "available": 12}}\n{"key": "b", "parameters": {"rho": 3}}\n'
-    )
-    done = here("reproduce", "overlay", "--batch", lines, "--out", "out", cwd=tmp_path)
-    assert done.returncode == 1
-    assert store.read(tmp_path / "out" / "a.json")["reconfigurations"] == 12
-    assert "rho: no such parameter" in store.read(tmp_path / "out" / "b.json")["failed"]
 
 
 @pytest.mark.parametrize(
@@ -67,7 +58,6 @@ def test_options_that_do_not_apply_are_refused(tmp_path, paper, option, value):
     [
         (["rate=1", "rate=2"], "rate: found twice, as '1' and '2'"),
         (["=1"], "=1: not a parameter; write KEY=VALUE"),
-        (["rate=1", "--out", "out"], "--out DIR goes with --batch"),
     ],
 )
 def test_what_one_run_is_given_is_used_or_refused(tmp_path, given, said):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shutil
 import tomllib
@@ -14,10 +13,7 @@ from roamcast import mobility
 from roamcast.analysis.io import run
 from roamcast.analysis.report import run_details, trace_figures
 from roamcast.cli.commands import sweep
-from roamcast.cli.commands._batch import run_batch
 from roamcast.cli.commands.trace.text import distributions, facts, with_flags
-from roamcast.emulation.studies import engine
-from roamcast.emulation.studies.backends import MEASURE
 from roamcast.mobility import statistics
 from tests.support.command import ROOT, here
 
@@ -91,17 +87,6 @@ def test_a_sweep_shows_each_distinct_summary_once(tmp_path, capsys):
     grid = '[grid]\nmobility.time_unit = ["min", "h"]\nnode.hello_interval = [1, 2]\n'
     (tmp_path / "study.toml").write_text(f'base = "x.toml"\nseeds = "1-2"\n{grid}')
     sweep._load(tmp_path / "study.toml")
-    assert re.findall(r"x.contacts: 2 hosts, (\d+) s", capsys.readouterr().err) == ["60", "3600"]
-
-
-def test_a_batch_shows_each_distinct_summary_once(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(engine, "run_all", lambda run, todo, ended, _: [ended(one, run(one)) for one in todo])
-    (tmp_path / "x.contacts").write_text("0 1 0 1\n")
-    given = {"run.duration": 12, "mobility.trace": str(tmp_path / "x.contacts")}
-    units = enumerate(("min", "min", "h"))
-    runs = ({"key": f"r{k}", "parameters": given | {"mobility.time_unit": unit}} for k, unit in units)
-    (tmp_path / "runs").write_text("\n".join(map(json.dumps, runs)))
-    assert run_batch(str(tmp_path / "runs"), tmp_path / "out", MEASURE) == 0
     assert re.findall(r"x.contacts: 2 hosts, (\d+) s", capsys.readouterr().err) == ["60", "3600"]
 
 

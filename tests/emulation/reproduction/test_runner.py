@@ -22,7 +22,8 @@ from roamcast.emulation.reproduction import aggregate
 from roamcast.emulation.reproduction.evaluation import Panel, Series, required_runs
 from roamcast.emulation.reproduction.papers.dynamic_topology import DYNAMIC_TOPOLOGY
 from roamcast.emulation.reproduction.papers.dynamic_topology.figures import curves
-from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.reproduction.runner import pending_runs, reproduce
+from roamcast.emulation.reproduction.simulators import OVERLAY
 from roamcast.emulation.studies import store
 from tests.support.command import ENVIRONMENT
 
@@ -64,14 +65,12 @@ def test_a_resumed_sweep_repeats_runs_with_damaged_results(tmp_path):
     assert files[3].stat().st_mtime_ns == kept
     assert sorted((tmp_path / "results").iterdir()) == files
 
-    whole = files[3].read_bytes()
     store.write(files[3], store.read(files[3]) | {"code": "older"})
-    assert reproduce(SMALL_ONE, tmp_path, (14,), seeds=2).tables.other_code == 1
+    assert reproduce(SMALL_ONE, tmp_path, (14,), seeds=2, reuse_old=True).tables.other_code == 1
     assert "1 of 8 results come from a different version of the code" in found_page(tmp_path)
-    files[3].write_bytes(whole)
 
     more = reproduce(SMALL_ONE, tmp_path, (14,), seeds=3)
-    assert more.done == 4 and not more.tables.other_code
+    assert (more.done, more.other_code, more.tables.other_code) == (5, 1, 0)
     with (tmp_path / "figure-14a.csv").open() as file:
         rows = list(csv.DictReader(file))
     assert {(row["series"], row["rate"]) for row in rows} == {
@@ -103,7 +102,7 @@ def test_unwritable_results_end_the_sweep_with_a_one_line_error(tmp_path, monkey
     (tmp_path / "results").mkdir()
     for one in required_runs(SMALL_ONE, TINY, 1, SMALL_ONE.options):
         (tmp_path / "results" / f"{store.key(one)}.json").mkdir()
-    monkeypatch.setattr(store, "missing", lambda folder, runs: (list(runs), 0, 0))
+    monkeypatch.setattr(store, "lookup", lambda path, code: store.Miss.ABSENT)
     with pytest.raises(AnalysisError, match=r"\.json: cannot be written: it is a folder; .*; finished runs are kept"):
         reproduce(SMALL_ONE, tmp_path, (14,), seeds=1)
     assert all(path.is_dir() for path in (tmp_path / "results").iterdir())
@@ -114,7 +113,7 @@ def test_a_folder_belongs_to_one_evaluation_and_one_process_at_a_time(tmp_path):
     out.mkdir()
     with (out / "evaluation").open("w") as other:
         fcntl.flock(other, fcntl.LOCK_EX)
-        with pytest.raises(AnalysisError, match="out: another `roamcast reproduce` is using it"):
+        with pytest.raises(AnalysisError, match="out: another process is using it"):
             reproduce(SMALL_ONE, out, (14,), seeds=1)
         print("mobile", file=other)
     with pytest.raises(
@@ -122,7 +121,7 @@ def test_a_folder_belongs_to_one_evaluation_and_one_process_at_a_time(tmp_path):
     ):
         reproduce(SMALL_ONE, out, (14,), seeds=1)
     (tmp_path / "file").touch()
-    with pytest.raises(AnalysisError, match="file/results: cannot be created: Not a directory; give another --out"):
+    with pytest.raises(AnalysisError, match="file/results: cannot be created: Not a directory; give another folder"):
         reproduce(SMALL_ONE, tmp_path / "file", (14,), seeds=1)
 
 
@@ -167,8 +166,8 @@ reproduce(slow(), __import__("pathlib").Path({str(out)!r}), (14,), seeds=30)
     done = list(out.glob("results/*.json"))
     assert 2 <= len(done) < 120
     assert all("failed" not in store.read(path) for path in done)
-    todo, damaged, _ = store.missing(out / "results", required_runs(slow(), slow().panels, 30, slow().options))
-    assert (len(todo), damaged) == (120 - len(done), 0)
+    todo, misses = pending_runs(out / "results", required_runs(slow(), slow().panels, 30, slow().options))
+    assert len(todo) == misses[store.Miss.ABSENT] == 120 - len(done)
 
 
 def test_unknown_figures_and_invalid_seeds_are_reported(tmp_path):
@@ -180,3 +179,12 @@ def test_unknown_figures_and_invalid_seeds_are_reported(tmp_path):
         with pytest.raises(AnalysisError, match=f"seeds: found {seeds}; give 1 to 1000"):
             reproduce(DYNAMIC_TOPOLOGY, tmp_path, (14,), seeds=seeds)
     assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("reuse_old, repeated_seeds", [(False, [2, 3, 4]), (True, [3, 4])])
+def test_results_of_other_code_are_reused_only_on_request(tmp_path, reuse_old, repeated_seeds):
+    stored = {1: {"code": OVERLAY.code}, 2: {"code": "older"}, 3: {"code": OVERLAY.code, "failed": "out of memory"}}
+    for seed, result in stored.items():
+        store.write(tmp_path / f"{store.key({'seed': seed})}.json", result)
+    pending, _ = pending_runs(tmp_path, [{"seed": seed} for seed in (1, 2, 3, 4)], reuse_old)
+    assert [params["seed"] for params in pending] == repeated_seeds

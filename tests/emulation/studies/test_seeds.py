@@ -5,37 +5,35 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis import load
+from roamcast.analysis.report.server import find_runs
 from roamcast.emulation import runner
 from tests.support.command import here
 from tests.support.study import BASE
 
 
 @pytest.mark.extended
-def test_several_seeds_have_a_run_directory_each_as_if_run_alone(tmp_path):
+def test_seeds_are_a_resumable_sweep_whose_runs_equal_single_runs(tmp_path):
     (tmp_path / "below.toml").write_text(BASE + "until = 15")
     (tmp_path / "base.toml").write_text('base = "below.toml"\nrun.duration = 21')
-    done = here(
-        "run",
-        "base.toml",
-        "--seeds",
-        "3,5",
-        "--set",
-        "node.reconcile=strawman",
-        "--set",
-        "run.capture=false",
-        "--out",
-        "runs",
-        "--no-analysis",
-        cwd=tmp_path,
-    )
-    assert done.returncode == 0, done.stderr
-    assert sorted(path.name for path in (tmp_path / "runs").iterdir()) == ["s3", "s5"]
-    alone = runner.run(
-        topologies.load(tmp_path / "base.toml", {"run.seed": 5, "node.reconcile": "strawman", "run.capture": False}),
-        tmp_path / "alone",
-    )
+
+    def run_seeds(*options):
+        common = "--set", "node.reconcile=strawman", "--no-capture", "--out", "runs/mine"
+        done = here("run", "base.toml", *common, "--seeds", *options, cwd=tmp_path)
+        assert done.returncode == 0, done.stderr
+        return {run.seed: run for run in load(tmp_path / "runs").runs}
+
+    first = run_seeds("5")[5]
+    overrides = {"run.seed": 5, "node.reconcile": "strawman", "run.capture": False}
+    alone = runner.run(topologies.load(tmp_path / "base.toml", overrides), tmp_path / "alone")
     for name in ("world.jsonl", *(f"nodes/{host}.jsonl" for host in range(5)), "scenario.toml"):
-        assert (alone / name).read_bytes() == (tmp_path / "runs" / "s5" / name).read_bytes()
+        assert (alone / name).read_bytes() == (first.path / name).read_bytes()
+
+    written = first.report.stat().st_mtime_ns
+    assert list(run_seeds("3,5")) == [3, 5]
+    assert first.report.stat().st_mtime_ns == written
+    assert len(find_runs(tmp_path / "runs")) == 2
+    assert len(list(run_seeds("5", "--journal")[5].path.glob("journals/*"))) == 5
 
 
 @pytest.mark.parametrize(
@@ -47,7 +45,8 @@ def test_several_seeds_have_a_run_directory_each_as_if_run_alone(tmp_path):
         (["--seeds", "1-1,000"], "--seeds: found"),
         (["--seeds", "1-2", "--world", "netns"], "--seeds: found together with world netns"),
         (["--seeds", "1-2", "--watch"], "--watch: found together with world sim"),
-        (["--seeds", "1-1001"], "--seeds: found 1,001 runs"),
+        (["--seeds", "1-1001"], "seeds: found 1,001 runs"),
+        (["--seeds", "1-2", "--no-analysis"], "--no-analysis: found together with --seeds"),
         (["--set", "run"], '--set: found "run"; give KEY=VALUE'),
         (["--set", "=3"], "--set: found"),
         (["--set", "run.seed=1", "--seed", "2"], "--set run.seed: found its value twice"),

@@ -1,13 +1,11 @@
-"""The values of the settings of sweeps and batches, and the warnings about them."""
+"""The values of the settings of sweeps, and the warnings about them."""
 
 from __future__ import annotations
-
-import json
 
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies import backends, batch
+from roamcast.emulation.studies import backends
 from roamcast.emulation.studies import study as sweep
 from roamcast.emulation.studies.study import _key, _tables, _values
 from roamcast.topologies import study
@@ -68,10 +66,3 @@ def test_a_sweep_says_that_it_keeps_no_journal(park):
     park.write_text("run = { duration = 60, journal = true }\nmobility.positions = [[0, 0], [90, 5]]")
     notes = sweep.check(of_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
     assert "run.journal: has no effect without a run directory [unused-key]" in notes
-
-
-@pytest.mark.parametrize("values", [{"node.secret": "hush hush"}, {"node": {"secret": "hush hush"}}])
-def test_a_batch_refuses_a_secret_that_its_results_would_show(values):
-    with pytest.raises(batch.BatchError, match="found a secret") as raised:
-        batch.read([json.dumps({"key": "r", "parameters": values})])
-    assert "hush" not in str(raised.value)

@@ -33,11 +33,12 @@ def test_no_output_is_written_or_quoted_through_a_link(tmp_path, words):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("words", [("reproduce", "overlay", "--batch", "batch"), SWEEP], ids=lambda w: w[0])
+@pytest.mark.parametrize(
+    "words", [("reproduce", "location", "--figure", "speed", "--seeds", "1"), SWEEP], ids=lambda w: w[0]
+)
 def test_no_file_of_the_current_folder_runs(tmp_path, words):
     (folder := tmp_path / "theirs").mkdir()
     write_study(poisoned(folder, marker := tmp_path / "ran"))
-    (folder / "batch").write_text('{"key": "a", "parameters": {"dispatchers": 12, "available": 12}}\n')
     command = [*as_installed(tmp_path), *words, "--out", "out"]
     subprocess.run(command, cwd=folder, env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"}, check=True)
     assert not marker.exists(), marker.read_text()

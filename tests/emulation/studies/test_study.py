@@ -14,7 +14,7 @@ from roamcast.analysis.io import study_table
 from roamcast.analysis.metrics.registry import METRICS
 from roamcast.cli.commands import sweep as sweep_command
 from roamcast.emulation import runner
-from roamcast.emulation.studies import backends, seeds, store, study
+from roamcast.emulation.studies import backends, store, study
 from roamcast.mobility import plugins
 from roamcast.topologies import study as studies
 from tests.support.command import here, roamcast, start
@@ -81,7 +81,7 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
         study.sweep(write_study(tmp_path, base=BASE.replace("20", "21")), out)
     (tmp_path / "other.toml").write_text(STUDY)
     with pytest.raises(
-        AnalysisError, match="out: holds the study 'mine', whose table would be lost; give another --out"
+        AnalysisError, match="out: holds the study 'mine', whose table would be lost; give another folder"
     ):
         study.sweep(studies.load(tmp_path / "other.toml"), out)
 
@@ -105,9 +105,6 @@ def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, m
     with pytest.raises(AnalysisError, match="log.csv: changed during the sweep"):
         study.sweep(write_study(tmp_path, base=BASE + 'log = "log.csv"'), tmp_path / "out")
     assert len(list((tmp_path / "out" / "results").iterdir())) == 1
-    log.write_text("time,host,kind\n5,0,k00\n")
-    kept, failed = seeds.run(topologies.load(tmp_path / "base.toml"), (1, 2), tmp_path / "runs", lambda *_: None)
-    assert len(kept) == 1 and "log.csv: changed" in failed[2]
 
 
 def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys):

@@ -18,7 +18,6 @@ from roamcast.emulation.reproduction.points import Point, Tables, mean
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.studies import store
 from roamcast.emulation.studies.backends import MEASURE
-from tests.support.command import here
 
 SMALL = dataclasses.replace(MOBILE, panels=panels("hosts", "number of hosts", ("hosts", (6, 9)), "hosts", True))
 
@@ -126,14 +125,3 @@ def test_a_run_without_a_link_loss_gives_no_data_point_for_involved_brokers():
     assert SCALAR["involved"](counted) is None
     assert SCALAR["involved"](counted | {"involved": [2, 4]}) == pytest.approx(75.0)
     assert math.isnan(mean([]).mean)
-
-
-@pytest.mark.extended
-def test_a_batch_that_cannot_be_is_refused_and_a_wrong_run_is_reported(tmp_path):
-    assert here("run", cwd=tmp_path).returncode == 2
-    assert here("run", "--batch", "-", cwd=tmp_path).returncode == 2
-    lines = tmp_path / "batch"
-    lines.write_text('{"key": "a", "parameters": {"run.duration": 5, "hosts.count": 0, "mobility.area": [9, 9]}}\n')
-    done = here("run", "--batch", lines, "--out", "out", cwd=tmp_path)
-    assert done.returncode == 1
-    assert "hosts.count" in store.read(tmp_path / "out" / "a.json")["failed"]
