@@ -17,12 +17,12 @@ EXCHANGE = 376 + 16 + 44 + 34  # us: 1,064 bytes at 24 Mbit/s, SIFS, the acknowl
 TRIES = 8
 
 
-class Carried(NamedTuple):
+class Throughput(NamedTuple):
     frames: float  # acknowledged per second
     collided: float  # share of the attempts
 
 
-def on_the_medium(senders: int, seconds: float, seed: int, start: float = 0.0) -> Carried:
+def on_the_medium(senders: int, seconds: float, seed: int, start: float = 0.0) -> Throughput:
     outcomes: list[bool] = []
 
     def refill(frame: Frame) -> None:
@@ -37,10 +37,10 @@ def on_the_medium(senders: int, seconds: float, seed: int, start: float = 0.0) -
     for sender in [*range(senders)] * 2:
         air.at(start, sender, senders, PAYLOAD)
     air.run(start + seconds)
-    return Carried(sum(outcomes) / seconds, 1 - sum(outcomes) / len(outcomes))
+    return Throughput(sum(outcomes) / seconds, 1 - sum(outcomes) / len(outcomes))
 
 
-def in_the_standard(senders: int, seconds: float, seed: int) -> Carried:
+def in_the_standard(senders: int, seconds: float, seed: int) -> Throughput:
     draw = random.Random(seed).randrange
     slots, failures = [draw(16) for _ in range(senders)], [0] * senders
     time = attempts = successes = 0
@@ -54,4 +54,4 @@ def in_the_standard(senders: int, seconds: float, seed: int) -> Carried:
         for sender in sending:
             failures[sender] = 0 if len(sending) == 1 else (failures[sender] + 1) % TRIES
             slots[sender] = draw(min(16 << failures[sender], 1024))
-    return Carried(successes / seconds, 1 - successes / attempts)
+    return Throughput(successes / seconds, 1 - successes / attempts)

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from roamcast.emulation.linux import kernel
 
 
-def elsewhere(job: Callable[[], object]) -> str:
+def in_new_namespace(job: Callable[[], object]) -> str:
     """Run `job` in a child process with a new network namespace. Return its exception as "Type: text", or ""."""
     reading, writing = os.pipe()
     pid = os.fork()

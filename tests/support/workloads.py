@@ -9,7 +9,7 @@ def table(**keys) -> Workload:
     return Workload(**{"kinds": 0, "subscriptions": 0, **keys})
 
 
-class Diary:
+class RecordingBroker:
     """A fake broker that logs the workload's client calls."""
 
     def __init__(self, clock: Clock, host: int, lines: list) -> None:
@@ -28,10 +28,10 @@ class Diary:
         self.lines.append((self.clock.now(), self.host, attributes, payload))
 
 
-def diary(plan: Workload, hosts: int = 2, seed: int = 1, end: float = 100.0, down: tuple = ()) -> list:
+def client_calls(plan: Workload, hosts: int = 2, seed: int = 1, end: float = 100.0, down: tuple = ()) -> list:
     """Return the log of client calls. Hosts in `down` have no broker."""
     clock, lines = Clock(), []
-    brokers = [None if host in down else Diary(clock, host, lines) for host in range(hosts)]
+    brokers = [None if host in down else RecordingBroker(clock, host, lines) for host in range(hosts)]
     workload = Driver(clock, plan, hosts, seed, end, brokers.__getitem__)
     for host, broker in enumerate(brokers):
         if broker is not None:

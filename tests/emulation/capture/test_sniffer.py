@@ -16,7 +16,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.capture.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError
 from roamcast.emulation.linux import kernel, netlink
-from tests.support.namespace import elsewhere
+from tests.support.namespace import in_new_namespace
 
 ROOT = Path(__file__).resolve().parents[3]
 PATIENCE = 300.0  # s
@@ -55,7 +55,7 @@ def test_every_frame_is_captured_once_in_order_and_in_full(tmp_path):
         stamps = [at for at, _ in found]
         assert stamps == sorted(stamps) and before <= stamps[0] and stamps[-1] <= time.time_ns()
 
-    assert elsewhere(job) == ""
+    assert in_new_namespace(job) == ""
 
 
 def test_ring_overflow_is_counted(tmp_path):
@@ -70,7 +70,7 @@ def test_ring_overflow_is_counted(tmp_path):
         assert kept == list(range(len(kept))) and most // 3 < len(kept) < most  # the first ones
         assert most - len(kept) <= sniffer.dropped <= most - len(kept) + 20  # the kernel sends a few frames of its own
 
-    assert elsewhere(job) == ""
+    assert in_new_namespace(job) == ""
 
 
 def link(state: str) -> None:
@@ -106,7 +106,7 @@ def test_capturing_continues_after_the_interface_goes_down_or_is_recreated(tmp_p
         assert seen(tmp_path / "three.pcap") == [1, 2]
         assert sniffer.interruptions == 1
 
-    assert elsewhere(job) == ""
+    assert in_new_namespace(job) == ""
 
 
 @pytest.mark.extended
@@ -129,7 +129,7 @@ def test_a_change_of_link_type_ends_the_capture(tmp_path, turns):
             follow(Sniffer(addresses.INTERFACE, tmp_path / "two.pcap"), steps(tap))
         assert seen(tmp_path / "two.pcap") == [1]
 
-    assert elsewhere(job) == ""
+    assert in_new_namespace(job) == ""
 
 
 def test_an_unusable_interface_is_refused(tmp_path):
@@ -161,7 +161,7 @@ def test_the_capture_command(tmp_path):
         done = command("lo", "--out", out, "--seconds", "0.2")
         assert done.returncode == 0 and "frames of lo; 0 dropped by the kernel" in done.stdout, done
 
-    assert elsewhere(job) == ""
+    assert in_new_namespace(job) == ""
     list(pcap.read(tmp_path / "lo.pcap"))
     for words, sign in (
         (("lo", "--out", out, "--seconds", "0.2"), "exists already"),

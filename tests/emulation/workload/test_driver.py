@@ -7,7 +7,7 @@ import pytest
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
 from roamcast.topologies.schema.workload import Publish, Subscribe
-from tests.support.workloads import diary, table
+from tests.support.workloads import client_calls, table
 
 
 def test_explicit_entries_happen_at_their_times():
@@ -15,7 +15,7 @@ def test_explicit_entries_happen_at_their_times():
         subscribe=(Subscribe(hosts=(1,), filter="n exists", at=3.0, until=7.0),),
         publish=(Publish(hosts=(0,), at=1.0, every=0.5, until=2.5, event={"n": 1}), Publish(at=50.0, event={"n": 2})),
     )
-    lines = diary(plan)
+    lines = client_calls(plan)
     assert [line for line in lines if line[2] in ("+n exists", "-n exists")] == [
         (3.0, 1, "+n exists"),
         (7.0, 1, "-n exists"),
@@ -25,7 +25,9 @@ def test_explicit_entries_happen_at_their_times():
 
 
 def test_the_generator_keeps_its_interval_with_jitter():
-    lines = diary(table(kinds=5, subscriptions=2, publish_interval=2.0, publish_jitter=0.1, payload=3, start=10.0))
+    lines = client_calls(
+        table(kinds=5, subscriptions=2, publish_interval=2.0, publish_jitter=0.1, payload=3, start=10.0)
+    )
     events = [line for line in lines if isinstance(line[2], dict) and line[1] == 0]
     times = [line[0] for line in events]
     assert len(events) == pytest.approx(45, abs=1) and 10.0 <= times[0] < 12.0
@@ -39,7 +41,7 @@ def test_the_generator_keeps_its_interval_with_jitter():
 
 def test_one_host_that_is_down_changes_nothing_for_the_others():
     plan = table(kinds=5, subscriptions=2, publish_interval=2.0)
-    assert [line for line in diary(plan, hosts=3) if line[1] != 1] == diary(plan, hosts=3, down=(1,))
+    assert [line for line in client_calls(plan, hosts=3) if line[1] != 1] == client_calls(plan, hosts=3, down=(1,))
 
 
 def test_spread_hosts_start_in_sequence_regardless_of_the_driver():

@@ -14,7 +14,7 @@ from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.schema.workload import Publish
 from tests.support.scenario_files import load_with_files
-from tests.support.workloads import diary, table
+from tests.support.workloads import client_calls, table
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/workloads.md"
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"
@@ -27,8 +27,8 @@ def times(end: float = 10_000.0, hosts: int = 1, host: int = 0, seed: int = 1, *
 
 def test_the_generator_can_be_limited_in_hosts_and_time_and_add_attributes():
     keys = {"kinds": 5, "subscriptions": 1, "publish_interval": 1.0}
-    plain = diary(table(**keys), hosts=3)
-    some = diary(
+    plain = client_calls(table(**keys), hosts=3)
+    some = client_calls(
         table(
             **keys,
             hosts=(1,),
@@ -83,7 +83,7 @@ def test_check_counts_the_events_that_the_run_draws(tmp_path, capsys):
     scenario = topologies.load(tmp_path / "x.toml")
     count = sum(1 for _ in plan.all_events(scenario))
     assert f"4 hosts, 60 s in sim, {count} publications\n" in capsys.readouterr().out
-    assert count == len([line for line in diary(scenario.workload, 4, end=60.0) if isinstance(line[2], dict)])
+    assert count == len([line for line in client_calls(scenario.workload, 4, end=60.0) if isinstance(line[2], dict)])
     assert count == pytest.approx(scenario.expected_events, rel=0.2)
 
 

@@ -14,7 +14,7 @@ from roamcast.emulation.workload import sampling
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.schema.distributions import Walk
 from roamcast.topologies.schema.workload import Publish
-from tests.support.workloads import diary, table
+from tests.support.workloads import client_calls, table
 
 SIGMAS = 4.5  # tolerance in standard deviations; the seed was not tuned
 
@@ -70,7 +70,10 @@ def test_sizes_are_drawn_rounded_and_kept_in_bounds():
     sizes = [len(event[2]) for event in table_events(row, 0, 0, 0, 1, 1, 5000.0)]
     assert min(sizes) == 0 and 90 < statistics.mean(sizes) < 115 and max(sizes) > 250
     assert (
-        max(len(line[3]) for line in diary(table(publish=(Publish(event={"a": 1}, payload=7),))) if len(line) > 3) == 7
+        max(
+            len(line[3]) for line in client_calls(table(publish=(Publish(event={"a": 1}, payload=7),))) if len(line) > 3
+        )
+        == 7
     )
 
 

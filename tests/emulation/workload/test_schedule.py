@@ -13,7 +13,7 @@ from roamcast import topologies
 from roamcast.emulation.workload import plan, schedule
 from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.schema.workload import Publish, Subscribe
-from tests.support.workloads import diary, table
+from tests.support.workloads import client_calls, table
 
 SIGMAS = 4.5  # tolerance in standard deviations; the seed was not tuned
 
@@ -120,10 +120,11 @@ def test_extra_attributes_change_no_times_and_other_hosts_change_no_draws():
         {"event": {"a": 1, "b": {"normal": [0, 1]}}, "every": 5.0, "process": "poisson", "payload": {"uniform": [1, 9]}}
     )
     lines = [
-        [line for line in diary(table(publish=(row,)), hosts=3) if isinstance(line[2], dict)] for row in (plain, more)
+        [line for line in client_calls(table(publish=(row,)), hosts=3) if isinstance(line[2], dict)]
+        for row in (plain, more)
     ]
     assert [line[:2] for line in lines[0]] == [line[:2] for line in lines[1]]
-    alone = diary(table(publish=(more,)), hosts=3, down=(0, 2))
+    alone = client_calls(table(publish=(more,)), hosts=3, down=(0, 2))
     assert [line for line in lines[1] if line[1] == 1] == [line for line in alone if isinstance(line[2], dict)]
 
 
@@ -131,7 +132,7 @@ def test_clients_come_and_go_by_rate():
     row = Subscribe.model_validate(
         {"filters": ["a = 1", "b = 1", "c = 1"], "pick": 1, "on": {"exponential": 20.0}, "off": {"exponential": 10.0}}
     )
-    lines = [line for line in diary(table(subscribe=(row,)), hosts=20, end=10_000.0) if str(line[2])[0] in "+-"]
+    lines = [line for line in client_calls(table(subscribe=(row,)), hosts=20, end=10_000.0) if str(line[2])[0] in "+-"]
     began = sum(line[2].startswith("+") for line in lines)
     assert began == pytest.approx(20 * 10_000 / 30, rel=0.1)
     assert all(
@@ -146,7 +147,7 @@ def test_clients_come_and_go_by_rate():
 
 def test_each_host_picks_its_own_filters_and_keeps_them():
     row = Subscribe.model_validate({"filters": [f"a = {k}" for k in range(50)], "pick": 3})
-    lines = diary(table(subscribe=(row,)), hosts=5)
+    lines = client_calls(table(subscribe=(row,)), hosts=5)
     picked = [frozenset(line[2] for line in lines if line[1] == host and line[2].startswith("+")) for host in range(5)]
     assert all(len(one) == 3 for one in picked) and len(set(picked)) == 5
 

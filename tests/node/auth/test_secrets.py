@@ -40,7 +40,7 @@ publish_interval = 1.0
 """
 
 
-def private(path, text):
+def write_private(path, text):
     path.write_text(text)
     path.chmod(0o600)
     return path
@@ -57,14 +57,14 @@ def test_new_keys_are_random_private_and_added_without_changing_the_sending_key(
 
 def test_a_new_key_keeps_the_comments_of_its_file(tmp_path):
     text = f'send = 1\n[keys]\n# 0 = "{DIGITS}"\n1 = "{DIGITS}"  # für März'
-    keys = keyfile.add(path := private(tmp_path / "keys", text))[1]
+    keys = keyfile.add(path := write_private(tmp_path / "keys", text))[1]
     assert path.read_text().startswith(text) and keyfile.read(path) == keys
-    keys = keyfile.add(private(path, f'keys.1 = "{DIGITS}"\nsend = 1\n'))[1]  # where no line can be appended
+    keys = keyfile.add(write_private(path, f'keys.1 = "{DIGITS}"\nsend = 1\n'))[1]  # where no line can be appended
     assert keyfile.read(path) == keys
 
 
 def test_key_numbers_wrap_and_run_out(tmp_path):
-    path = private(tmp_path / "keys", f'send = 14\n[keys]\n14 = "{DIGITS}"\n')
+    path = write_private(tmp_path / "keys", f'send = 14\n[keys]\n14 = "{DIGITS}"\n')
     assert [keyfile.add(path)[0] for _ in range(15)] == [15, *range(14)]
     with pytest.raises(keyfile.KeyFileError, match="found 16 keys"):
         keyfile.add(path)
@@ -82,7 +82,7 @@ def test_key_numbers_wrap_and_run_out(tmp_path):
     ],
 )
 def test_an_invalid_file_is_refused_without_being_quoted_or_overwritten(tmp_path, text, says):
-    path = private(tmp_path / "keys", text)
+    path = write_private(tmp_path / "keys", text)
     done = here("key", "new", "keys", cwd=tmp_path)
     assert done.returncode == 2 and says in done.stderr and "5a5a" not in done.stderr and path.read_text() == text
 
@@ -98,8 +98,8 @@ def test_an_invalid_file_is_refused_without_being_quoted_or_overwritten(tmp_path
     ],
 )
 def test_node_refuses_an_unsafe_key(tmp_path, text, mode, says):
-    private(tmp_path / "keys", f'send = 0\n[keys]\n0 = "{DIGITS}"\n').chmod(mode)
-    private(tmp_path / "node.toml", f'id = 1\ninterface = "none"\n{text}')
+    write_private(tmp_path / "keys", f'send = 0\n[keys]\n0 = "{DIGITS}"\n').chmod(mode)
+    write_private(tmp_path / "node.toml", f'id = 1\ninterface = "none"\n{text}')
     done = here("node", "--config", "node.toml", cwd=tmp_path)
     assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
 
@@ -112,7 +112,7 @@ def test_passphrase_uses_scrypt_and_a_short_one_gives_a_warning():
 
 
 def test_a_run_does_not_store_the_secret_but_replays_when_given_it(tmp_path):
-    path = private(tmp_path / "s.toml", SCENARIO)
+    path = write_private(tmp_path / "s.toml", SCENARIO)
     run = runner.run(topologies.load(path), tmp_path / "run")
     key = Keyring.from_passphrase(PASSPHRASE).sending_key.secret
     stored = b"".join(file.read_bytes() for file in run.rglob("*") if file.is_file())
@@ -126,7 +126,7 @@ def test_a_run_does_not_store_the_secret_but_replays_when_given_it(tmp_path):
 
 @pytest.mark.extended
 def test_no_secret_goes_into_arguments_or_the_table_of_a_study(tmp_path):
-    private(tmp_path / "s.toml", SCENARIO)
+    write_private(tmp_path / "s.toml", SCENARIO)
     (tmp_path / "study.toml").write_text('base = "s.toml"\nseeds = [1]\n[grid]\nnode.secret = ["", "hush"]\n')
     for words in (["run", "s.toml", "--set", "node.secret=hush"], ["sweep", "study.toml"]):
         done = here(*words, cwd=tmp_path)
@@ -140,7 +140,7 @@ def test_no_secret_goes_into_arguments_or_the_table_of_a_study(tmp_path):
 def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  # noqa: F811
     path = tmp_path / "keys"
     keyfile.add(path)
-    private(tmp_path / "quick.toml", field_hosts.QUICK.partition("secret")[0] + "hello_losses = 10\n")
+    write_private(tmp_path / "quick.toml", field_hosts.QUICK.partition("secret")[0] + "hello_losses = 10\n")
     for host in three:
         host.start("--keys", str(path), "--journal", str(tmp_path / f"{host.node}.journal"))
     joined(three)

@@ -23,7 +23,7 @@ from roamcast.node.host import DaemonError
 from roamcast.node.host.files import file_lock
 from roamcast.node.host.network.udp import SAMPLE
 from tests.node.support.field_hosts import as_root
-from tests.support.namespace import elsewhere
+from tests.support.namespace import in_new_namespace
 
 
 def test_bad_interface_and_missing_id(tmp_path):
@@ -81,7 +81,7 @@ def test_unsent_events_and_failures_are_reported(caplog):
         client._failure = OSError("no more")
         list(client)
 
-    assert elsewhere(walk) == "ClientError: the device has failed: no more"
+    assert in_new_namespace(walk) == "ClientError: the device has failed: no more"
 
 
 def test_the_state_file_keeps_the_identity(tmp_path):
@@ -107,7 +107,7 @@ def test_a_locked_file_is_refused(tmp_path, option):
 @as_root
 def test_a_signal_interrupts_receive():
 
-    def strike() -> None:
+    def send_signal() -> None:
         time.sleep(0.3)
         # Signal this thread, so that the signal itself does not interrupt the other thread's wait.
         signal.pthread_kill(threading.get_ident(), signal.SIGINT)
@@ -118,11 +118,11 @@ def test_a_signal_interrupts_receive():
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
         with RoamingClient(addresses.INTERFACE, id=7) as client:
-            threading.Thread(target=strike).start()
+            threading.Thread(target=send_signal).start()
             client.receive()
         os.close(tap)
 
-    assert elsewhere(wait).startswith("KeyboardInterrupt")
+    assert in_new_namespace(wait).startswith("KeyboardInterrupt")
 
 
 @as_root
@@ -138,6 +138,6 @@ def test_host_records_are_written(tmp_path):
                 client._call(lambda: client._device.endpoint.broadcast(wire.Leave(1)))
         os.close(tap)
 
-    elsewhere(walk)
+    in_new_namespace(walk)
     kinds = [json.loads(line)["kind"] for line in (tmp_path / "7.jsonl").read_text().splitlines()]
     assert {"clock", "datagram_sent"} <= set(kinds) and kinds.count("published") == 1

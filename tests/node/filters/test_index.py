@@ -24,7 +24,7 @@ def is_empty(index: Index) -> bool:
     return not (any(tables) or rest.bare or rest.linear or rest.groups or rest.size)
 
 
-def brute(pairs: set, event: dict) -> set:
+def brute_force(pairs: set, event: dict) -> set:
     return {hop for filter, hop in pairs if filter.matches(event)}
 
 
@@ -44,7 +44,7 @@ def test_index_equals_brute_force(steps, events, rng):
             assert index.add(filter, hop) == ((filter, hop) not in pairs)
             pairs.add((filter, hop))
         for event in events:
-            assert index.match(event) == brute(pairs, event)
+            assert index.match(event) == brute_force(pairs, event)
 
 
 @pytest.mark.parametrize("names", [1, 3])
@@ -68,7 +68,7 @@ def test_large_clusters_grow_and_shrink(names):
                 "kind": "k",
                 **{f"x{i}": rng.choice([0, 0.5, 1, 2, 2.5, True, "a"]) for i in range(names)},
             }
-            assert index.match(event) == brute(pairs, event)
+            assert index.match(event) == brute_force(pairs, event)
         assert index.match({"kind": "other", "x0": 1}) == set()
 
     for round in range(6):
@@ -159,7 +159,7 @@ def test_many_filters_on_the_same_attributes_equal_brute_force(seed, hops, equal
 
     def check() -> None:
         for event in events:
-            assert index.match(event) == brute(pairs, event)
+            assert index.match(event) == brute_force(pairs, event)
 
     for _ in range(3):
         for _ in range(150):

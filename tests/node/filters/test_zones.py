@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.node.filters import parse
 from roamcast.node.filters.zones import AXIS, POINT, ZoneError
-from tests.node.support.jobs import common
+from tests.node.support.jobs import overlap_size
 
 KINDS = ("a", "b", "c", 1, True, b"a")
 TEXT = {"a": '"a"', "b": '"b"', "c": '"c"', 1: "1", b"a": "0x61"}
@@ -35,7 +35,7 @@ def test_zone_size_equals_the_number_of_matching_cells(seed):
     for _ in range(25):
         zones = random_zone(rng, 4), random_zone(rng, 6), random_zone(rng, 2)
         inside = [[any(one.matches(cell) for one in filters) for filters in zones] for cell in cells]
-        assert common(*zones) * AXIS**3 / POINT == pytest.approx(inside.count([True, True, False])), zones
+        assert overlap_size(*zones) * AXIS**3 / POINT == pytest.approx(inside.count([True, True, False])), zones
 
 
 @pytest.mark.parametrize(
@@ -55,16 +55,16 @@ def test_zone_size_equals_the_number_of_matching_cells(seed):
     ],
 )
 def test_the_overlap_of_two_filters(x, y, length):
-    assert common(zone(x), zone(y)) == common(zone(y), zone(x))
-    assert common(zone(x), zone(y)) * AXIS == pytest.approx(length, rel=1e-9, abs=0)
+    assert overlap_size(zone(x), zone(y)) == overlap_size(zone(y), zone(x))
+    assert overlap_size(zone(x), zone(y)) * AXIS == pytest.approx(length, rel=1e-9, abs=0)
 
 
 def test_the_narrowest_filter_still_has_a_size():
     narrow = zone(" and ".join(f"a{n} = 1" for n in range(16)))
-    assert common(narrow, narrow) > 0
+    assert overlap_size(narrow, narrow) > 0
 
 
 @pytest.mark.parametrize("filters", [[f"a{n} > 0" for n in range(40)], [f"a > {n}" for n in range(500)]])
 def test_zones_too_complex_to_measure_are_refused(filters):
     with pytest.raises(ZoneError, match="steps"):
-        common(zone("*"), zone(*filters))
+        overlap_size(zone("*"), zone(*filters))

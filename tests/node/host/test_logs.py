@@ -25,11 +25,11 @@ as_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk ne
 pytestmark = pytest.mark.usefixtures("quick_disk")
 
 
-def kept(records: FieldRecordLog) -> None:
+def commit_log(records: FieldRecordLog) -> None:
     trio.run(records.commit)
 
 
-def taken(path) -> int:
+def bytes_on_disk(path) -> int:
     return sum(p.stat().st_size for p in [*rotated_files(path), path])
 
 
@@ -53,8 +53,8 @@ def write_many_records(path, budget: int = BUDGET, rounds: int = 400) -> list[di
         record(float(k), "tree_state", leader=3, depth=0, parent=None, repairing=bool(k % 2))
         for n in range(8):
             record(k + 0.1 * n, "published", client="a", event=f"3.7.{8 * k + n}", attributes=[], bytes=100)
-        kept(records)
-        assert taken(path) <= budget, "the budget is exceeded"
+        commit_log(records)
+        assert bytes_on_disk(path) <= budget, "the budget is exceeded"
     records.close()
     return reported
 
@@ -70,7 +70,7 @@ def test_rotated_records_are_read_back_unchanged(tmp_path):
 def test_old_records_are_deleted_but_state_is_kept(tmp_path):
     path = tmp_path / "3.jsonl"
     reported = write_many_records(path)
-    assert rotated_files(path)[0].suffix != ".1" and taken(path) > BUDGET // 2
+    assert rotated_files(path)[0].suffix != ".1" and bytes_on_disk(path) > BUDGET // 2
     found = [json.loads(line) for line in lines(path)]
     assert [(r["kind"], r["t"] < 1) for r in found[:4]] == [
         ("node_started", True),
@@ -92,7 +92,7 @@ def test_compaction_precedes_deletion(tmp_path, monkeypatch):
         records.append(k, "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 1})
         for other in range(4, 20):
             records.append(k, "datagram_heard", {"peer": other, "epoch": 1, "counter": 32 * k})
-        kept(records)
+        commit_log(records)
         assert sum(file.stat().st_size for file in tmp_path.iterdir()) <= BUDGET
     records.close()
     found = [json.loads(line) for line in lines(path)]
@@ -140,7 +140,7 @@ def test_a_full_disk_warns_once_and_keeps_earlier_records(small_disk, capsys):
     path, ballast = small_disk / "3.jsonl", small_disk / "ballast"
     records = FieldRecordLog(path, 3, None, None)
     records.append(0.5, "node_started", {"epoch": 7, "version": "1"})
-    kept(records)
+    commit_log(records)
     before = path.read_bytes()
     with ballast.open("wb", buffering=0) as file, pytest.raises(OSError, match="No space"):
         while True:
@@ -150,7 +150,7 @@ def test_a_full_disk_warns_once_and_keeps_earlier_records(small_disk, capsys):
             records.append(
                 1.0 + k, "published", {"client": "a", "event": f"3.7.{200 * k + n}", "attributes": [], "bytes": 1}
             )
-        kept(records)
+        commit_log(records)
     assert path.read_bytes().startswith(before) and path.read_bytes().endswith(b"\n")
     assert records.lost > 0 and capsys.readouterr().err.count("No space left") == 1
     lost = records.lost
@@ -173,7 +173,7 @@ def test_logging_continues_if_rotation_fails(small_disk, capsys):
     records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
     for k in range(700):
         records.append(float(k), "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 100})
-        kept(records)
+        commit_log(records)
     records.close()
     assert capsys.readouterr().err.count("cannot be rotated") == 1 and records.lost == 0
     found = [json.loads(line) for line in lines(path)]
@@ -208,7 +208,7 @@ def test_old_journals_are_deleted_before_the_current_one_ends(tmp_path, capsys):
     size = 60_000
     for incarnation in range(8):
         run_journaled(path, size, 150)
-        assert taken(path) <= size, incarnation
+        assert bytes_on_disk(path) <= size, incarnation
     assert rotated_files(path) and rotated_files(path)[0].suffix != ".1" and capsys.readouterr().err == ""
     for segment in [*rotated_files(path), path]:
         assert [r["kind"] for r in replay(segment)][0] == "node_started"
@@ -240,7 +240,7 @@ def test_a_concurrent_sync_does_not_mark_an_unsynced_write_as_durable(tmp_path, 
 
         monkeypatch.setattr(records, "_write", interrupted)
         records.append(1.0, "node_stopped", {"epoch": 1})
-        kept(records)
+        commit_log(records)
         assert synced[-1] == path.stat().st_size
         records.close()
 

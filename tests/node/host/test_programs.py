@@ -286,14 +286,14 @@ INTERRUPTED = """
 import signal, sys, threading, time
 from roamcast.node.client import Client
 
-def strike():
+def send_signal():
     time.sleep(0.3)
-    signal.pthread_kill(threading.get_ident(), signal.{name})  # this thread's, so that no wait of the other ends by it
+    signal.pthread_kill(threading.get_ident(), signal.{name})  # does not interrupt the main thread's wait
 
 signal.signal(signal.{name}, signal.default_int_handler)
 with Client(sys.argv[1]) as client:
     try:
-        threading.Thread(target=strike).start()
+        threading.Thread(target=send_signal).start()
         {wait}
     except KeyboardInterrupt:
         print("heeded")

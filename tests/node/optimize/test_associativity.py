@@ -19,7 +19,7 @@ from roamcast.node.filters.zones import AXIS
 from roamcast.node.optimize.associativity import MAX_ROUTE, MAX_TRIES, MAX_ZONE_FILTERS, REQUEST_TIMEOUT
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import LIMITS
-from tests.node.support.jobs import common
+from tests.node.support.jobs import overlap_size
 from tests.node.support.optimize_world import Problem, World, edge, is_tree, paths_from
 
 SETTLED = 2 * 2**MAX_TRIES + 10  # periods after which every search has ended
@@ -129,7 +129,7 @@ def dreq(route, low=0, high=10, threshold=0.0, number=1):
     return wire.Dreq(number, route, (between(low, high),), (), threshold, False)
 
 
-def only(network, *asking):
+def restrict_initiators(network, *asking):
     """Let only these brokers start searches from now on."""
     for member in network.members:
         if member.local.node not in asking:
@@ -145,7 +145,7 @@ X, Y = (0, 10), (20, 30)
 @pytest.mark.parametrize("metric, drop", VARIANTS)
 def test_figure_3_b0_links_to_b4_and_leaves_b2(metric, drop):
     network = converged(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, metric=metric, drop=drop)
-    only(network, 0).subscribe(0, 5, 15).settle()
+    restrict_initiators(network, 0).subscribe(0, 5, 15).settle()
     assert network.tree == FIGURE - {(0, 2)} | {(0, 4)}
     assert network.hops(wire.Dreq, 0) == [(0, 2), (2, 4)] and network.hops(wire.Prep, 0) == [(4, 2), (2, 0)]
     assert not network.dropped
@@ -154,14 +154,14 @@ def test_figure_3_b0_links_to_b4_and_leaves_b2(metric, drop):
 @pytest.mark.parametrize("drop, removed", [("first", (0, 2)), ("weakest", (2, 4))])
 def test_figure_4_b0_keeps_b2_only_by_the_better_rule(drop, removed):
     network = converged(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, drop=drop)
-    only(network, 0).subscribe(0, 5, 22).settle()
+    restrict_initiators(network, 0).subscribe(0, 5, 22).settle()
     assert network.steps[0].after == FIGURE - {removed} | {(0, 4)}
 
 
 # ---- the rules, one by one
 def test_a_request_takes_the_link_with_most_associativity_and_ends_at_the_first_better_broker():
     tree = {(0, 1), (1, 2), (1, 3), (3, 4)}
-    network = only(converged(tree, {2: (0, 3), 3: (3, 5), 4: (5, 10)}), 0)
+    network = restrict_initiators(converged(tree, {2: (0, 3), 3: (3, 5), 4: (5, 10)}), 0)
     network.subscribe(0, 0, 10).wait(1.5)
     assert network.steps[0].cycle == (0, 1, 3)
 
@@ -173,20 +173,21 @@ def test_no_request_is_sent_without_a_possible_gain():
 
 def test_a_request_passes_brokers_that_are_no_better_and_is_not_repeated_after_a_final_refusal():
     network = converged(chain(5), {1: (0, 2), 2: (2, 4), 3: (4, 6), 4: (6, 7)})
-    only(network, 0).subscribe(0, 0, 10).settle()
+    restrict_initiators(network, 0).subscribe(0, 0, 10).settle()
     assert network.hops(wire.Dreq, 0) == [(0, 1), (1, 2), (2, 3)]  # the associativity beyond 3 is below the threshold
     assert (1, 0, wire.Nrep(1, 0, False)) in network.log
 
 
 def test_an_unreachable_broker_is_skipped_for_a_reachable_one():
-    network = only(converged(chain(4), {2: X, 3: X}, possible=chain(4) | {(0, 3)}), 0)
+    network = restrict_initiators(converged(chain(4), {2: X, 3: X}, possible=chain(4) | {(0, 3)}), 0)
     assert [step.cycle for step in network.subscribe(0, *X).settle().steps] == [(0, 1, 2, 3)]
 
 
 def test_the_search_tries_other_branches_after_an_unreachable_broker():
     tree = {(0, 1), (1, 2), (1, 3)}
     found = [
-        only(Network(tree, {0: X, 2: X, 3: X}, possible=tree | {(0, 3)}, seed=seed), 0).settle() for seed in range(8)
+        restrict_initiators(Network(tree, {0: X, 2: X, 3: X}, possible=tree | {(0, 3)}, seed=seed), 0).settle()
+        for seed in range(8)
     ]
     assert sum((0, 3) in network.tree for network in found) >= 7
 
@@ -198,20 +199,20 @@ def test_a_shrinking_zone_triggers_a_search_at_the_neighbor():
 
 
 def test_a_similar_broker_that_appears_behind_a_link_triggers_a_search():
-    network = only(converged(chain(4), {0: X}), 0)
+    network = restrict_initiators(converged(chain(4), {0: X}), 0)
     assert (0, 3) in network.subscribe(3, *X).settle().tree
 
 
 def test_a_new_neighbor_triggers_a_search_on_the_other_links_too():
     """As after a move: broker 0 has a new link, and broker 3 is now within reach."""
-    network = only(converged(chain(5), {0: X, 3: X}, possible=chain(5)), 0)
+    network = restrict_initiators(converged(chain(5), {0: X, 3: X}, possible=chain(5)), 0)
     network.problem.links[0, 3] = 1.0
     network.change(chain(4) | {(0, 4)})
     assert (0, 3) in network.settle().tree
 
 
 def test_no_exchange_is_requested_while_another_locks_the_broker():
-    network = only(converged(chain(3), {2: X}), 0)
+    network = restrict_initiators(converged(chain(3), {2: X}), 0)
     network.members[0].busy = True
     network.subscribe(0, *X).wait(3)
     assert network.of(wire.Prep) and not network.steps
@@ -221,12 +222,12 @@ def test_no_exchange_is_requested_while_another_locks_the_broker():
 
 @pytest.mark.parametrize("metric, linked", [("intersection", 3), ("share", 4)])
 def test_the_refined_metric_counts_each_zone_once(metric, linked):
-    network = only(Network(chain(5), {0: (0, 6), 3: (0, 6), 4: (6, 8)}, metric), 1).settle()
+    network = restrict_initiators(Network(chain(5), {0: (0, 6), 3: (0, 6), 4: (6, 8)}, metric), 1).settle()
     assert network.subscribe(1, 0, 10).settle().steps[0].cycle[-1] == linked
 
 
 def test_the_refined_metric_drops_the_first_link_where_one_more_neighbor_would_lower_it():
-    network = only(Network(chain(4), {1: (0, 4), 3: (0, 5)}, "share"), 0).settle()
+    network = restrict_initiators(Network(chain(4), {1: (0, 4), 3: (0, 5)}, "share"), 0).settle()
     assert network.subscribe(0, 0, 10).settle().steps[0].after == {(0, 3), (1, 2), (2, 3)}  # 5 / 1, not 5 / 2
 
 
@@ -270,7 +271,7 @@ def test_a_reply_frees_the_links_at_once():
 
 
 def test_a_search_that_is_never_answered_ends():
-    network = only(converged(chain(3), {2: X}), 0)
+    network = restrict_initiators(converged(chain(3), {2: X}), 0)
     network.mute.add(1)
     network.subscribe(0, *X).wait(REQUEST_TIMEOUT - 1)
     assert len(network.of(wire.Dreq)) == 1
@@ -346,7 +347,7 @@ def test_a_forged_message_is_counted_and_changes_nothing(sender, message, reason
 
 @pytest.mark.parametrize("route, zone", [((0, 1), ZONE), ((0, 1, 2), (between(*Y),)), ((0, 1, 9), ZONE)])
 def test_offers_of_a_current_neighbor_no_gain_or_an_unreachable_broker_cause_no_exchange(route, zone):
-    network = only(converged(chain(3), {2: X}), 0)
+    network = restrict_initiators(converged(chain(3), {2: X}), 0)
     network.mute.add(1)
     network.subscribe(0, *X).wait(1.1)
     network.members[0].exchange = lambda *arguments: pytest.fail("an exchange")
@@ -378,5 +379,5 @@ def test_exceeding_the_filter_limit_of_a_message_is_recorded():
     network.members[0].optimizer.subscriptions_changed()
     network.wait(1.1)
     ((*_, announced),) = network.of(wire.Zone)
-    assert common(frozenset(announced.filters), frozenset([parse("*")])) * AXIS == pytest.approx(MAX_ZONE_FILTERS)
+    assert overlap_size(frozenset(announced.filters), frozenset([parse("*")])) * AXIS == pytest.approx(MAX_ZONE_FILTERS)
     assert "zone_truncated" in str(network.records)

@@ -30,7 +30,7 @@ class OptimizedCore(Core):
         return 1.0
 
 
-def alike(edges):
+def links_within_groups(edges):
     return sum(a % GROUPS == b % GROUPS for a, b in edges)
 
 
@@ -71,7 +71,7 @@ def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(
         assert is_tree(world.edges(), BROKERS)
 
     assert publish(world, clients, rng, check) == received
-    assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS
+    assert links_within_groups(edges) < links_within_groups(world.edges()) == BROKERS - GROUPS
     assert world.drops.keys() <= {"exchanged", "late"}  # in flight on a link that an exchange removed
 
 
@@ -95,7 +95,7 @@ def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
     assert publish(world, clients, rng) == received
     assert is_tree(edges(), BROKERS) and len(world.leaders()) == 1 and all(b in world.hears[a] for a, b in edges())
     done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
-    assert alike(edges()) - alike(before) == len(done)
+    assert links_within_groups(edges()) - links_within_groups(before) == len(done)
     alike_in_range = {(a, b) for a in world.hears for b in world.hears[a] if a % GROUPS == b % GROUPS}
     maximum = BROKERS - len({min(paths_from(alike_in_range, node)) for node in range(BROKERS)})
-    assert done or alike(before) == maximum
+    assert done or links_within_groups(before) == maximum

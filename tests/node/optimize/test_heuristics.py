@@ -67,7 +67,7 @@ def test_the_cheapest_cycle_wins_and_a_tie_changes_nothing(estimates, removed):
 
 
 # ---- whole trees under a constant load
-def closed(heuristic, problem, tree, cycle):
+def exchange_costs(heuristic, problem, tree, cycle):
     """Return the heuristic's cost of each tree that replaces one link of this path by a link between its ends."""
     return [
         problem.own_cost(heuristic, tree - {edge(*old)} | {edge(cycle[0], cycle[-1])}, cycle) for old in pairwise(cycle)
@@ -106,7 +106,7 @@ def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(
         assert is_tree(after, 12) and len(cycle) <= hops + 1 and should_propose(heuristic, problem, cycle[::-1])
         cost = problem.own_cost(heuristic, after, cycle)
         assert cost < problem.own_cost(heuristic, before, cycle)
-        assert cost == pytest.approx(min(closed(heuristic, problem, before, cycle)))
+        assert cost == pytest.approx(min(exchange_costs(heuristic, problem, before, cycle)))
     steps = len(world.steps)
     if len(world.run(3).steps) > steps:
         assert heuristic == "ci"
@@ -114,7 +114,7 @@ def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(
     for path in (path for start in range(12) for path in paths_from(world.tree, start).values()):
         if 3 <= len(path) <= hops + 1 and should_propose(heuristic, problem, path):
             cost = problem.own_cost(heuristic, world.tree, path)
-            assert min(closed(heuristic, problem, world.tree, path)) > cost - 1e-6, f"{path} was overlooked"
+            assert min(exchange_costs(heuristic, problem, world.tree, path)) > cost - 1e-6, f"{path} was overlooked"
 
 
 def test_ci_can_raise_the_true_cost_because_it_ignores_transit_traffic():
@@ -186,7 +186,7 @@ BAD = [
 ]
 
 
-def heard(heuristic, *messages, after=0.0):
+def after_receiving(heuristic, *messages, after=0.0):
     """Deliver these messages to broker 2. Return the world, and whether they had any effect."""
     world = World(heuristic, LINE, set(pairwise(range(4)))).run(2)
     world.heap.clear()
@@ -200,25 +200,25 @@ def heard(heuristic, *messages, after=0.0):
 @pytest.mark.parametrize("heuristic", HEURISTICS)
 def test_bad_input_is_counted_and_has_no_effect(heuristic):
     for message in BROADCAST, REQUEST:
-        world, effect = heard(heuristic, message)
+        world, effect = after_receiving(heuristic, message)
         assert effect and not world.dropped
     for message, reason in BAD:
-        world, effect = heard(heuristic, message)
+        world, effect = after_receiving(heuristic, message)
         assert not effect and world.dropped == {reason: 1}, message[:3]
 
 
 def test_a_refused_broadcast_is_not_remembered():
-    world, _ = heard("ci", BROADCAST._replace(path=(9, 1), bloom=b"\xff"))
+    world, _ = after_receiving("ci", BROADCAST._replace(path=(9, 1), bloom=b"\xff"))
     assert not world.members[2].optimizer.interests.knows(9, world.members[2].env.now())
 
 
 def test_no_decision_is_based_on_stale_or_missing_filters_or_a_lost_link():
-    assert not heard("ci", REQUEST, after=2.0)[1]
-    assert not heard("ci", REQUEST._replace(cycle=(9, 1, 2)))[1]
-    assert not heard("mst", REQUEST._replace(cycle=(1, 2, 0)))[1]
+    assert not after_receiving("ci", REQUEST, after=2.0)[1]
+    assert not after_receiving("ci", REQUEST._replace(cycle=(9, 1, 2)))[1]
+    assert not after_receiving("mst", REQUEST._replace(cycle=(1, 2, 0)))[1]
 
 
 def test_a_flood_of_broadcasts_is_bounded():
-    world, _ = heard("ci", *(BROADCAST._replace(path=(10 + n, 1)) for n in range(3 * MAX_BROKERS)), after=5.0)
+    world, _ = after_receiving("ci", *(BROADCAST._replace(path=(10 + n, 1)) for n in range(3 * MAX_BROKERS)), after=5.0)
     assert len(world.heap) == 2 * MAX_BROKERS and world.dropped == {"many_broadcasts": MAX_BROKERS}
     assert len(world.members[2].optimizer.interests) == MAX_BROKERS

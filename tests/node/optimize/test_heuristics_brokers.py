@@ -38,7 +38,7 @@ def has_cycle(links):
     return len(rest) < len(links) or any(b in paths_from(rest - {(a, b)}, a) for a, b in rest)
 
 
-class Given:
+class FixedCosts:
     """One broker's costs in a problem."""
 
     def __init__(self, problem, local):
@@ -54,7 +54,7 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
     world = World(config, np.full((BROKERS, BROKERS), 0.01), sorted(tree), seed, SubscriptionTable)
     optimizers, trees, got, expected = [], [tree], Counter(), Counter()
     for node, broker in enumerate(world.brokers):
-        ctx = Context(broker, broker, broker.links, broker.exchange, Given(problem, node), broker.table)
+        ctx = Context(broker, broker, broker.links, broker.exchange, FixedCosts(problem, node), broker.table)
         optimizers.append(OPTIMIZERS[heuristic](ctx))
         broker.handlers |= optimizers[node].link_handlers
         optimizers[node].start()

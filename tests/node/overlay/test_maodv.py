@@ -60,7 +60,7 @@ C, A, B, D, E, F, G = range(7)
 FIGURE_3 = [(C, A), (A, B), (A, D), (C, E), (E, F), (F, G)]
 
 
-def moved(contacts, parent_selection="nearest"):
+def figure_3_after_move(contacts, parent_selection="nearest"):
     """Return the network of figure 3 after B has left A's range and gained these contacts."""
     world = converged(FIGURE_3, parent_selection=parent_selection)
     lost = world.nodes[B].tree.links[A]
@@ -71,7 +71,7 @@ def moved(contacts, parent_selection="nearest"):
 
 
 def test_the_candidate_nearest_to_the_former_parent_wins():
-    world, lost = moved([(B, D), (B, G)])
+    world, lost = figure_3_after_move([(B, D), (B, G)])
     assert world.nodes[B].tree.parent == D
     new = world.nodes[B].tree.links[D]
     path = (B, D, A)
@@ -83,14 +83,14 @@ def test_the_candidate_nearest_to_the_former_parent_wins():
 
 @pytest.mark.parametrize(("selection", "parent"), [("nearest", D), ("etx", E)])
 def test_etx_selection_prefers_the_shallower_candidate(selection, parent):
-    world, _ = moved([(B, D), (B, E)], selection)
+    world, _ = figure_3_after_move([(B, D), (B, E)], selection)
     assert world.nodes[B].tree.parent == parent
 
 
 def test_etx_selection_avoids_a_lossy_link(monkeypatch):
     node_class = type(World(1, 1).nodes[0])
     monkeypatch.setattr(node_class, "etx", lambda self, node: 2.0 if {self.local.node, node} == {B, E} else 1.0)
-    world, _ = moved([(B, D), (B, E)], "etx")
+    world, _ = figure_3_after_move([(B, D), (B, E)], "etx")
     assert world.nodes[B].tree.parent == D
 
 
@@ -105,7 +105,7 @@ def test_a_lossy_parent_is_replaced_unless_congestion_explains_the_loss(busy, pa
 
 
 def test_a_deeper_node_forwards_the_request_upstream():
-    world, lost = moved([(B, G)])
+    world, lost = figure_3_after_move([(B, G)])
     assert world.nodes[B].tree.parent == G
     new = world.nodes[B].tree.links[G]
     path = (B, G, F, E, C, A)
@@ -141,7 +141,7 @@ def test_a_new_link_below_the_orphan_reverses_pointers():
 
 
 def test_at_the_ends_of_the_new_link_replaced_comes_before_gained():
-    world, lost = moved([(B, D)])
+    world, lost = figure_3_after_move([(B, D)])
     new = world.nodes[B].tree.links[D]
     for node in (B, D):
         listener = world.nodes[node].listener
@@ -372,7 +372,7 @@ def test_a_half_open_link_is_closed():
     ]
 
 
-def probed(world, node, far):
+def send_probe(world, node, far):
     """Make `node` probe its link to `far`."""
     world.nodes[node].tree.suspected(world.nodes[far].local, 5)
     world.run(world.now + 0.45 * world.nodes[node].relay.slowdown())
@@ -382,8 +382,8 @@ def test_an_answered_probe_changes_nothing():
     world = converged(LINE)
     before, dropped = world.links(), drops(world)
     for node, far in ((1, 0), (1, 2)):  # its parent, its child
-        probed(world, node, far)
-    probed(world, 0, 3)  # not a tree neighbor, so no probe is sent
+        send_probe(world, node, far)
+    send_probe(world, 0, 3)  # not a tree neighbor, so no probe is sent
     assert world.links() == before and drops(world) == dropped
 
 
@@ -392,7 +392,7 @@ def test_an_unanswered_probe_closes_the_link():
         world = converged(LINE)
         link = world.nodes[node].tree.links[far]
         world.connect([pair for pair in LINE if pair != (1, 2)])
-        probed(world, node, far)
+        send_probe(world, node, far)
         lost = [(n, f["reason"]) for _, n, kind, f in world.records if kind == "link_lost" and f["link"] == link]
         assert lost == [(node, "unanswered")]
 
@@ -403,7 +403,7 @@ def test_a_probe_heals_a_link_that_is_open_at_one_end_only():
     core = world.nodes[1]
     del core.tree.links[2]
     core.open.remove(link)
-    probed(world, 2, 1)
+    send_probe(world, 2, 1)
     assert [f["reason"] for _, n, kind, f in world.records if kind == "link_lost" and n == 2] == ["left"]
     world.settle(3)
 

@@ -13,7 +13,7 @@ from roamcast.node.filters import parse
 from roamcast.node.roaming import handoff, sessions
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import LIMITS
-from tests.node.support.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
+from tests.node.support.roaming_world import APP, DEVICE, World, broker_of, last_record, published, world_with_device
 
 
 class FakeDevice:
@@ -68,7 +68,7 @@ def world_with_fake_device(near: int = 0, **config) -> tuple[World, FakeDevice]:
 
 
 def test_a_wrong_token_is_refused():
-    world = begun()
+    world = world_with_device()
     fake = FakeDevice(world, 5, 0)
     fake.host = DEVICE  # spoof the device's id
     world.sim.sources[fake.radio] = world.sim.sources[DEVICE]  # spoof its address too
@@ -81,20 +81,20 @@ def test_a_wrong_token_is_refused():
 
 
 def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_session():
-    world = begun()
+    world = world_with_device()
     fake = FakeDevice(world, 5, 3)
     fake.host = DEVICE
     fake.counter = 100_000
     fake.attach(attach_sequence=9, previous_brokers=[(0, world.sim.brokers[0].sessions.by_device[DEVICE].id, 0)])
     world.run(1.0)
-    assert one(world, "limit_reached", name="devices_per_id") and not world.kinds("session_closed")
+    assert last_record(world, "limit_reached", name="devices_per_id") and not world.kinds("session_closed")
     events = published(world, 5)
     world.run(1.0)
     assert world.got(DEVICE) == events and broker_of(world) == 0
 
 
 def test_the_token_takes_over_a_session():
-    world = begun()
+    world = world_with_device()
     device = world.sim.brokers[DEVICE]
     held = world.sim.brokers[0].sessions.by_device[DEVICE].id
     fake = FakeDevice(world, 5, 3, token=device._token)
@@ -102,8 +102,8 @@ def test_the_token_takes_over_a_session():
     fake.counter = 100_000
     fake.attach(attach_sequence=9, previous_brokers=[(0, held, 0)], filters=['kind = "a"'])
     world.run(0.3)
-    assert one(world, "handed_over", to=3) and DEVICE in world.sim.brokers[3].sessions.by_device
-    assert one(world, "device_detached", broker=0)["reason"] == "reset"
+    assert last_record(world, "handed_over", to=3) and DEVICE in world.sim.brokers[3].sessions.by_device
+    assert last_record(world, "device_detached", broker=0)["reason"] == "reset"
     world.run(3.0)
     assert broker_of(world) == 0 and world.drops()["late"] >= 1
     events = published(world, 5)
@@ -113,7 +113,7 @@ def test_the_token_takes_over_a_session():
 
 
 def test_an_outsider_with_the_token_is_ignored():
-    world = begun(secret="of the network")
+    world = world_with_device(secret="of the network")
     fake = FakeDevice(world, 5, 3, token=world.sim.brokers[DEVICE]._token)
     fake.datagram_received = lambda *_: None
     fake.host = DEVICE
@@ -133,7 +133,7 @@ def test_alive_is_answered_with_served_or_reset():
 
 
 def test_served_from_another_node_is_ignored():
-    world = begun()
+    world = world_with_device()
     fake = FakeDevice(world, 5, 0)
     fake.near = DEVICE
     world.hear(DEVICE, [0])
@@ -143,7 +143,7 @@ def test_served_from_another_node_is_ignored():
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     for _ in range(50):
         fake.send(wire.Served(link_token, ()))
-    assert one(world, "device_detached")["reason"] == "unanswered"
+    assert last_record(world, "device_detached")["reason"] == "unanswered"
 
 
 def test_a_neighboring_broker_cannot_attach():
@@ -174,7 +174,7 @@ def test_a_flood_of_filters_is_bounded():
         fake.send_on_channel(wire.Want(tuple(parse(f"n = {64 * part + k}") for k in range(64))))
     assert len(world.sim.brokers[0].sessions.by_device[5].filters) == 1024
     assert world.drops()["too_many_filters"] == 4
-    assert one(world, "limit_reached")["limit"] == 1024 and len(world.kinds("limit_reached")) == 1
+    assert last_record(world, "limit_reached")["limit"] == 1024 and len(world.kinds("limit_reached")) == 1
 
 
 def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
@@ -188,7 +188,7 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
     world.run(8.0)
     session = world.sim.brokers[0].sessions.by_device[5]
     assert session.link is None and session.buffer.bytes <= 8192
-    assert one(world, "session_suspended")["reason"] == "channel"
+    assert last_record(world, "session_suspended")["reason"] == "channel"
     dropped = {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")}
     assert len(dropped) + len(session.buffer) == 100
     world.run(world.sim.brokers[0].config.client_age + 20.0)
@@ -204,7 +204,7 @@ def test_an_unclaimed_session_is_closed():
     other.attach(attach_sequence=2, filters=['kind = "a"'])
     world.run(1.0)
     assert 5 not in world.sim.brokers[0].sessions.by_device and 5 in world.sim.brokers[3].sessions.by_device
-    assert one(world, "session_closed")["reason"] == "unclaimed"
+    assert last_record(world, "session_closed")["reason"] == "unclaimed"
 
 
 def test_conflicting_sessions_are_bounded_and_expire():
@@ -250,9 +250,9 @@ def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeyp
     world.subscribe(DEVICE, "n = 4")
     world.run(0.2)
     held = world.sim.brokers[0].sessions.by_device
-    assert not held[DEVICE].filters and one(world, "limit_reached", limit=value)
+    assert not held[DEVICE].filters and last_record(world, "limit_reached", limit=value)
     world.run(12.0)
-    assert held[DEVICE].filters and one(world, "session_closed", device=5)["reason"] == "evicted"
+    assert held[DEVICE].filters and last_record(world, "session_closed", device=5)["reason"] == "evicted"
 
 
 def test_max_devices():
@@ -264,7 +264,7 @@ def test_max_devices():
         world.hear(device, [0])
     world.run(10.0)
     assert len(world.sim.brokers[0].sessions.by_device) == 2
-    assert one(world, "limit_reached", name="max_devices") and world.drops()["attach_full"] >= 1
+    assert last_record(world, "limit_reached", name="max_devices") and world.drops()["attach_full"] >= 1
     world.hear(2, [])  # an absent device gives way to a present one
     world.run(70.0)
     assert 2 not in world.sim.brokers[0].sessions.by_device
@@ -292,7 +292,10 @@ def test_unrequested_handed_is_dropped():
     broker.link_message(link, handed(asked, 1, events=[forged()]))
     assert world.drops()["unsolicited"] == 3
     # broker 3 has answered that it has no session; the handoff is over
-    assert one(world, "handoff")["outcome"] == "unknown" and one(world, "handoff_wait_ended")["seconds"] < 0.5
+    assert (
+        last_record(world, "handoff")["outcome"] == "unknown"
+        and last_record(world, "handoff_wait_ended")["seconds"] < 0.5
+    )
     assert not len(broker.sessions.by_device[5].buffer)
 
 
@@ -314,7 +317,7 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
         part = handed(asked, 1, events=events, serial=serial)._replace(last=False)
         broker.link_message(link, part)
-    assert world.drops()["handoff_too_large"] == 1 and one(world, "handoff_wait_ended")["previous_brokers"] == 1
+    assert world.drops()["handoff_too_large"] == 1 and last_record(world, "handoff_wait_ended")["previous_brokers"] == 1
     assert broker.sessions.by_device[5].buffer.bytes <= broker.config.client_buffer
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF
-from tests.node.support.roaming_world import DEVICE, World, begun, broker_of, one
+from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, world_with_device
 
 
 def test_a_device_moves_to_a_better_broker():
@@ -17,7 +17,7 @@ def test_a_device_moves_to_a_better_broker():
     world.hear(DEVICE, [0, 2])
     world.run(15.0)
     assert broker_of(world) == 2
-    assert one(world, "device_detached", reason="better_broker")["announced"]
+    assert last_record(world, "device_detached", reason="better_broker")["announced"]
 
 
 def test_no_flapping_between_lossy_brokers():
@@ -54,7 +54,7 @@ def test_an_unresponsive_broker_is_avoided():
 
 
 def test_margin_and_dwell_time():
-    device = begun(hears=(0, 1)).sim.brokers[DEVICE]
+    device = world_with_device(hears=(0, 1)).sim.brokers[DEVICE]
     beacons, now = device._selector, device.env.now()
     here, other = (beacons._candidates[node] for node in (device.broker, 1 - device.broker))
     for candidate in (here, other):
@@ -68,7 +68,7 @@ def test_margin_and_dwell_time():
 
 
 def test_backoff_doubles_and_replays_are_rejected():
-    device = begun().sim.brokers[DEVICE]
+    device = world_with_device().sim.brokers[DEVICE]
     beacons, now = device._selector, device.env.now()
     pauses = []
     for _ in range(6):
@@ -80,7 +80,7 @@ def test_backoff_doubles_and_replays_are_rejected():
 
 
 def test_a_device_leaves_a_restarted_broker_immediately():
-    world = begun()
+    world = world_with_device()
     device = world.sim.brokers[DEVICE]
     incarnation = device._attachment.broker
     device._selector.accept(incarnation._replace(epoch=incarnation.epoch + 1), 1, world.sim.sources[incarnation.node])

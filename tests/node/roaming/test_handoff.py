@@ -13,17 +13,17 @@ from roamcast.node.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.roaming.buffer import Entry
 from roamcast.node.roaming.session import MAX_RECENT, Phase, Session
 from roamcast.node.wire.events import BufferedEvent
-from tests.node.support.roaming_world import APP, DEVICE, begun, broker_of, one, published
+from tests.node.support.roaming_world import APP, DEVICE, broker_of, last_record, published, world_with_device
 
 
 def test_an_announced_move(monkeypatch):
     """After moveOut, the old broker buffers events. After moveIn, the new broker fetches and deduplicates them."""
-    world = begun()
+    world = world_with_device()
     before = published(world, 5)
     world.sim.brokers[DEVICE].move_out()
     world.run(0.5)
-    assert broker_of(world) is None and one(world, "device_detached")["announced"]
-    assert one(world, "session_suspended")["reason"] == "device_detached"
+    assert broker_of(world) is None and last_record(world, "device_detached")["announced"]
+    assert last_record(world, "session_suspended")["reason"] == "device_detached"
     during = published(world, 20)
     world.hear(DEVICE, [2])
     world.sim.brokers[DEVICE].move_in()
@@ -31,27 +31,27 @@ def test_an_announced_move(monkeypatch):
     after = published(world, 5)
     world.run(1.0)
     assert broker_of(world) == 2 and world.got(DEVICE) == [*before, *during, *after]
-    done = one(world, "handoff", device=DEVICE, previous_broker=0)
+    done = last_record(world, "handoff", device=DEVICE, previous_broker=0)
     assert (done["outcome"], done["events"], done["late"]) == ("fetched", 20, False)
-    assert one(world, "handed_over", to=2)["events"] == 20
+    assert last_record(world, "handed_over", to=2)["events"] == 20
     assert DEVICE not in world.sim.brokers[0].sessions.by_device  # no subscription is left behind
     assert not world.sim.brokers[0].routing.table.filters_of(f"@{DEVICE}")
 
 
 def test_a_session_is_resumed():
-    world = begun()
+    world = world_with_device()
     published(world, 3)
     world.hear(DEVICE, [])
     published(world, 30)
     world.hear(DEVICE, [0])
     world.run(5.0)
     assert world.got(DEVICE) == sorted(world.published)
-    assert one(world, "session_opened")["resumed"] and not world.kinds("handoff")
+    assert last_record(world, "session_opened")["resumed"] and not world.kinds("handoff")
 
 
 def test_a_restarted_broker_has_lost_its_buffer():
     """The broker replies that it has no session, so there is no wait, and only its buffered events are lost."""
-    world = begun()
+    world = world_with_device()
     first = published(world, 3)
     world.hear(DEVICE, [])
     lost = published(world, 10)
@@ -66,12 +66,12 @@ def test_a_restarted_broker_has_lost_its_buffer():
     world.run(1.0)
     assert world.got(DEVICE) == [*first, *after]
     assert set(lost) <= {event for device, event in world.crashed_with} <= {*first, *lost}
-    assert one(world, "device_admitted")["seconds"] < 0.5
+    assert last_record(world, "device_admitted")["seconds"] < 0.5
 
 
 def test_events_from_a_partitioned_broker_arrive_late():
     """In a partition, new events are delivered after handoff_wait, and buffered events once the partition heals."""
-    world = begun(handoff_wait=1.5)
+    world = world_with_device(handoff_wait=1.5)
     published(world, 3, host=0)
     world.hear(DEVICE, [])
     world.run(2.0)
@@ -80,15 +80,15 @@ def test_events_from_a_partitioned_broker_arrive_late():
     world.run(8.0)
     world.hear(DEVICE, [3])
     world.run(6.0)
-    waited = one(world, "handoff_wait_ended")
+    waited = last_record(world, "handoff_wait_ended")
     assert waited["timed_out"] and waited["seconds"] == pytest.approx(1.5, abs=0.01)
-    assert one(world, "device_admitted")["timed_out"]
+    assert last_record(world, "device_admitted")["timed_out"]
     there = published(world, 5, host=3)
     assert set(there[:4]) <= set(world.got(DEVICE)) and not set(kept) & set(world.got(DEVICE))
     world.restore((1, 2))
     world.run(30.0)
     assert set(kept) <= set(world.got(DEVICE)) and len(set(world.got(DEVICE))) == len(world.got(DEVICE))
-    assert one(world, "handoff", previous_broker=0)["late"]
+    assert last_record(world, "handoff", previous_broker=0)["late"]
     late = {
         fields["event"] for _, host, _, fields in world.kinds("delivered") if host == DEVICE and fields["recovered"]
     }
@@ -97,7 +97,7 @@ def test_events_from_a_partitioned_broker_arrive_late():
 
 @pytest.mark.parametrize("options", [{}, {"replay_window": 0}], ids=["backfill", "handoff alone"])
 def test_late_events_are_marked_recovered(options):
-    world = begun(handoff_wait=1.5, **options)
+    world = world_with_device(handoff_wait=1.5, **options)
     usual, late = [], []
     device = world.sim.brokers[DEVICE]
     device.attach("program", usual.append, late.append)
@@ -118,21 +118,21 @@ def test_late_events_are_marked_recovered(options):
 
 
 def test_a_handoff_gives_up_on_an_unreachable_old_broker():
-    world = begun(client_age=12.0)
+    world = world_with_device(client_age=12.0)
     world.cut((1, 2))
     world.run(6.0)
     world.hear(DEVICE, [3])
     world.run(40.0)
-    assert one(world, "handoff", previous_broker=0)["outcome"] == "abandoned"
+    assert last_record(world, "handoff", previous_broker=0)["outcome"] == "abandoned"
     assert world.sim.brokers[DEVICE]._sessions == [world.sim.brokers[DEVICE]._attachment.remote]
-    assert one(world, "session_closed", reason="expired")
-    asked = one(world, "handoff", previous_broker=0)["stop_requests"]
+    assert last_record(world, "session_closed", reason="expired")
+    asked = last_record(world, "handoff", previous_broker=0)["stop_requests"]
     assert asked <= 6  # with backoff
 
 
 def test_a_move_during_a_handoff():
     """The device moves from 0 to 3 during a partition, then to 2 and back. Events buffered at 0 and 3 still arrive."""
-    world = begun()
+    world = world_with_device()
     world.hear(DEVICE, [])
     world.run(2.0)
     at_0 = published(world, 10, host=0)
@@ -150,7 +150,7 @@ def test_a_move_during_a_handoff():
 
 
 def test_publications_wait_for_a_broker_and_go_out_once():
-    world = begun()
+    world = world_with_device()
     world.subscribe(3, 'kind = "mine"')
     world.run(2.0)
     device = world.sim.brokers[DEVICE]
@@ -168,7 +168,7 @@ def test_publications_wait_for_a_broker_and_go_out_once():
 
 def test_a_publication_resent_through_another_broker_is_delivered_once():
     """The device missed the first broker's acknowledgement, and resends the event through the next broker."""
-    world = begun()
+    world = world_with_device()
     for host in (0, 3):
         world.subscribe(host, 'kind = "mine"')
     world.run(2.0)
@@ -185,7 +185,7 @@ def test_a_publication_resent_through_another_broker_is_delivered_once():
 @pytest.mark.parametrize("recovery", ["push", "subscriber_pull", "publisher_pull", "combined"])
 def test_recovery_sees_no_gaps_in_events_of_a_device(recovery):
     """A device's events have no recovery tags, because each broker would number them with its own counters."""
-    world = begun(hears=(2,), recovery=recovery)
+    world = world_with_device(hears=(2,), recovery=recovery)
     world.subscribe(3, 'kind = "mine"')
     world.run(2.0)
     others = [world.publish(0, kind="mine") for _ in range(20)]
@@ -203,7 +203,7 @@ def test_recovery_sees_no_gaps_in_events_of_a_device(recovery):
 
 
 def test_buffers_are_bounded_in_bytes_oldest_first():
-    world = begun(client_buffer=4096)
+    world = world_with_device(client_buffer=4096)
     world.hear(DEVICE, [])
     first = published(world, 1)
     world.run(8.0)  # events in flight are never dropped, so wait until there are none
@@ -218,7 +218,7 @@ def test_buffers_are_bounded_in_bytes_oldest_first():
 
 
 def test_buffers_are_bounded_in_age():
-    world = begun(client_age=14.0)
+    world = world_with_device(client_age=14.0)
     world.hear(DEVICE, [])
     world.run(3.0)
     old = published(world, 3)
@@ -236,27 +236,27 @@ def test_buffers_are_bounded_in_age():
 
 
 def test_a_device_that_stays_away_is_forgotten():
-    world = begun(client_age=10.0)
+    world = world_with_device(client_age=10.0)
     world.hear(DEVICE, [])
     events = published(world, 3)
     world.run(20.0)
-    assert one(world, "session_closed")["reason"] == "expired"
+    assert last_record(world, "session_closed")["reason"] == "expired"
     assert {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")} == set(map(str, events))
     assert not world.sim.brokers[0].sessions.by_device and not world.sim.brokers[3].routing.table.filters_of("@4")
 
 
 def test_a_clean_stop_ends_the_session():
-    world = begun()
+    world = world_with_device()
     world.sim.stop(DEVICE)
     world.run(1.0)
-    assert one(world, "session_closed")["reason"] == "left"
+    assert last_record(world, "session_closed")["reason"] == "left"
     assert all(len(world.sim.brokers[host].routing.table) == 0 for host in world.brokers)
 
 
 @pytest.mark.parametrize("place", [0, 3])
 def test_a_restarted_device_gets_a_new_session(place):
     """At any broker, events buffered for the previous incarnation are dropped, and none is delivered twice."""
-    world = begun()
+    world = world_with_device()
     first = published(world, 3)
     world.hear(DEVICE, [])
     waiting = published(world, 5)
@@ -265,7 +265,7 @@ def test_a_restarted_device_gets_a_new_session(place):
     world.hear(DEVICE, [place])
     world.start(DEVICE)
     world.run(6.0)
-    assert broker_of(world) == place and one(world, "session_closed")["reason"] == "restarted"
+    assert broker_of(world) == place and last_record(world, "session_closed")["reason"] == "restarted"
     after = published(world, 5)
     world.run(1.0)
     assert world.got(DEVICE) == [*first, *after]
@@ -274,15 +274,15 @@ def test_a_restarted_device_gets_a_new_session(place):
 
 
 def test_a_stopping_broker_resets_its_devices():
-    world = begun(hears=(0, 1))
+    world = world_with_device(hears=(0, 1))
     first = broker_of(world)
     world.sim.stop(first)
     world.run(1.5)
-    assert one(world, "device_detached")["reason"] == "reset" and broker_of(world) == 1 - first
+    assert last_record(world, "device_detached")["reason"] == "reset" and broker_of(world) == 1 - first
 
 
 def test_a_link_with_held_filters_is_not_synchronized():
-    world = begun()
+    world = world_with_device()
     broker = world.sim.brokers[1]
     link = next(iter(broker.routing.links))
     broker.routing.overrides.hold(link, [b"12345678"])
@@ -292,7 +292,7 @@ def test_a_link_with_held_filters_is_not_synchronized():
 
 
 def test_a_stopping_device_records_unsent_events():
-    world = begun()
+    world = world_with_device()
     world.hear(DEVICE, [])
     world.run(6.0)
     events = published(world, 3, host=DEVICE)
@@ -303,7 +303,7 @@ def test_a_stopping_device_records_unsent_events():
 
 def test_a_stopping_broker_records_buffered_events():
     """Covers a device that is out of range, and one that has moved but not fetched its events."""
-    world = begun()
+    world = world_with_device()
     world.hear(DEVICE, [])
     away = published(world, 3)
     world.sim.stop(0)
@@ -312,7 +312,7 @@ def test_a_stopping_broker_records_buffered_events():
 
 
 def test_a_stopping_broker_records_unfetched_events():
-    world = begun()
+    world = world_with_device()
     world.hear(DEVICE, [])
     world.run(6.0)
     events = published(world, 3)
@@ -326,7 +326,7 @@ def test_a_stopping_broker_records_unfetched_events():
 
 
 def test_a_device_stops_sending_at_its_counter_limit():
-    world = begun()
+    world = world_with_device()
     world.sim.brokers[DEVICE].endpoint.counter = MAX_DATAGRAMS - 2
     world.run(10.0)
     assert world.sim.brokers[DEVICE].endpoint.counter == MAX_DATAGRAMS
@@ -356,7 +356,7 @@ def test_a_merge_refreshes_the_duplicate_history():
 )
 def test_reattachment_during_a_handoff(back, phases, monkeypatch):
     """The session enters SERVED once, whichever of the two attachments is current when the wait ends."""
-    world, seen = begun(), []
+    world, seen = world_with_device(), []
     enter = Session.enter
 
     def noting(self, phase):
@@ -381,7 +381,7 @@ def test_reattachment_during_a_handoff(back, phases, monkeypatch):
 
 
 def test_a_late_attached_is_ignored():
-    world = begun()
+    world = world_with_device()
     device = world.sim.brokers[DEVICE]
     at = device._attachment
     device.move_out()
@@ -394,14 +394,14 @@ def test_a_late_attached_is_ignored():
 @pytest.mark.parametrize("then", ["moves on", "comes back", "leaves"])
 def test_fetched_events_are_kept_while_another_broker_is_awaited(then):
     """The broker that handed the events over has discarded them, and the device no longer lists that broker."""
-    world = begun(handoff_wait=20.0)
+    world = world_with_device(handoff_wait=20.0)
     world.crash(0)
     world.hear(DEVICE, [1])
     world.run(8.0)
     kept = published(world, 5)
     world.hear(DEVICE, [2])
     world.run(8.0)
-    assert one(world, "handed_over", to=2)["events"] == len(kept) and not world.got(DEVICE)
+    assert last_record(world, "handed_over", to=2)["events"] == len(kept) and not world.got(DEVICE)
     if then == "leaves":
         world.sim.brokers[DEVICE].stop()
         world.run(1.0)

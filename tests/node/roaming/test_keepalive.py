@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS, MAX_TRIES
-from tests.node.support.roaming_world import DEVICE, World, begun, broker_of, one
+from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, world_with_device
 
 
 def sent_by(world: World, host: int, kind: str) -> int:
@@ -21,7 +21,7 @@ def sent_by(world: World, host: int, kind: str) -> int:
 
 
 def test_the_broker_answers_each_alive():
-    world = begun(delay=0.0)
+    world = world_with_device(delay=0.0)
     world.run(60.0)
     asked, answered = sent_by(world, DEVICE, "ALIVE"), sent_by(world, 0, "SERVED")
     assert asked == answered and 28 <= asked <= 34  # every 2 s since it attached
@@ -31,7 +31,7 @@ def test_the_broker_answers_each_alive():
 @pytest.mark.parametrize("beacons", [1, 2, 4, 12, 60])
 def test_a_device_promptly_leaves_a_broker_that_is_out_of_range(beacons):
     """Another broker is in range. With fewer beacons heard, the device tolerates more missed replies."""
-    world = begun(hears=())
+    world = world_with_device(hears=())
     world.hear(DEVICE, [0])
     world.run(0.5 * (2 + beacons))
     assert broker_of(world) == 0
@@ -47,7 +47,7 @@ def test_a_device_promptly_leaves_a_broker_that_is_out_of_range(beacons):
 
 def test_a_device_leaves_a_broker_with_a_one_way_link():
     """The link becomes one-way: the broker's beacons and events arrive, but nothing reaches the broker."""
-    world = begun(hears=(0, 1), delay=0.0)
+    world = world_with_device(hears=(0, 1), delay=0.0)
     at = broker_of(world)
     world.run(10.0)
     world.sim.medium._lossless = False
@@ -55,7 +55,7 @@ def test_a_device_leaves_a_broker_with_a_one_way_link():
     cut = world.clock.time
     world.run(2 * ALIVE_BEACONS * 0.5)
     assert broker_of(world) == 1 - at
-    left = one(world, "device_detached", broker=at)
+    left = last_record(world, "device_detached", broker=at)
     assert left["reason"] == "unanswered"
     assert (
         next(t for t, _, kind, _ in world.records if kind == "device_detached") - cut < 1.1 * ALIVE_BEACONS * 0.5 + 1.4
@@ -66,13 +66,13 @@ def test_a_device_leaves_a_broker_with_a_one_way_link():
 
 def test_retries_are_bounded(monkeypatch):
     """At nearly total loss, any number of missed replies is plausible, but the retries must still end."""
-    world = begun(delay=0.0)
+    world = world_with_device(delay=0.0)
     monkeypatch.setattr(world.sim.brokers[DEVICE]._selector, "silence_probability", lambda *_: 1.0)
     before = sent_by(world, DEVICE, "ALIVE")
     world.sim.medium._lossless = False
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     world.run(8.0)
-    assert one(world, "device_detached")["reason"] == "unanswered"
+    assert last_record(world, "device_detached")["reason"] == "unanswered"
     assert sent_by(world, DEVICE, "ALIVE") - before == MAX_TRIES
 
 

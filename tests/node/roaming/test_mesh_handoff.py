@@ -2,14 +2,14 @@
 
 import pytest
 
-from tests.node.support.roaming_world import DEVICE, begun, broker_of, one, published
+from tests.node.support.roaming_world import DEVICE, broker_of, last_record, published, world_with_device
 
 
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize("strategy", ["flood", "structureless", "semi_probabilistic", "mpr_flood"])
 @pytest.mark.parametrize(("missed", "config"), [(3, {}), (100, {"secret": "emulated", "signatures": True})])
 def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
-    world = begun(strategy=strategy, delay=0.002, **config)
+    world = world_with_device(strategy=strategy, delay=0.002, **config)
     world.subscribe(1, 'kind = "b"')
     events = published(world, 3)
     world.hear(DEVICE, [])
@@ -19,5 +19,5 @@ def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
     events += published(world, 30, 0.2)
     world.run(3)
     assert broker_of(world) == 2 and sorted(world.got(DEVICE)) == events and world.got(1) == [own]
-    assert one(world, "handoff", outcome="fetched", late=False)["events"] >= missed
-    assert one(world, "handed_over")["to"] == 2 and not world.sim.brokers[0].routing.table
+    assert last_record(world, "handoff", outcome="fetched", late=False)["events"] >= missed
+    assert last_record(world, "handed_over")["to"] == 2 and not world.sim.brokers[0].routing.table

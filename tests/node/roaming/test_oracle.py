@@ -226,7 +226,7 @@ def stop_before_the_subscriptions(monkeypatch):
     monkeypatch.setattr(sessions.Sessions, "_on_move_in", move_in)
 
 
-def forgets_what_it_has_handed(monkeypatch):
+def discards_unconfirmed_events(monkeypatch):
     """The old broker discards its events after the first batch, before the new broker acknowledges them."""
     part = handoff.Handoffs._send_batch
 
@@ -238,7 +238,7 @@ def forgets_what_it_has_handed(monkeypatch):
     monkeypatch.setattr(handoff.Handoffs, "_send_batch", once)
 
 
-def remembers_no_event(monkeypatch):
+def has_no_duplicate_filter(monkeypatch):
     """The device does not filter duplicates."""
     monkeypatch.setattr(SeenEvents, "add_if_new", lambda *_: True)
     monkeypatch.setattr(
@@ -246,7 +246,7 @@ def remembers_no_event(monkeypatch):
     )
 
 
-def appends_what_it_fetched(monkeypatch):
+def appends_fetched_events(monkeypatch):
     """The new broker delivers the fetched events after the newly routed ones."""
 
     def put_behind(self, earlier, now):
@@ -257,7 +257,7 @@ def appends_what_it_fetched(monkeypatch):
     monkeypatch.setattr(Buffer, "put_before", put_behind)
 
 
-MUTANTS = (stop_before_the_subscriptions, forgets_what_it_has_handed, remembers_no_event, appends_what_it_fetched)
+MUTANTS = (stop_before_the_subscriptions, discards_unconfirmed_events, has_no_duplicate_filter, appends_fetched_events)
 TO_AND_FRO = [
     ("move_out", None),
     ("hear", {1, 2}),

@@ -9,13 +9,13 @@ from roamcast.node.roaming.handoff import BATCH_EVENTS, Handoff, StoppedBuffer
 from roamcast.node.roaming.session import Phase
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.events import BufferedEvent, id_of
-from tests.node.support.roaming_world import DEVICE, begun, published
+from tests.node.support.roaming_world import DEVICE, published, world_with_device
 
 EVENT = wire.Event(3, 1, 977, 0.0, 0, {"kind": "a"}, b"")
 
 
 def test_filters_that_a_device_withdrew_while_away_are_removed_at_its_broker():
-    world = begun()
+    world = world_with_device()
     world.subscribe(DEVICE, 'kind = "b"')
     world.run(1.0)
     world.hear(DEVICE, [])
@@ -28,27 +28,27 @@ def test_filters_that_a_device_withdrew_while_away_are_removed_at_its_broker():
 
 
 def test_settled_does_not_remove_the_current_session():
-    device = begun().sim.brokers[DEVICE]
+    device = world_with_device().sim.brokers[DEVICE]
     at = device._attachment
     device._on_settled(at, wire.Settled(at.remote.broker, at.remote.session))
     assert device._sessions == [at.remote]
 
 
 def test_merged_events_count_as_duplicates():
-    session = begun().sim.brokers[0].sessions.by_device[DEVICE]
+    session = world_with_device().sim.brokers[0].sessions.by_device[DEVICE]
     session.merge([Entry(BufferedEvent(EVENT))])
     assert not session.deliver(EVENT)
 
 
 def test_own_events_are_skipped_and_delayed_events_marked():
-    session = begun(hears=(0,)).sim.brokers[0].sessions.by_device[DEVICE]
+    session = world_with_device(hears=(0,)).sim.brokers[0].sessions.by_device[DEVICE]
     session.link = None
     assert not session.deliver(EVENT._replace(source=DEVICE))
     assert session.deliver(EVENT, published_at=5.0) and session.buffer._entries[-1].late
 
 
 def test_a_resumed_session_skips_received_events():
-    sessions = begun(hears=(0,)).sim.brokers[0].sessions
+    sessions = world_with_device(hears=(0,)).sim.brokers[0].sessions
     session = sessions.by_device[DEVICE]
     for serial in (1, 2):
         session.buffer.add(held(serial), 9.0)
@@ -58,7 +58,7 @@ def test_a_resumed_session_skips_received_events():
 
 
 def test_publications_are_accepted_only_after_the_handoff():
-    world = begun()
+    world = world_with_device()
     world.subscribe(0, 'kind = "x"')
     sessions = world.sim.brokers[0].sessions
     session = sessions.by_device[DEVICE]
@@ -72,7 +72,7 @@ def test_publications_are_accepted_only_after_the_handoff():
 
 
 def test_the_longest_absent_device_is_evicted():
-    world = begun()
+    world = world_with_device()
     other = DEVICE + 1
     world.subscribe(other, 'kind = "b"')
     world.hear(other, [0])
@@ -86,7 +86,7 @@ def test_the_longest_absent_device_is_evicted():
 
 
 def test_a_repeated_attach_gets_the_same_reply():
-    world = begun()
+    world = world_with_device()
     device, sessions = world.sim.brokers[DEVICE], world.sim.brokers[0].sessions
     session, said = sessions.by_device[DEVICE], []
     sessions._endpoint.unicast = lambda to, *messages: said.extend(messages)
@@ -140,7 +140,7 @@ def test_the_byte_limit_bounds_the_number_of_small_events():
 
 # ---- the handoff
 def test_a_repeated_batch_counts_once():
-    handoffs = begun().sim.brokers[0].sessions.handoffs
+    handoffs = world_with_device().sim.brokers[0].sessions.handoffs
     session = handoffs._sessions.by_device[DEVICE]
     session.previous_brokers = ((3, 9, 0),)
     handoff = Handoff(session, 0.0, 1.0)
@@ -151,7 +151,7 @@ def test_a_repeated_batch_counts_once():
 
 
 def test_a_stopped_buffer_is_kept_until_the_last_fetch():
-    broker = begun().sim.brokers[0]
+    broker = world_with_device().sim.brokers[0]
     handoffs, session = broker.sessions.handoffs, broker.sessions.by_device[DEVICE]
     (link,) = broker.routing.links
     events = [Entry(held(number)) for number in range(BATCH_EVENTS + 1)]
@@ -164,7 +164,7 @@ def test_a_stopped_buffer_is_kept_until_the_last_fetch():
 
 
 def test_a_returning_device_reclaims_its_stopped_buffer():
-    world = begun()
+    world = world_with_device()
     handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].local
     session = handoffs._sessions.by_device[DEVICE]
     message = wire.Attach(7, 9, session.token, (), ())
@@ -176,7 +176,7 @@ def test_a_returning_device_reclaims_its_stopped_buffer():
 
 # ---- the device
 def test_a_device_filters_duplicates_and_events_from_before_its_subscription():
-    world = begun()
+    world = world_with_device()
     uplink = world.sim.brokers[DEVICE].uplink
     assert [uplink.receive(BufferedEvent(EVENT)) for _ in range(2)] == [True, False]
     assert uplink.receive(BufferedEvent(EVENT._replace(sequence=978), -5.0), late=True)
@@ -184,7 +184,7 @@ def test_a_device_filters_duplicates_and_events_from_before_its_subscription():
 
 
 def test_a_device_tracks_its_sessions_and_serials():
-    world = begun()
+    world = world_with_device()
     device = world.sim.brokers[DEVICE]
     published(world, 3)
     world.run(1.0)
@@ -195,7 +195,7 @@ def test_a_device_tracks_its_sessions_and_serials():
 
 
 def test_the_list_of_previous_brokers_is_bounded():
-    device = begun().sim.brokers[DEVICE]
+    device = world_with_device().sim.brokers[DEVICE]
     device.move_out()
     device._sessions = [RemoteSession(100 + number, 1) for number in range(MAX_PREVIOUS_BROKERS)]
     device._attachment = at = Attachment(Peer(0, 1), 9, 7, LinkId.between(0, DEVICE, 7), 0.0)

@@ -6,10 +6,10 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.types import tree_path
-from tests.node.support.roaming_world import World, one, published
+from tests.node.support.roaming_world import World, last_record, published
 
 
-def moved(count: int, links=None, start=0, goal=2, meanwhile=lambda world, device: None):
+def move_device(count: int, links=None, start=0, goal=2, meanwhile=lambda world, device: None):
     """Move a device between two brokers. Return the world, the device and the number of STOP transmissions."""
     world = World(count, delay=0.002)
     device = count
@@ -36,7 +36,7 @@ def moved(count: int, links=None, start=0, goal=2, meanwhile=lambda world, devic
     meanwhile(world, device)
     world.hear(device, [goal])
     world.run(5.0)
-    assert world.got(device) == kept and one(world, "handed_over", to=goal)["events"] == len(kept)
+    assert world.got(device) == kept and last_record(world, "handed_over", to=goal)["events"] == len(kept)
     return world, stops
 
 
@@ -49,8 +49,8 @@ TERNARY = [((n - 1) // 3, n) for n in range(1, 40)]
 )
 @pytest.mark.extended_after(2)
 def test_stop_follows_the_tree_path(count, links, start, goal, way):
-    world, stops = moved(count, links, start, goal)
-    assert len(stops) == way and one(world, "handoff", previous_broker=start)["stop_requests"] == 1
+    world, stops = move_device(count, links, start, goal)
+    assert len(stops) == way and last_record(world, "handoff", previous_broker=start)["stop_requests"] == 1
 
 
 def test_stop_is_flooded_without_a_path():
@@ -58,7 +58,7 @@ def test_stop_is_flooded_without_a_path():
         for remote in world.sim.brokers[device]._sessions:
             remote.path = ()
 
-    _, stops = moved(14, meanwhile=forget)
+    _, stops = move_device(14, meanwhile=forget)
     assert len(stops) == 13
 
 
@@ -71,9 +71,9 @@ def rewired(world, device):
 
 
 def test_stop_is_flooded_at_once_if_the_path_is_broken():
-    world, stops = moved(6, start=5, goal=3, meanwhile=rewired)
+    world, stops = move_device(6, start=5, goal=3, meanwhile=rewired)
     assert [bool(stop.tree_path) for stop in stops] == [True] + [False] * 5
-    done = one(world, "handoff", previous_broker=5)
+    done = last_record(world, "handoff", previous_broker=5)
     assert done["stop_requests"] == 2 and done["seconds"] < world.sim.brokers[3].config.handoff_wait / 2
 
 

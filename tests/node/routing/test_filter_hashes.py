@@ -38,7 +38,7 @@ def test_filters_that_share_half_a_hash_stay_distinct(half_broken, forwarding, s
     assert len(got) == 1
 
 
-def cancelling(target: Filter) -> list[Filter]:
+def filters_with_same_xor(target: Filter) -> list[Filter]:
     """Return other filters whose hashes XOR to the target's hash, found by Gaussian elimination."""
     basis: dict[int, tuple[int, set[Filter]]] = {}
     for one in [*(parse(f"junk = {n}") for n in range(160)), target]:
@@ -59,7 +59,11 @@ def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
     honest = world.brokers[1].subscribe("c", "x = 5")
     world.run(1)
     send_on_link(
-        world, 1, 0, wire.Unsub((honest.hash,)), *(wire.Sub(part, None) for part in batches(cancelling(honest)))
+        world,
+        1,
+        0,
+        wire.Unsub((honest.hash,)),
+        *(wire.Sub(part, None) for part in batches(filters_with_same_xor(honest))),
     )
     world.run(12)
     world.brokers[0].publish("c", {"x": 5})

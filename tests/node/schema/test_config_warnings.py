@@ -31,7 +31,7 @@ def park(tmp_path):
     return tmp_path / "park.toml"
 
 
-def under(table, values):
+def prefix_keys(table, values):
     return {f"{table}.{key}": value for key, value in values.items()}
 
 
@@ -46,7 +46,7 @@ def choices():
     return list(found.values())
 
 
-def another(key, value):
+def other_value(key, value):
     if key.choices:
         return next(choice for choice in key.choices if choice != value)
     if key.name == "seeds":
@@ -74,7 +74,7 @@ def records(values):
 @pytest.mark.parametrize("chosen", choices(), ids=lambda chosen: ",".join(chosen.values()))
 def test_unused_keys_have_no_effect(chosen):
     values = asdict(NodeConfig(**LEASES | chosen))
-    idle = {key: another(config.keys()[key], values[key]) for keys, _ in config.unused_keys(values) for key in keys}
+    idle = {key: other_value(config.keys()[key], values[key]) for keys, _ in config.unused_keys(values) for key in keys}
     if "order" in dict(NodeConfig(**values | {"order": "fifo"}).warnings()):
         idle["order"] = "fifo"
     assert records(values | idle) == records(values)
@@ -98,7 +98,7 @@ def test_unused_keys_have_no_effect(chosen):
     ],
 )
 def test_a_scenario_and_a_field_node_have_the_same_warnings(park, values, message):
-    [of_scenario] = map(str, runner.warnings(topologies.load(park, under("node", values))))
+    [of_scenario] = map(str, runner.warnings(topologies.load(park, prefix_keys("node", values))))
     [of_node] = map(": ".join, NodeConfig(**values).warnings())
     assert of_node.startswith(message) and of_scenario.startswith(f"node.{of_node}")
 

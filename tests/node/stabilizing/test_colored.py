@@ -28,7 +28,7 @@ def chain(brokers, **others):
     return world
 
 
-def up(world, node):
+def parent_link(world, node):
     return world.brokers[node].tree.new.parent
 
 
@@ -39,7 +39,7 @@ def test_the_bound_matches_the_thesis():
 
 def test_a_wrong_entry_in_the_new_table_lasts_three_periods():
     world = chain(3)
-    world.brokers[2].routing.new.inner.restore(up(world, 2), {FILTERS[0].hash: FILTERS[0]})
+    world.brokers[2].routing.new.inner.restore(parent_link(world, 2), {FILTERS[0].hash: FILTERS[0]})
     assert 2.8 <= layered.healing_time(world) / world.config.lease <= 3
 
 
@@ -273,7 +273,7 @@ def test_a_forged_message_is_counted_and_has_no_effect(name):
     if isinstance(message, wire.Pointer):
         world.send_directly(sender, 1, message)
     else:
-        world.send(sender, up(world, max(sender, 1)), message)
+        world.send(sender, parent_link(world, max(sender, 1)), message)
     world.run(3 * LONGEST)
     assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before and world.dropped == {reason: 1}
 
@@ -282,7 +282,7 @@ def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
     world = chain(3)
     before = world.parents(NEW)
     for link_token in range(MAX_EXCHANGES + 5):
-        world.send(1, up(world, 1), wire.Proposed(world.root.tree.color, link_token, True, 0))
+        world.send(1, parent_link(world, 1), wire.Proposed(world.root.tree.color, link_token, True, 0))
     assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before
     assert world.dropped == {"no_exchange": 5} and not world.root.tree.proposals.ready
 
@@ -302,7 +302,7 @@ def test_an_event_is_delivered_once_however_often_it_arrives():
     world.delivered = lambda node, event: got.append(node)
     world.root.subscribe(FILTERS[0])
     for color in range(3):
-        world.root.receive(up(world, 1), wire.InColor((world.root.tree.color - color) % 3, EVENT))
+        world.root.receive(parent_link(world, 1), wire.InColor((world.root.tree.color - color) % 3, EVENT))
     world.root.routing.publish(EVENT)
     assert got == [0] and world.records["duplicate"] == 2
 

@@ -14,5 +14,5 @@ def finished(job):
             return end.value
 
 
-def common(*zones):
+def overlap_size(*zones):
     return finished(measure_overlap(*zones))

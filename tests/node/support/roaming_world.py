@@ -202,7 +202,7 @@ def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:
 DEVICE = 4
 
 
-def begun(hears=(0,), **config) -> World:
+def world_with_device(hears=(0,), **config) -> World:
     """Return a chain of four brokers and two devices. DEVICE subscribes to kind a, and hears these brokers."""
     world = World(4, devices=2, end=600.0, **config)
     world.subscribe(DEVICE, 'kind = "a"')
@@ -224,7 +224,7 @@ def published(world: World, count: int, seconds: float = 0.1, host: int = 3) -> 
     return events
 
 
-def one(world: World, kind: str, **fields) -> dict:
+def last_record(world: World, kind: str, **fields) -> dict:
     """The latest record of this kind with these fields."""
     found = [record[3] for record in world.kinds(kind) if fields.items() <= record[3].items()]
     assert found, f"no {kind} with {fields}: {[record[3] for record in world.kinds(kind)]}"

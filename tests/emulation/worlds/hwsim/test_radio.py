@@ -9,12 +9,12 @@ import pytest
 from roamcast.emulation.worlds.hwsim import radio
 from tests.support import runs
 from tests.support.command import here
-from tests.support.namespace import elsewhere
+from tests.support.namespace import in_new_namespace
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to make a network namespace")
 def test_a_radio_that_never_joins_is_reported():
-    output = elsewhere(lambda: radio.await_carrier("lo", 0.1))  # down, as it is in a new namespace
+    output = in_new_namespace(lambda: radio.await_carrier("lo", 0.1))  # down, as it is in a new namespace
     assert output.startswith("NotJoined: its radio lo did not join the ad hoc network in 0.1 s") and "netns" in output
     radio.await_carrier("lo", 0.1)
 

@@ -24,7 +24,7 @@ from roamcast.emulation.worlds.mininet import network, real_devices, station
 from roamcast.emulation.worlds.mininet.world import WORLD
 from tests.support import runs
 from tests.support.checkout import ROOT
-from tests.support.namespace import elsewhere
+from tests.support.namespace import in_new_namespace
 
 TIMEOUT = 300.0  # s
 root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, as Mininet-WiFi does")
@@ -83,7 +83,7 @@ def test_an_interface_that_cannot_move_is_reported():
         with open(f"/proc/{os.getppid()}/ns/net") as space:
             real_devices.move(3, "lo", space.fileno())
 
-    output = elsewhere(job)
+    output = in_new_namespace(job)
     assert output.startswith("Failed: host 3: lo cannot be moved into its station") and "ip link" in output
 
 
@@ -98,7 +98,7 @@ def test_a_station_that_never_joins_is_reported(monkeypatch):
             station.make(Plan(WORLD.backend, scenario, scenario.movement(), ROOT, ROOT, stations=[space.fileno()]), 0)
         os.close(tap)
 
-    output = elsewhere(job)
+    output = in_new_namespace(job)
     assert (
         output.startswith("NotJoined: its radio wlan0 did not join the ad hoc network in 0.1 s") and "netns" in output
     )

@@ -30,7 +30,7 @@ def event(number: int) -> wire.Event:
     return wire.Event(1, 1, number, 10.0, 1, {"kind": "a", "number": number}, b"")
 
 
-def at_the_socket(path, ask) -> object:
+def run_client(path, ask) -> object:
     """Return the result of the client `ask(path)`, run while the broker delivers one routed and one recovered event."""
     world = World(2, devices=0)
     world.run(5.0)
@@ -68,7 +68,7 @@ def test_the_client_marks_recovered_events(tmp_path):
             client.subscribe(WANTED)
             return [client.receive(20) for _ in range(2)]
 
-    got = at_the_socket(tmp_path / "node.sock", ask)
+    got = run_client(tmp_path / "node.sock", ask)
     assert [(one.attributes["number"], one.recovered) for one in got] == [(1, False), (2, True)]
 
 
@@ -85,7 +85,7 @@ def test_sub_marks_recovered_events(tmp_path):
             program.terminate()
         return printed
 
-    got = [json.loads(line) for line in at_the_socket(tmp_path / "node.sock", ask)]
+    got = [json.loads(line) for line in run_client(tmp_path / "node.sock", ask)]
     assert [(one["attributes"]["number"], one["recovered"]) for one in got] == [(1, False), (2, True)]
 
 
@@ -93,7 +93,7 @@ def publications(count: int) -> bytes:
     return b"".join(protocol.encode({"do": "publish", "attributes": {"number": k}}) for k in range(count))
 
 
-def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]:
+def send_and_half_close(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]:
     """Send the requests and half-close the connection. Return the number of published events and the replies.
 
     The replies are read only if `reads` is set, and only after the node has consumed all requests.
@@ -125,11 +125,11 @@ def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]
 
 @pytest.mark.parametrize("end", [b"\n", b""])
 def test_requests_are_executed_after_a_disconnect(tmp_path, end):
-    assert after_requests(tmp_path / "node.sock", publications(50).rstrip() + end, reads=False) == (50, [])
+    assert send_and_half_close(tmp_path / "node.sock", publications(50).rstrip() + end, reads=False) == (50, [])
 
 
 def test_a_half_closed_connection_gets_all_replies(tmp_path):
-    count, answers = after_requests(tmp_path / "node.sock", publications(1000) + b'{"do": "publ', reads=True)
+    count, answers = send_and_half_close(tmp_path / "node.sock", publications(1000) + b'{"do": "publ', reads=True)
     assert count == 1000 and [answer["ok"] for answer in answers] == [True] * 1000 + [False]
 
 
