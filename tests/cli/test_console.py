@@ -41,7 +41,7 @@ def run(*words: str, **streams: object) -> subprocess.CompletedProcess:
     ],
     ids=" ".join,
 )
-def test_a_full_disk_is_one_sentence_whatever_is_printed(words, tmp_path):
+def test_output_to_a_full_disk_gives_a_one_line_error(words, tmp_path):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "lo"\n')
     words = [str(tmp_path / "node.toml") if word == "NODE" else word for word in words]
     with open("/dev/full", "w") as full:
@@ -49,7 +49,7 @@ def test_a_full_disk_is_one_sentence_whatever_is_printed(words, tmp_path):
     assert done.returncode == 1 and done.stderr == SENTENCE, done.stderr
 
 
-def test_nobody_who_reads_is_no_error(tmp_path):
+def test_a_broken_pipe_is_not_an_error(tmp_path):
     reading, writing = os.pipe()
     os.close(reading)
     with open(writing, "w") as nobody:
@@ -57,7 +57,7 @@ def test_nobody_who_reads_is_no_error(tmp_path):
     assert done.returncode == 0 and done.stderr == ""
 
 
-def test_a_command_goes_on_and_keeps_its_exit_code_when_nobody_reads(monkeypatch):
+def test_a_command_continues_and_keeps_its_exit_code_after_a_broken_pipe(monkeypatch):
     def command(arguments):
         for number in range(3):
             print(number, flush=True)
@@ -75,13 +75,13 @@ def test_a_command_goes_on_and_keeps_its_exit_code_when_nobody_reads(monkeypatch
         assert main.main([]) == 3 and done == [0, 1, 2]
 
 
-def test_complaints_that_find_no_room_leave_the_exit_code():
+def test_a_full_stderr_does_not_change_the_exit_code():
     with open("/dev/full", "w") as full:
         assert run("nonsense", stdout=subprocess.PIPE, stderr=full).returncode == 2
         assert run("--help", stdout=full, stderr=full).returncode == 1
 
 
-def test_no_file_of_ours_becomes_a_standard_stream_of_programs_that_we_start():
+def test_opened_files_never_reuse_a_closed_standard_descriptor():
     program = (
         "import os, sys\nfrom roamcast.cli import console\nconsole.protect_stderr()\nfile = open(os.devnull)\n"
         "os.write(1, b'fine') if file.fileno() > 2 else None"
@@ -97,19 +97,19 @@ def test_no_file_of_ours_becomes_a_standard_stream_of_programs_that_we_start():
         assert done.stdout == b"fine", closed
 
 
-def test_no_output_at_all_is_none():
+def test_a_closed_stdout_is_not_an_error():
     done = run("--version", stdout=None, stderr=subprocess.PIPE, preexec_fn=lambda: os.close(1))
     assert done.returncode == 0 and done.stderr == ""
 
 
 def closed(*numbers: int):
-    """What a child does before it becomes the command."""
+    """Return a `preexec_fn` that closes these file descriptors."""
     return lambda: [os.close(number) for number in numbers]
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("numbers", [(1,), (2,), (0, 1, 2)], ids=str)
-def test_a_stream_that_was_closed_gets_nothing_and_another_stream_none_of_it(numbers, tmp_path):
+def test_output_for_a_closed_stream_does_not_go_to_another_stream(numbers, tmp_path):
     scenario = str(ROOT / "topologies" / "chain-5.toml")
     done = run(
         "run",
@@ -128,7 +128,7 @@ def test_a_stream_that_was_closed_gets_nothing_and_another_stream_none_of_it(num
 
 
 @pytest.mark.extended
-def test_a_log_that_finds_no_room_ends_no_run(tmp_path):
+def test_a_full_log_does_not_end_the_run(tmp_path):
     with open("/dev/full", "w") as full:
         done = run(
             "run",

@@ -1,4 +1,4 @@
-"""No text from the air, records, scenarios or file names reaches a terminal as anything that it would obey or hide."""
+"""Control and invisible characters in frames, records, scenarios and file names are escaped before printing."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from tests.support.command import ROOT, here, roamcast, start
 from tests.support.frames import frame
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
-# an escape code, C1, directions, no width, line ends, tags
+# ESC, C1 controls, bidirectional overrides, zero-width characters, line separators and tags
 EVIL = "\x1b[2J\x9b31m\u202e\u2066\u200b\u2028\x07\x00\r\t\x7f\U000e0041"
 SHOWN = r"\u001b[2J\u009b31m\u202e\u2066\u200b\u2028\u0007\u0000\r\t\u007f\udb40\udc41"
-TOML = '"' + "".join(f"\\U{ord(c):08x}" for c in EVIL) + '"'  # the same, as a scenario can hold it
+TOML = '"' + "".join(f"\\U{ord(c):08x}" for c in EVIL) + '"'  # the same as a TOML string
 
 
 def harmless(text: str) -> bool:
@@ -31,10 +31,10 @@ def harmless(text: str) -> bool:
 
 
 @pytest.mark.extended
-def test_what_would_not_print_is_written_as_json_writes_it():
+def test_unprintable_characters_are_escaped_as_in_json():
     assert escape(EVIL) == SHOWN and json.loads(f'"{SHOWN}"') == EVIL
     assert escape("plain, gr\u00fcn, \u65e5\u672c\nnext line") == "plain, gr\u00fcn, \u65e5\u672c\nnext line"
-    assert escape("\ud800") == r"\ud800"  # half a pair, which no terminal can be sent
+    assert escape("\ud800") == r"\ud800"  # a lone surrogate, which cannot be encoded
     assert harmless(escape("".join(map(chr, range(sys.maxunicode + 1)))))
 
 
@@ -46,7 +46,7 @@ def test_a_stream_escapes_everything_but_raw_output(capsys):
     assert capsys.readouterr().out == f"{SHOWN}|5\n{SHOWN}\n\x1b[J"
 
 
-def test_problems_and_notes_of_a_scenario(tmp_path):
+def test_scenario_errors_and_warnings_are_escaped(tmp_path):
     for text in (
         PARK.replace("range = 150", f"{TOML} = 150"),
         PARK.replace("range = 150", f"range = {TOML}"),
@@ -60,14 +60,14 @@ def test_problems_and_notes_of_a_scenario(tmp_path):
 
 
 @pytest.mark.parametrize("command", ["run", "check", "analyse", "compare", "journal", "capture dissect", "exec"])
-def test_names_of_files(tmp_path, command):
+def test_file_names_are_escaped(tmp_path, command):
     name = EVIL.replace("\x00", "") + ".toml"
     for more in [["x"]] if command == "exec" else [[], ["--measure"]] if command == "run" else [[]]:
         result = here(*command.split(), name, *more, cwd=tmp_path)
         assert result.returncode == 2 and harmless(result.stdout + result.stderr) and r"\u001b[2J" in result.stderr
 
 
-def test_commands_that_a_scenario_names(tmp_path):
+def test_scenario_commands_are_escaped(tmp_path):
     text = PARK.replace("[hosts]", f'[hosts]\ncommand = ["echo", {TOML}]')
     (tmp_path / "evil.toml").write_text(text.replace("[run]", '[run]\nworld = "netns"'), encoding="utf-8")
     for command in ("check", "run"):
@@ -75,7 +75,7 @@ def test_commands_that_a_scenario_names(tmp_path):
         assert harmless(result.stdout + result.stderr) and r"\u001b[2J" in result.stdout + result.stderr
 
 
-def test_a_capture(tmp_path):
+def test_capture_contents_are_escaped(tmp_path):
     event = wire.Event(1, 1, 1, 0.0, 0, {EVIL: EVIL}, b"")
     wrpcap(
         str(tmp_path / "air.pcap"), [frame(wire.encode(Peer(1, 1), 1, [wire.Data((), event)])), frame(EVIL.encode())]
@@ -85,8 +85,8 @@ def test_a_capture(tmp_path):
 
 
 @pytest.mark.extended
-def test_events_that_programs_send(tmp_path):
-    """`pub` and `sub` at a node of this host, which has nobody to talk to but its programs."""
+def test_published_events_are_escaped(tmp_path):
+    """Runs `pub` and `sub` at a local node without neighbors."""
     node = start(
         "node",
         "--id",
@@ -120,8 +120,8 @@ def test_events_that_programs_send(tmp_path):
     assert harmless(said)
 
 
-def test_the_table_of_a_run_whose_names_were_changed_afterwards():
-    """Names are checked when a run begins, not when it is read: no line end in one makes a line of its own."""
+def test_names_edited_after_a_run_are_escaped_in_its_table():
+    """Names are validated only when a run starts, so a newline added later must not break a line."""
     correct = dict.fromkeys(("twice", "unpublished", "unsubscribed"), 0.0)
     table = Summary(
         f"{EVIL}\n",

@@ -61,7 +61,7 @@ COMMANDS = {
 
 @pytest.mark.extended
 @pytest.mark.parametrize("name", COMMANDS)
-def test_q_leaves_the_work_out_and_v_tells_its_stages(name, folder):
+def test_quiet_hides_progress_and_verbose_shows_the_stages(name, folder):
     words, progress, stages = COMMANDS[name]
     (folder / "study.toml").write_text(STUDY)
     results = {}

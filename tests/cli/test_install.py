@@ -27,12 +27,12 @@ from tests.support.checkout import PACKAGES, ROOT, copy_checkout, lose_symlinks,
 
 pytestmark = pytest.mark.extended
 
-BASE_COMMANDS = {"node", "pub", "sub", "radio", "journal", "exec"}  # need nothing that a host in the field lacks
-TIMEOUT = 300.0  # s; so long only where the machine is busy
+BASE_COMMANDS = {"node", "pub", "sub", "radio", "journal", "exec"}  # these work with the base install
+TIMEOUT = 300.0  # s; generous, for a busy machine
 
 
 def closure(*names: str) -> set[str]:
-    """These distributions and what they need on this system, all installed here."""
+    """Return these installed distributions and their transitive dependencies."""
     found, open_ = set(), list(names)
     while open_:
         needed = Requirement(open_.pop())
@@ -44,7 +44,7 @@ def closure(*names: str) -> set[str]:
 
 
 def repack(name: str, folder: Path) -> None:
-    """A wheel of what is installed here under this name."""
+    """Repack an installed distribution as a wheel."""
     here = metadata.distribution(name)
     tags = [line.split("-") for line in re.findall(r"^Tag: (.*)$", here.read_text("WHEEL"), re.MULTILINE)]
     tag = "-".join(".".join(dict.fromkeys(part)) for part in zip(*tags, strict=True))
@@ -102,7 +102,7 @@ def isolated(folder: Path) -> dict[str, str]:
 
 
 def roamcast(installed: Path, *arguments: str, **more: str) -> subprocess.CompletedProcess:
-    """`more`: of the environment."""
+    """Run the installed command. `more` holds extra environment variables."""
     return subprocess.run(
         [installed / "roamcast", *arguments],
         cwd=installed.parent.parent,
@@ -118,7 +118,7 @@ def site(installed) -> Path:
     return next(installed.parent.glob("lib/python3*/site-packages"))
 
 
-def test_everything_lies_in_one_package(installed, site):
+def test_everything_is_installed_in_one_package(installed, site):
     record = next(site.glob("roamcast-*.dist-info/RECORD")).read_text()
     tops = {
         line.split(",")[0].partition("/")[0]
@@ -157,8 +157,8 @@ def test_an_editable_install_sees_a_new_module_at_once(editable):
     assert roamcast(editable, "--version").returncode == 0
 
 
-def test_a_scenario_is_run_and_analysed_with_the_labs_libraries(installed, tmp_path):
-    """Spark's workers and all find the package where it is installed."""
+def test_a_scenario_is_run_and_analysed_with_the_lab_extra(installed, tmp_path):
+    """Spark's workers must find the installed package too."""
     lab = {"PYTHONPATH": sysconfig.get_path("purelib")}
     (tmp_path / "walk.toml").write_text(
         (ROOT / "topologies/park-12.toml").read_text().replace("duration = 120", "duration = 40")
@@ -187,7 +187,7 @@ def test_mypy_checks_a_users_script(request, kind, tmp_path):
     assert done.stdout.count(": error: ") == 1 and 'Argument 1 to "receive" of "Client"' in done.stdout, done.stdout
 
 
-def test_it_brings_two_libraries_and_what_they_need(site):
+def test_the_base_install_has_two_direct_dependencies(site):
     names = {path.name.split("-")[0].lower() for path in site.glob("*.dist-info")}
     assert names == {name.replace("-", "_") for name in closure("trio", "cbor2")} | {"roamcast"}
     asked = next(site.glob("roamcast-*.dist-info")).joinpath("METADATA").read_text()
@@ -195,7 +195,7 @@ def test_it_brings_two_libraries_and_what_they_need(site):
     assert {re.split(r"[<>=]", line)[0] for line in plain} == {"trio", "cbor2"}
 
 
-def test_what_needs_more_names_the_extra_in_one_sentence(installed):
+def test_a_command_with_missing_dependencies_names_the_extra(installed):
     (installed.parent.parent / "walk").mkdir(exist_ok=True)
     arguments = {
         "run": ["chain-5"],
@@ -217,7 +217,7 @@ def test_what_needs_more_names_the_extra_in_one_sentence(installed):
 
 @contextlib.contextmanager
 def a_node(installed: Path, tmp_path: Path) -> Iterator[tuple[Path, Path]]:
-    """A living one: its control socket and its configuration. It has to end well."""
+    """Run a node, and yield its control socket and configuration. It must exit cleanly."""
     control = tmp_path / "c"
     config = tmp_path / "node.toml"
     config.write_text(
@@ -236,7 +236,7 @@ def a_node(installed: Path, tmp_path: Path) -> Iterator[tuple[Path, Path]]:
     assert node.returncode == 0 and '"kind":"node_stopped"' in (tmp_path / "1.jsonl").read_text()
 
 
-def test_a_node_lives_there_and_serves_its_programs(installed, tmp_path):
+def test_an_installed_node_serves_local_programs(installed, tmp_path):
     with a_node(installed, tmp_path) as (control, config):
         unit = roamcast(installed, "node", "--config", str(config), "--unit").stdout
         assert f"ExecStart={installed}/roamcast node --config {config}" in unit

@@ -1,4 +1,4 @@
-"""The launcher and its set-up, on copies of it, without the network: small wheels made here stand for packages."""
+"""The launcher and its set-up, tested offline on copies, with small generated wheels as the packages."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ QUIET = {"PIP_NO_INDEX": "1", "PIP_CONFIG_FILE": os.devnull, "PIP_RETRIES": "0"}
 
 
 def wheel(folder: Path, name: str, version: str) -> str:
-    """Make a wheel with one module that says its version; its line for a lock file."""
+    """Build a wheel whose only module holds its version, and return its line for a lock file."""
     path = folder / f"{name}-{version}-py3-none-any.whl"
     files = {
         f"{name}.py": f'VERSION = "{version}"\n'.encode(),
@@ -74,8 +74,8 @@ def checkout(tmp_path):
 
 
 def make_checkout(folder: Path) -> Path:
-    """A copy of what the launcher needs, with a lock of two packages made here and a Java that fits."""
-    root = folder / "a checkout"  # people have folders with blanks
+    """Copy the launcher's files, and add a lock file of two generated packages and a suitable Java."""
+    root = folder / "a checkout"  # paths may contain spaces
     copy_checkout(root)
     wheels = folder / "wheels"
     wheels.mkdir()
@@ -87,7 +87,7 @@ def make_checkout(folder: Path) -> Path:
 
 @pytest.fixture(scope="module")
 def set_up_once(tmp_path_factory):
-    """One checkout that has been set up, to copy; and what its first start said."""
+    """A checkout that is set up, for copying, and the output of its first start."""
     base = tmp_path_factory.mktemp("ready")
     root = make_checkout(base)
     return base, start(root, "echo", "up")
@@ -102,11 +102,15 @@ def ready(set_up_once, tmp_path):
 
 def start(root: Path, *arguments: str, **settings: str) -> subprocess.CompletedProcess:
     return subprocess.run(
-        [root / "roamcast", *arguments], capture_output=True, text=True, timeout=600, env=surroundings(root, **settings)
+        [root / "roamcast", *arguments],
+        capture_output=True,
+        text=True,
+        timeout=600,
+        env=launcher_environment(root, **settings),
     )
 
 
-def surroundings(root: Path, **settings: str) -> dict[str, str]:
+def launcher_environment(root: Path, **settings: str) -> dict[str, str]:
     clean = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "UV_", "PYTHON"))}
     return {
         **clean,
@@ -126,8 +130,8 @@ def installed(root: Path, module: str) -> str:
     ).stdout.strip()
 
 
-def one_sentence(done: subprocess.CompletedProcess) -> str:
-    """The complaint of a failed set-up: its last line, and nothing of a traceback before it."""
+def error_line(done: subprocess.CompletedProcess) -> str:
+    """Return the last line of a failed set-up, and assert that there is no traceback."""
     assert done.returncode == 1 and "Traceback" not in done.stderr + done.stdout
     return done.stderr.splitlines()[-1]
 
@@ -144,8 +148,7 @@ def test_first_start_sets_up_and_the_second_only_starts(set_up_once):
 
 
 def logging(folder: Path, *programs: str) -> Path:
-    """A folder with these programs alone, each of which writes its name into `folder`/started and becomes the real
-    one."""
+    """Return a folder of wrappers that log their name to `folder`/started and then exec the real program."""
     bin = folder / "logging"
     bin.mkdir()
     for name in programs:
@@ -155,7 +158,7 @@ def logging(folder: Path, *programs: str) -> Path:
 
 
 def test_a_second_start_costs_one_comparison(ready, tmp_path):
-    """No Python but the command's own, no look for a Java: `cmp` is all that is started, and all that is needed."""
+    """Only `cmp` runs before the command itself: no extra Python, and no search for Java."""
     bin = logging(tmp_path, "cmp", "python3", "java")
     done = start(ready, "echo", PATH=str(bin))
     assert (done.returncode, done.stdout, done.stderr) == (0, "[]\n", "")
@@ -175,27 +178,27 @@ def test_a_second_start_costs_one_comparison(ready, tmp_path):
         (("run", "park.toml", "-h"), "usage: roamcast run"),
     ],
 )
-def test_case_26_help_needs_no_set_up(checkout, words, says):
-    """With what a bare Debian has: Python's own library."""
+def test_help_needs_no_set_up(checkout, words, says):
+    """Only the standard library is available, as on a bare Debian."""
     done = start(checkout, *words)
     assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith(says)
     assert not list(checkout.glob(".venv*"))
 
 
 @pytest.mark.parametrize("word", ["ecko", "--bogus", "../cli/echo", "-"])
-def test_what_is_no_command_is_said_without_a_set_up(checkout, word):
+def test_an_unknown_command_is_reported_without_a_set_up(checkout, word):
     done = start(checkout, word)
     assert done.returncode == 2 and "no such command" in done.stderr and done.stderr.count("\n") == 1
     assert not list(checkout.glob(".venv*"))
 
 
-def test_help_that_is_meant_for_another_program_is_none(checkout):
-    """After `--` all words are a command's own, as with `roamcast exec RUN HOST -- ip --help`."""
+def test_a_help_flag_for_another_program_is_not_intercepted(checkout):
+    """Arguments after `--` belong to the other program, as in `roamcast exec RUN HOST -- ip --help`."""
     done = start(checkout, "echo", "--", "--help")
     assert (done.returncode, done.stdout) == (0, "['--help']\n") and "set up in" in done.stderr
 
 
-def test_a_changed_lock_installs_again_and_drops_what_is_gone(ready):
+def test_a_changed_lock_file_reinstalls_and_removes_obsolete_packages(ready):
     wheels = ready.parent / "wheels"
     (ready / "requirements.lock").write_text(wheel(wheels, "uv", "1.0") + wheel(wheels, "radio", "2.0"))
     again = start(ready, "echo")
@@ -209,22 +212,22 @@ def test_a_failed_set_up_leaves_the_old_environment(ready):
     lock = ready / "requirements.lock"
     lock.write_text(lock.read_text() + "absent==9.9 --hash=sha256:" + "0" * 64 + "\n")
     failed = start(ready, "echo")
-    assert "could not install the Python packages" in one_sentence(failed) and "absent" in failed.stderr
+    assert "could not install the Python packages" in error_line(failed) and "absent" in failed.stderr
     assert installed(ready, "traffic") == "1.0"
 
 
-def test_another_hash_is_refused(checkout):
+def test_a_hash_mismatch_is_refused(checkout):
     lock = checkout / "requirements.lock"
     lock.write_text(re.sub(r"(traffic.*\n.*sha256:)\w{4}", r"\g<1>0000", lock.read_text()))
     failed = start(checkout, "echo")
-    assert "could not install" in one_sentence(failed) and "Hash mismatch" in failed.stderr
+    assert "could not install" in error_line(failed) and "Hash mismatch" in failed.stderr
     assert not list(checkout.glob(".venv/lib/*/site-packages/traffic*"))
 
 
-def test_no_network_is_one_sentence(checkout):
+def test_an_unreachable_index_gives_a_one_line_error(checkout):
     closed = "http://127.0.0.1:9/simple"
     failed = start(checkout, "echo", PIP_NO_INDEX="0", PIP_INDEX_URL=closed, PIP_RETRIES="1", PIP_FIND_LINKS="")
-    assert "check the network" in one_sentence(failed)
+    assert "check the network" in error_line(failed)
 
 
 def children(parent: int) -> list[int]:
@@ -241,19 +244,19 @@ def children(parent: int) -> list[int]:
 
 
 @pytest.mark.parametrize("stop", [signal.SIGKILL, signal.SIGTERM])
-def test_a_stopped_set_up_is_never_taken_for_whole(checkout, stop):
+def test_an_interrupted_set_up_is_never_treated_as_complete(checkout, stop):
     with socket.create_server(("127.0.0.1", 0)) as gate:  # pip waits here, so the set-up cannot end before the signal
         gate.settimeout(300)
         links = f"http://127.0.0.1:{gate.getsockname()[1]}/ {(checkout.parent / 'wheels').as_uri()}"
         process = subprocess.Popen(
             [checkout / "roamcast", "echo"],
-            env=surroundings(checkout, PIP_FIND_LINKS=links, PIP_TIMEOUT="300", no_proxy="*"),
+            env=launcher_environment(checkout, PIP_FIND_LINKS=links, PIP_TIMEOUT="300", no_proxy="*"),
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
         )
         with gate.accept()[0]:
-            (set_up,) = children(process.pid)  # below the shell; pip below that goes on after a kill
+            (set_up,) = children(process.pid)  # the shell's child; its own child, pip, survives a kill
             os.kill(set_up, stop)
     process.communicate(timeout=600)
     assert process.returncode != 0 and (checkout / ".venv/requirements.lock").read_text() == ""
@@ -282,7 +285,7 @@ sys.exit(bootstrap.main())
 
 
 @pytest.mark.parametrize("stop", [signal.SIGINT, signal.SIGTERM])
-def test_a_signal_that_meets_a_finalizer_still_stops_the_set_up(checkout, stop):
+def test_a_signal_during_a_finalizer_still_stops_the_set_up(checkout, stop):
     command = [sys.executable, "-c", STOPPED_IN_A_FINALIZER, str(int(stop))]
     done = subprocess.run(
         command, env={"PYTHONPATH": str(checkout / "src")}, cwd=checkout, capture_output=True, text=True
@@ -294,7 +297,7 @@ def test_two_first_starts_at_once_share_one_set_up(checkout):
     both = [
         subprocess.Popen(
             [checkout / "roamcast", "echo"],
-            env=surroundings(checkout),
+            env=launcher_environment(checkout),
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
@@ -318,7 +321,7 @@ def test_a_developers_own_environment_is_used_as_it_is(checkout):
 def test_a_foreign_folder_is_left_alone(checkout):
     (checkout / ".venv").mkdir()
     (checkout / ".venv/mine").touch()
-    assert "has no working Python" in one_sentence(start(checkout, "echo"))
+    assert "has no working Python" in error_line(start(checkout, "echo"))
     assert (checkout / ".venv/mine").exists()
 
 
@@ -334,7 +337,7 @@ def test_the_environments_python_imports_the_checkout(ready):
     assert subprocess.check_output(command, text=True) == f"{ready}/src/roamcast/__init__.py\n"
 
 
-def test_started_through_a_link_from_elsewhere_with_its_arguments(ready, tmp_path):
+def test_the_launcher_works_through_a_symlink_and_passes_its_arguments(ready, tmp_path):
     elsewhere = tmp_path / "elsewhere"
     (elsewhere / "node").mkdir(parents=True)  # a folder of a package's name must not be imported
     (elsewhere / "roamcast").symlink_to(ready / "roamcast")
@@ -343,7 +346,7 @@ def test_started_through_a_link_from_elsewhere_with_its_arguments(ready, tmp_pat
         cwd=elsewhere,
         capture_output=True,
         text=True,
-        env={**surroundings(ready), "PATH": f"{elsewhere}:{os.environ['PATH']}"},
+        env={**launcher_environment(ready), "PATH": f"{elsewhere}:{os.environ['PATH']}"},
     )
     assert done.stdout == "['two words', '*']\n", done.stderr
 
@@ -355,7 +358,7 @@ def test_an_old_python_is_named(checkout, tmp_path):
         (bin / tool).symlink_to(shutil.which(tool))
     (bin / "python3").write_text("#!/bin/sh\nexit 1\n")
     (bin / "python3").chmod(0o755)
-    assert "found no Python 3.11 or later" in one_sentence(start(checkout, "echo", PATH=str(bin)))
+    assert "found no Python 3.11 or later" in error_line(start(checkout, "echo", PATH=str(bin)))
 
 
 def test_a_checkout_that_cannot_be_written(checkout, tmp_path):
@@ -367,9 +370,9 @@ def test_a_checkout_that_cannot_be_written(checkout, tmp_path):
         checkout.chmod(0o555)
         command = [checkout / "roamcast", "echo"]
     done = subprocess.run(
-        command, env=surroundings(checkout, PYTHONPATH=f"{ROOT}/src:{ROOT}"), capture_output=True, text=True
+        command, env=launcher_environment(checkout, PYTHONPATH=f"{ROOT}/src:{ROOT}"), capture_output=True, text=True
     )
-    assert "copy the checkout to a writable folder" in one_sentence(done)
+    assert "copy the checkout to a writable folder" in error_line(done)
 
 
 # ---- pip's own configuration
@@ -383,7 +386,7 @@ if [ -e $bundle ]; then mount -t tmpfs none /etc/ssl/certs; fi
 
 
 def authority(folder: Path) -> tuple[Path, ssl.SSLContext]:
-    """A certificate authority that nobody knows, for 127.0.0.1; its certificate, and what serves in its name."""
+    """Return the certificate of a new CA and a server TLS context for 127.0.0.1."""
     key, certificate = folder / "key.pem", folder / "server.pem"
     for options in (
         "-keyout ca.key -out ca.pem -subj /CN=authority -addext keyUsage=keyCertSign",
@@ -398,7 +401,7 @@ def authority(folder: Path) -> tuple[Path, ssl.SSLContext]:
 
 @contextlib.contextmanager
 def index(wheels: Path, context: ssl.SSLContext):
-    """A package index over https; its address."""
+    """Serve a package index over HTTPS, and provide its URL."""
     for wheel in wheels.glob("*.whl"):
         page = wheels / "simple" / wheel.name.partition("-")[0] / "index.html"
         page.parent.mkdir(parents=True)
@@ -415,7 +418,7 @@ def index(wheels: Path, context: ssl.SSLContext):
 
 @pytest.mark.needs("openssl")
 @pytest.mark.parametrize("section", ["global", "install"])
-def test_case_24_pips_own_certificate_authority_is_used(checkout, tmp_path, section):
+def test_the_certificate_authority_configured_for_pip_is_used(checkout, tmp_path, section):
     certificate, context = authority(tmp_path)
     (tmp_path / "pip.conf").write_text(f"[{section}]\ncert = {certificate}\n")
     with index(tmp_path / "wheels", context) as address:
@@ -428,7 +431,7 @@ def test_case_24_pips_own_certificate_authority_is_used(checkout, tmp_path, sect
         }
         environment = {
             name: value
-            for name, value in surroundings(checkout, **settings).items()
+            for name, value in launcher_environment(checkout, **settings).items()
             if name not in pip.CERTIFICATE_VARIABLES
         }
         done = subprocess.run(own_mounts(NO_CERTIFICATES, checkout), env=environment, capture_output=True, text=True)
@@ -436,13 +439,13 @@ def test_case_24_pips_own_certificate_authority_is_used(checkout, tmp_path, sect
     assert "certificates" not in done.stderr and installed(checkout, "traffic") == "1.0"
 
 
-def test_settings_for_other_environments_do_not_stop_it(checkout, tmp_path):
+def test_settings_for_other_environments_do_not_break_the_set_up(checkout, tmp_path):
     (tmp_path / "pip.conf").write_text("[install]\nuser = true\n[global]\nrequire-virtualenv = true\n")
     done = start(checkout, "echo", PIP_CONFIG_FILE=str(tmp_path / "pip.conf"))
     assert done.returncode == 0 and installed(checkout, "traffic") == "1.0", done.stderr
 
 
-def test_a_full_disk_is_said_before_anything_is_fetched(monkeypatch, tmp_path):
+def test_a_full_disk_is_reported_before_any_download(monkeypatch, tmp_path):
     monkeypatch.setattr(bootstrap, "ROOT", tmp_path)
     for name in ("VENV", "STAMP"):
         monkeypatch.setattr(bootstrap, name, tmp_path / getattr(bootstrap, name).name)
@@ -467,7 +470,7 @@ def test_a_missing_java_stops_only_analyses(ready):
     (ready / ".venv/java").unlink()
     done = start(ready, "echo")
     assert done.returncode == 0 and "set JAVA_HOME" in done.stderr
-    assert start(ready, "--help").stderr == ""  # needs none, so nothing is said again
+    assert start(ready, "--help").stderr == ""  # help needs no Java, so the warning is not repeated
 
 
 # ---- the lock file
@@ -504,8 +507,8 @@ def test_an_extra_is_installed_on_first_use(ready):
     assert installed(ready, "traffic") == "1.0"
 
 
-def test_a_node_alone_names_what_other_commands_need(tmp_path):
-    """A Pi has trio and cbor2 only: a module that is not there stands for that environment."""
+def test_a_node_only_install_names_the_dependencies_of_other_commands(tmp_path):
+    """A Pi has only trio and cbor2. A missing module simulates that environment."""
     (tmp_path / "pydantic.py").write_text(
         "raise ModuleNotFoundError(\"No module named 'pydantic'\", name='pydantic')\n"
     )

@@ -22,13 +22,13 @@ def test_help_lists_every_command_with_a_line(tmp_path):
     assert max(map(len, shown.stdout.splitlines())) <= 110
 
 
-def test_an_unknown_command_names_the_nearest(tmp_path):
+def test_an_unknown_command_suggests_the_closest_match(tmp_path):
     shown = here("rum", cwd=tmp_path)
     assert shown.returncode == 2 and shown.stdout == ""
     assert shown.stderr == "roamcast: rum: no such command; did you mean run? (see `roamcast --help`)\n"
 
 
-def test_the_version_is_the_nodes(tmp_path):
+def test_the_version_equals_the_node_version(tmp_path):
     from roamcast.node import __version__
 
     assert roamcast("--version", cwd=tmp_path).stdout == f"roamcast {__version__}\n"
@@ -93,7 +93,7 @@ WORDS = [
 
 
 @pytest.mark.parametrize("words", WORDS, ids=repr)
-def test_whatever_the_words_nobody_sees_a_traceback(tmp_path, monkeypatch, capsys, words):
+def test_bad_arguments_never_cause_a_traceback(tmp_path, monkeypatch, capsys, words):
     from roamcast.cli.main import main
 
     monkeypatch.chdir(tmp_path)

@@ -1,4 +1,4 @@
-"""`from roamcast import Client` in a checkout: what a program beside it gets, and what the pages tell it to import."""
+"""`from roamcast import Client` and the other documented imports, in a checkout."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def test_the_public_names_are_those_of_the_node(tmp_path):
     assert all(hasattr(roamcast, name) for name in roamcast.__all__) and not hasattr(roamcast, "Clint")
 
 
-def test_a_client_is_there_without_the_libraries_of_a_node(tmp_path):
+def test_the_client_imports_without_the_dependencies_of_the_node(tmp_path):
     program = (
         "import sys; from roamcast import Client, ClientError, Received; "
         "print({'trio', 'cbor2', 'tomllib', 'roamcast.api', 'roamcast.analysis'} & set(sys.modules))"

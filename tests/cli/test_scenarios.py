@@ -95,7 +95,7 @@ def test_check_says_which_commands_a_run_would_start_and_as_whom(scenario):
     assert not (scenario / "touched").exists()
 
 
-def test_run_refuses_them_without_the_word(scenario):
+def test_run_refuses_commands_without_allow_commands(scenario):
     result = here("run", "programs.toml", cwd=scenario)
     assert result.returncode == 2 and result.stdout == ""
     assert result.stderr.splitlines()[-1] == (
@@ -105,7 +105,7 @@ def test_run_refuses_them_without_the_word(scenario):
     assert sorted(file.name for file in scenario.iterdir()) == ["programs.toml"]
 
 
-def test_run_refuses_those_of_single_hosts_too(scenario):
+def test_run_also_refuses_per_host_commands(scenario):
     text = (scenario / "programs.toml").read_text()
     (scenario / "programs.toml").write_text(text.replace('\ncommand = ["sh"', "\n#", 1))
     result = here("run", "programs.toml", cwd=scenario)
@@ -113,7 +113,7 @@ def test_run_refuses_those_of_single_hosts_too(scenario):
 
 
 @pytest.mark.extended
-def test_run_starts_them_with_it(scenario):
+def test_run_starts_commands_with_allow_commands(scenario):
     from roamcast.emulation.worlds.netns.world import BACKEND
 
     if missing := BACKEND.missing():
@@ -123,7 +123,7 @@ def test_run_starts_them_with_it(scenario):
 
 
 @pytest.mark.parametrize("other", ["--seed 3", "--seeds 1-3", "--set run.seed=3"])
-def test_a_value_is_not_set_again_in_a_table(refused, other):
+def test_a_value_set_both_directly_and_in_a_table_is_refused(refused, other):
     assert "seed: found its value twice" in refused(f"run s.toml {other} --set run={{seed=4}}")[0]
 
 

@@ -58,8 +58,8 @@ def start(tmp_path: Path, *words: str, first: Path | None = None) -> subprocess.
         "raise type('PanicException', (BaseException,), {})() from None",
     ],
 )
-def test_while_libraries_are_loaded(tmp_path, name, outcome):
-    """Compiled modules make of an interrupt what they like."""
+def test_an_interrupt_while_libraries_are_loading(tmp_path, name, outcome):
+    """Extension modules may turn an interrupt into any other exception."""
     (tmp_path / "first").mkdir()
     (tmp_path / "first" / "pydantic.py").write_text(LIBRARY.format(name=name, outcome=outcome))
     process = start(tmp_path, "run", "two.toml", first=tmp_path / "first")
@@ -70,8 +70,8 @@ def test_while_libraries_are_loaded(tmp_path, name, outcome):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_during_the_analysis_after_a_run(tmp_path, number):
-    """The run is whole, and it is said where it lies; Spark ends with its program."""
+def test_an_interrupt_during_the_analysis_after_a_run(tmp_path, number):
+    """The run is complete, its path is printed, and Spark exits with the command."""
     process = start(tmp_path, "run", "two.toml", "--out", "run")
     deadline = time.monotonic() + 600
     manifest = tmp_path / "run" / "manifest.json"
@@ -92,8 +92,8 @@ def test_during_the_analysis_after_a_run(tmp_path, number):
 
 
 @pytest.mark.extended
-def test_while_tasks_read_frames(tmp_path):
-    """The command waits for Java then, and Py4J has a traceback for it. The frames stay uncommitted."""
+def test_an_interrupt_while_tasks_read_frames(tmp_path):
+    """The command is waiting for the JVM, where Py4J would print a traceback. The frames stay uncommitted."""
     (tmp_path / "two.toml").write_text(SCENARIO)
     assert here("run", "two.toml", "--no-analysis", "--out", "run", cwd=tmp_path).returncode == 0
     capture = tmp_path / "run" / "captures" / "0.pcap"
@@ -118,7 +118,7 @@ def test_while_tasks_read_frames(tmp_path):
 
 
 def children(pid: int) -> list[int]:
-    """The Java that a process has started."""
+    """Return the child processes, such as the JVM."""
     found = []
     for thread in Path(f"/proc/{pid}/task").iterdir():
         with suppress(FileNotFoundError, ProcessLookupError):  # it has ended meanwhile
@@ -202,7 +202,7 @@ sys.exit(cli.__main__.main())
 """
 
 
-def ends(name: str, where: str) -> tuple[int, str]:
+def run_with_signal(name: str, where: str) -> tuple[int, str]:
     command = [sys.executable, "-c", PROGRAM.format(name=name, where=where)]
     ended = subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True)
     return ended.returncode, ended.stderr
@@ -213,9 +213,9 @@ def ends(name: str, where: str) -> tuple[int, str]:
 @pytest.mark.parametrize(
     "where", ["in_a_finalizer", "in_a_bare_except", "as_a_failed_optional_import", "while_pandas_loads", "twice"]
 )
-def test_a_dropped_interrupt_ends_the_command(name, where):
-    assert ends(name, where) == (130, "roamcast: interrupted\n")
+def test_a_swallowed_interrupt_still_ends_the_command(name, where):
+    assert run_with_signal(name, where) == (130, "roamcast: interrupted\n")
 
 
-def test_a_command_may_take_an_interrupt_for_its_end():
-    assert ends("SIGINT", "on_purpose") == (0, "")
+def test_a_command_may_treat_an_interrupt_as_a_normal_exit():
+    assert run_with_signal("SIGINT", "on_purpose") == (0, "")

@@ -14,7 +14,7 @@ TEXT = FILE.read_text()
 
 
 def scripts() -> dict[str, str]:
-    """The shell scripts of its provisioning, with its constants in place, by name."""
+    """Return the provisioning scripts by name, with the Vagrantfile's constants substituted."""
     constants = dict(re.findall(r'^([A-Z_]+) = "(.*)"\.freeze$', TEXT, re.MULTILINE))
     found = re.findall(
         r'config\.vm\.provision "([\w-]+)", type: "shell", inline: <<~SHELL\n(.*?)^  SHELL$',
@@ -29,7 +29,7 @@ def scripts() -> dict[str, str]:
 
 @pytest.mark.extended
 @pytest.mark.needs("ruby")
-def test_it_is_ruby():
+def test_the_vagrantfile_is_valid_ruby():
     done = subprocess.run(["ruby", "-wc", FILE], capture_output=True, text=True)
     assert done.returncode == 0 and done.stdout == "Syntax OK\n" and done.stderr == "", done.stderr
 
@@ -59,7 +59,7 @@ load ARGV[0]
 
 @pytest.mark.extended
 @pytest.mark.needs("ruby")
-def test_it_sets_up_both_providers():
+def test_both_providers_are_configured():
     done = subprocess.run(["ruby", "-e", RECORDER, FILE], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     said = done.stdout.splitlines()
@@ -71,7 +71,7 @@ def test_it_sets_up_both_providers():
     assert list(scripts()) == re.findall(r"^vm\.provision ([\w-]+) type=shell", done.stdout, re.MULTILINE)
 
 
-def test_scripts_are_shell():
+def test_the_scripts_are_valid_shell():
     assert list(scripts()) == ["apt", "kernel", "mininet-wifi", "roamcast"]
     for text in scripts().values():
         done = subprocess.run(["sh", "-n"], input=text, capture_output=True, text=True)
@@ -85,8 +85,8 @@ def test_mininet_wifi_is_pinned_and_only_the_parts_we_use_are_installed():
     assert "https://github.com/intrig-unicamp/mininet-wifi" in text
 
 
-def test_what_it_runs_of_ours_is_there(tmp_path):
-    """The last script, in a folder in place of the machine's."""
+def test_provisioning_uses_existing_files_and_commands(tmp_path):
+    """Runs the last script in a temporary folder instead of the VM."""
     home, binaries = tmp_path / "home", tmp_path / "bin"
     home.mkdir()
     binaries.mkdir()
@@ -102,7 +102,7 @@ def test_what_it_runs_of_ours_is_there(tmp_path):
     assert "vagrant ssh -c 'roamcast run topologies/park-12.toml --world mininet'" in TEXT
 
 
-def test_what_grows_in_a_checkout_is_not_copied():
+def test_generated_folders_are_not_copied_to_the_vm():
     left_out = re.search(r"rsync__exclude: \[(.*?)\]", TEXT, re.DOTALL)[1]
     assert set(re.findall(r'"([^"]+)"', left_out)) == {
         ".venv*",

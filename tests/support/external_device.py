@@ -26,10 +26,9 @@ PORT = f"rc-{os.getpid()}"
 
 @contextlib.contextmanager
 def device(interface: str = PORT, ethernet: str | None = None):
-    """A wire whose one end is an interface here and whose other is wlan7 in a namespace: its name. The address is host
-    2's.
+    """Connect `interface` by a veth pair to wlan7 in a new namespace, and yield the namespace's name.
 
-    `ethernet`: its Ethernet address, in place of one of chance.
+    wlan7 has host 2's IP address, and the MAC address `ethernet` or else a random one.
     """
     space = f"roamcast-port-{os.getpid()}"
 
@@ -42,7 +41,7 @@ def device(interface: str = PORT, ethernet: str | None = None):
             ip("link", "set", "wlan7", "address", ethernet, at=space)
         ip("addr", "add", f"{addresses.ipv4(2)}/8", "broadcast", "10.255.255.255", "dev", "wlan7", at=space)
         ip("link", "set", "wlan7", "up", at=space)
-        inside(space, _sums_in_frames)
+        inside(space, _disable_checksum_offload)
         yield space
     finally:
         subprocess.run(["ip", "link", "del", interface], stderr=subprocess.DEVNULL)
@@ -50,7 +49,7 @@ def device(interface: str = PORT, ethernet: str | None = None):
 
 
 def inside(space: str, job) -> int:
-    """A fork of this process in a namespace does a job; waits for it, and gives its exit code."""
+    """Run `job` in a forked process inside the namespace, and return its exit code."""
     pid = os.fork()
     if pid == 0:
         code = 1
@@ -69,8 +68,8 @@ def _enter(space: str) -> None:
     os.close(descriptor)
 
 
-def _sums_in_frames() -> None:
-    """A card computes checksums; a virtual wire leaves them out unless it is told so."""
+def _disable_checksum_offload() -> None:
+    """Disable checksum offloading, with which a veth device leaves checksums unfilled."""
     value = (ctypes.c_uint32 * 2)(SET_TX_CHECKSUMS, 0)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         fcntl.ioctl(probe, SIOCETHTOOL, struct.pack("16sP16x", b"wlan7", ctypes.addressof(value)))
@@ -113,7 +112,7 @@ def node(space: str, folder: Path):
 
 
 def publish(folder: Path) -> None:
-    """For ever."""
+    """Publish two events per second, forever."""
     from roamcast.node.client import Client
 
     with Client(folder / "2.sock") as client:

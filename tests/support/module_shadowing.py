@@ -32,14 +32,14 @@ OTHERS = (
 
 
 def poisoned(folder: Path, marker: Path) -> Path:
-    """`folder` with a file by the name of every module that may be asked for; each says in `marker` that it ran."""
+    """Fill `folder` with a file for each module name, and return it. Importing one appends its name to `marker`."""
     for name in sorted({*sys.stdlib_module_names, *OTHERS} - {"builtins", "sys"}):
         (folder / f"{name}.py").write_text(f"open({str(marker)!r}, 'a').write({name!r} + ' ')\n")
     return folder
 
 
 def as_installed(folder: Path) -> list[str]:
-    """The command as `pip install` makes it, a script that Python starts without -P."""
+    """Return the command as pip installs it: a script that Python starts without -P."""
     script = folder / "roamcast"
     script.write_text(
         "import sys\nfrom roamcast.cli.main import main\nif __name__ == '__main__':\n    sys.exit(main())\n"

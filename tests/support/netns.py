@@ -134,7 +134,7 @@ SHORT = CHAIN.replace("duration = 5", "duration = 3").replace("deadline = 2", "d
 def run_command(
     tmp_path: Path, text: str = SHORT, before: tuple[str, ...] = (), out: Path | None = None, **options
 ) -> subprocess.CompletedProcess:
-    """`roamcast run` of a scenario into `out`, tmp_path/run unless given, by the program `before` it."""
+    """Run a scenario with `roamcast run` into `out` (default: tmp_path/run). `before` is a command prefix."""
     scenario = runs.scenario_file(tmp_path, text)
     return subprocess.run(
         [

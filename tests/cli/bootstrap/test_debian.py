@@ -24,13 +24,13 @@ def fake_apt(monkeypatch, tmp_path, says: str) -> None:
         ("E: dpkg was interrupted", "E: dpkg was interrupted"),
     ],
 )
-def test_what_apt_says_is_reported_in_a_sentence(monkeypatch, tmp_path, says, means):
+def test_an_apt_failure_gives_a_one_line_error(monkeypatch, tmp_path, says, means):
     fake_apt(monkeypatch, tmp_path, says)
     with pytest.raises(SetupError, match=means):
         debian.fetch(["thing"], tmp_path / "into")
 
 
-def test_unpacked_links_point_inside(tmp_path):
+def test_unpacked_symlinks_point_inside_the_target_folder(tmp_path):
     (tmp_path / "etc/java").mkdir(parents=True)
     (tmp_path / "etc/java/security").write_text("here")
     (tmp_path / "usr/lib").mkdir(parents=True)

@@ -15,7 +15,7 @@ def no_java(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path / "empty"))
 
 
-def test_the_java_that_fits_is_found(no_java, monkeypatch, tmp_path):
+def test_a_suitable_java_is_found(no_java, monkeypatch, tmp_path):
     fake_java(tmp_path / "jvms/a-old", "11.0.2")
     fake_java(tmp_path / "jvms/b-partial", "21.0.1", lacks_module=True)
     assert java.find() is None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.support.command import here
 
 
-def test_the_dissector_is_written_where_it_is_wanted(tmp_path):
+def test_the_dissector_is_written_to_the_given_path(tmp_path):
     from roamcast.emulation.capture.dissect import wireshark_lua
 
     shown = here("capture", "dissect", "--out", "roamcast.lua", cwd=tmp_path)

@@ -75,7 +75,7 @@ def check(tmp_path, capsys, monkeypatch):
         ("hop_delay_min = 1", 2, "at most node.hop_delay_max"),
     ],
 )
-def test_what_check_says(check, more, code, said):
+def test_stabilization_output_and_exit_code(check, more, code, said):
     found, text = check(more)
     assert found == code and said in text
     assert not code or len(text.splitlines()) == 1
@@ -91,7 +91,7 @@ def test_what_check_says(check, more, code, said):
         ('advertisements = "on"\nhierarchical = true', 2, "node.hierarchical: found true with node.advertisements"),
     ],
 )
-def test_what_check_says_about_the_wrapper(check, more, code, said):
+def test_stabilization_output_for_the_wrapped_strategy(check, more, code, said):
     found, text = check(more, "wrapped")
     assert found == code and said in text
 

@@ -1,4 +1,4 @@
-"""The completion script: what bash offers at each place, for every command."""
+"""The shell completion script, for every command and argument position."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 
 from roamcast.cli.main import commands, main
 
-# Asks the script for the last of the words given, as bash does at a press of Tab.
+# Completes the last of the given words, as bash does when Tab is pressed.
 ASK = """
 source "$1"; shift
 COMP_WORDS=("$@"); COMP_CWORD=$(( $# - 1 )); COMPREPLY=()
@@ -24,7 +24,7 @@ printf '%s\\n' "${COMPREPLY[@]}"
 
 @pytest.fixture(scope="module")
 def offered(tmp_path_factory):
-    """A function from words, the last of which is unfinished, to what bash offers for it in a small folder."""
+    """Return a function that gives bash's completions for the last of its words, in a small folder."""
     if not shutil.which("bash"):
         pytest.skip("bash is not installed")
     folder = tmp_path_factory.mktemp("completion")
@@ -86,5 +86,5 @@ def test_choices_files_and_folders_are_offered(offered):
     assert offered("trace", "convert", "--time-zero", "") == {"first", "file"}
 
 
-def test_other_shells_get_theirs():
+def test_scripts_are_generated_for_other_shells():
     assert printed("zsh").startswith("#compdef roamcast\n") and "complete roamcast" in printed("tcsh")

@@ -12,7 +12,7 @@ PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 
 
 @pytest.mark.parametrize("until", ["nan", "-1", "-inf"])
-def test_a_time_that_never_comes_is_refused(tmp_path, until):
+def test_an_invalid_until_time_is_refused(tmp_path, until):
     done = here("journal", "x.journal", f"--until={until}", cwd=tmp_path)
     assert (done.returncode, done.stderr.count("\n")) == (2, 1) and re.search(
         r"--until.*(a number|invalid float)", done.stderr

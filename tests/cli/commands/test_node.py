@@ -27,7 +27,7 @@ def park(tmp_path):
 
 @pytest.fixture
 def field(tmp_path, monkeypatch, capsys):
-    """What a node with this table [node] says before it starts."""
+    """Return a function that gives a node's start-up warnings for a [node] table."""
     monkeypatch.setattr(daemon, "run", lambda settings: None)
 
     def wording(node, *flags):
@@ -55,7 +55,7 @@ def test_a_field_node_accepts_slow_timers_and_all_defaults_without_warning(field
     assert field(asdict(NodeConfig())) == field({"hello_interval": 0.5, "channel_give_up": 5}) == []
 
 
-def test_folders_of_xdg_do_not_follow_the_current_folder(monkeypatch, tmp_path, capsys):
+def test_relative_xdg_paths_are_ignored(monkeypatch, tmp_path, capsys):
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     for variable in ("XDG_STATE_HOME", "XDG_CACHE_HOME"):
         monkeypatch.setenv(variable, f"~/{tmp_path.name}")
@@ -72,14 +72,14 @@ def test_client_age_is_unused_with_advertisements():
 COLORED = '[node]\ntree = "colored"\nstrategy = "colored"\ndiameter = 2\n'
 
 
-def test_a_node_says_where_a_relative_path_of_its_file_leads(tmp_path, capsys):
+def test_a_node_reports_how_it_resolved_a_relative_path(tmp_path, capsys):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "lo"\nstate = "epoch.json"\n')
     startup.load_settings(tmp_path / "node.toml", {})
     assert "state: relative to the current folder" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("own", "root", "warned"), [(1, "", True), (0, "", False), (1, "root = 0", False)])
-def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, capsys, own, root, warned):
+def test_a_field_node_warns_if_the_colored_tree_has_no_configured_root(tmp_path, capsys, own, root, warned):
     (tmp_path / "node.toml").write_text(f'id = {own}\ninterface = "lo"\n{COLORED}{root}')
     startup.load_settings(tmp_path / "node.toml", {})
     assert ("node.root: " in capsys.readouterr().err) == warned

@@ -11,7 +11,7 @@ from roamcast.cli.commands.pub import parse_attributes, read_events
 from roamcast.cli.errors import UserError
 
 
-def test_texts_numbers_and_truths():
+def test_strings_numbers_and_booleans():
     said = ["kind=temp", "value:=-31.5", "open:=false", "note=two words", "empty=", "code=007", "count:=3"]
     attributes = parse_attributes(said)
     assert attributes == {
@@ -38,7 +38,7 @@ def test_texts_numbers_and_truths():
         (["a=1", "a:=1"], "a: given twice"),
     ],
 )
-def test_words_that_are_no_attribute_are_refused_in_a_short_sentence(words, message):
+def test_a_malformed_attribute_gives_a_short_error(words, message):
     with pytest.raises(UserError) as caught:
         parse_attributes(words)
     assert message in str(caught.value) and len(str(caught.value)) < 300

@@ -9,7 +9,7 @@ import pytest
 from tests.support.command import here
 
 
-def test_what_the_command_line_offers_is_what_the_simulator_knows():
+def test_command_line_choices_match_the_simulator():
     import argparse
 
     from roamcast.cli.commands import reproduce as command
@@ -60,13 +60,13 @@ def test_options_that_do_not_apply_are_refused(tmp_path, paper, option, value):
         (["=1"], "=1: not a parameter; write KEY=VALUE"),
     ],
 )
-def test_what_one_run_is_given_is_used_or_refused(tmp_path, given, said):
+def test_single_run_options_are_used_or_refused(tmp_path, given, said):
     done = here("reproduce", "overlay", *given, cwd=tmp_path)
     assert done.returncode == 2 and done.stderr.startswith(f"roamcast: {said}"), done.stderr
 
 
 @pytest.mark.extended
-def test_a_storm_is_reported_in_a_line(tmp_path, monkeypatch, capsys):
+def test_a_message_storm_gives_a_one_line_error(tmp_path, monkeypatch, capsys):
     from roamcast.cli.main import main
 
     monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MAX_ACTIONS", 200)
@@ -75,7 +75,7 @@ def test_a_storm_is_reported_in_a_line(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.extended
-def test_without_reconfigurations_nothing_is_reported_by_them(tmp_path):
+def test_per_reconfiguration_metrics_are_omitted_without_reconfigurations(tmp_path):
     small = ("dispatchers=12", "available=12", "patterns=2", "publish=1")
     calm = here("reproduce", "overlay", *small, "rate=0", cwd=tmp_path).stdout
     assert "from 3 s on" in calm and "reconfiguration " not in calm and "involved" not in calm

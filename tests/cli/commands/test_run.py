@@ -46,7 +46,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_bad_input_is_one_line_with_file_key_and_cure_and_starts_nothing(tmp_path, name):
+def test_bad_input_gives_one_line_with_file_key_and_hint_and_starts_nothing(tmp_path, name):
     text, key, cure = BAD[name]
     (tmp_path / "two.movements").write_text("0.0 1.0 1.0 50.0 1.0 2.0\n0.0 5.0 5.0 50.0 5.0 6.0\n")
     (tmp_path / "bad.toml").write_text(text)
@@ -57,14 +57,14 @@ def test_bad_input_is_one_line_with_file_key_and_cure_and_starts_nothing(tmp_pat
     assert sorted(file.name for file in tmp_path.iterdir()) == ["bad.toml", "two.movements"]
 
 
-def test_a_scenario_that_is_not_there(tmp_path):
+def test_a_missing_scenario_is_reported(tmp_path):
     shown = here("run", "nowhere.toml", cwd=tmp_path)
     assert shown.returncode == 2 and shown.stderr.startswith("roamcast: nowhere.toml: no such file")
     assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.extended
-def test_a_run_goes_where_it_says_and_tells_how_far_it_is(tmp_path):
+def test_a_run_prints_its_directory_and_progress(tmp_path):
     (tmp_path / "walk.toml").write_text(PARK)
     shown = roamcast("run", "walk.toml", "--seed", 5, "--no-analysis", cwd=tmp_path)
     assert shown.returncode == 0
@@ -102,7 +102,7 @@ def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):
 
 @pytest.fixture
 def small_disk(tmp_path):
-    """A file system of 1 MB; only root can have one."""
+    """A file system of 1 MB. Mounting it needs root."""
     place = tmp_path / "small"
     place.mkdir()
     done = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", place], capture_output=True, check=False)
@@ -151,7 +151,7 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
 @pytest.mark.extended
 @pytest.mark.parametrize("limit", [1_000, 20_000])
 @pytest.mark.usefixtures("no_bytecode")
-def test_no_room_for_the_run_directory_leaves_nothing(tmp_path, limit):
+def test_a_disk_too_full_for_the_run_directory_leaves_nothing_behind(tmp_path, limit):
     import resource
 
     (tmp_path / "walk.toml").write_text(PARK)

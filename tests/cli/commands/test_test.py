@@ -1,4 +1,4 @@
-"""`roamcast test`, on a copy of the checkout with a small suite: what it runs, in which order, and what it says."""
+"""`roamcast test` on a copy of the checkout with a small suite: selection, order and output."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.extended
 
 @pytest.fixture
 def small_suite(tmp_path):
-    """A checkout whose suite is four tests: one passes, one fails, one is slow, one needs what nobody has."""
+    """A checkout with four tests: one passes, one fails, one is slow, and one lacks a prerequisite."""
     copy_checkout(tmp_path)
     (tmp_path / "tests/support").mkdir(parents=True)
     shutil.copy(ROOT / "tests/support/real_time.py", tmp_path / "tests/support")
@@ -34,7 +34,7 @@ def small_suite(tmp_path):
 
 
 def run_suite(root: Path, *arguments: str) -> subprocess.CompletedProcess:
-    """As a user without apt would: nothing is on the PATH."""
+    """Run the suite with an empty PATH, like a user without apt."""
     return subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "test", *arguments],
         capture_output=True,
@@ -58,7 +58,7 @@ def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
 
 
 @pytest.mark.parametrize("processes", ["0", "2"])
-def test_what_does_not_run_is_reported_with_its_reason_in_one_line(small_suite, processes):
+def test_skipped_tests_are_reported_with_their_reasons_in_one_line(small_suite, processes):
     (small_suite / "tests/test_small.py").write_text(
         "import pytest\n"
         "@pytest.mark.parametrize('number', range(4))\n"
@@ -79,7 +79,7 @@ def test_what_does_not_run_is_reported_with_its_reason_in_one_line(small_suite, 
     ]
 
 
-def test_a_list_of_cases_that_comes_out_empty_is_a_fault(small_suite):
+def test_an_empty_parameter_list_is_an_error(small_suite):
     (small_suite / "tests/test_small.py").write_text(
         "import pytest\n@pytest.mark.parametrize('case', [])\ndef test_each(case): pass\n"
     )
@@ -88,7 +88,7 @@ def test_a_list_of_cases_that_comes_out_empty_is_a_fault(small_suite):
 
 
 def test_a_seed_repeats_the_order_and_the_examples(small_suite):
-    """With as many processes as anybody wants: a seed belongs to all of them."""
+    """All worker processes share the seed."""
     (small_suite / "tests/test_small.py").write_text(
         "from hypothesis import given, settings, strategies as st\n"
         "settings.load_profile('default')  # under CI hypothesis takes the same examples whatever the seed\n"
@@ -141,7 +141,7 @@ def test_tiers(small_suite, options, expected):
     assert ("ruff check" in done.stdout) == bool(options)
 
 
-def test_an_import_against_the_layers_fails_the_static_checks(small_suite):
+def test_a_layering_violation_fails_the_static_checks(small_suite):
     limit_static_checks(small_suite, "lint-imports")
     (small_suite / "node/planted.py").write_text("import roamcast.mobility\n")
     done = run_suite(small_suite, "--all", "-k", "good")

@@ -90,7 +90,7 @@ def test_a_sweep_shows_each_distinct_summary_once(tmp_path, capsys):
     assert re.findall(r"x.contacts: 2 hosts, (\d+) s", capsys.readouterr().err) == ["60", "3600"]
 
 
-def test_a_link_to_a_trace_is_read_with_the_side_files_of_its_target_unless_it_has_its_own(trace, tmp_path):
+def test_a_symlinked_trace_falls_back_to_the_side_files_of_its_target(trace, tmp_path):
     (tmp_path / "far").mkdir()
     (tmp_path / "far" / "x.movements").write_text("0 1 1 10 5 5\n")
     (tmp_path / "far" / "x.params").write_text("duration=600\n")
@@ -161,7 +161,7 @@ def test_convert_never_changes_its_input_or_its_side_file(trace, tmp_path, targe
         (("plot", DRONES, "--out", "missing"), "not a folder"),
     ],
 )
-def test_a_refusal_is_one_sentence_and_writes_nothing(trace, tmp_path, words, sentence):
+def test_bad_input_gives_a_one_line_error_and_writes_nothing(trace, tmp_path, words, sentence):
     done = trace(*words)
     assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1) and sentence in done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["late.csv"]

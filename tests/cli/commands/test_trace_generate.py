@@ -46,7 +46,7 @@ def test_other_formats_are_written_with_notes_and_losses(tmp_path):
         ("--origin 151 -33", "give the latitude first"),
     ],
 )
-def test_bad_input_is_one_sentence_and_writes_nothing(tmp_path, words, expected):
+def test_bad_input_gives_a_one_line_error_and_writes_nothing(tmp_path, words, expected):
     done = generate(tmp_path, f"rpgm t.movements {words}")
     assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1
     assert not list(tmp_path.iterdir())

@@ -39,7 +39,7 @@ def download(tmp_path, monkeypatch):
         server.shutdown()
 
 
-def test_a_download_continues_where_it_broke_off(download):
+def test_an_interrupted_download_resumes(download):
     with pytest.raises(GuestError, match="closed early"):
         download("half")
     assert download("half") == CONTENT
@@ -71,7 +71,7 @@ def test_without_a_mirror_the_user_supplies_the_package_and_it_is_verified(tmp_p
     download()
 
 
-def test_the_download_is_apts_current_source_or_else_the_pinned_one(monkeypatch):
+def test_the_download_is_the_current_apt_source_or_else_the_pinned_one(monkeypatch):
     name = "linux-source-6.1_6.1.999-1_all.deb"
     answers = {
         "download": f"'http://mirror/updates/{name}' {name} 7 SHA256:ab",

@@ -124,7 +124,7 @@ def test_an_unusable_temporary_folder_is_refused(refused, monkeypatch, words):
     assert "/proc: cannot write the guest's files" in refused(*words) and not Path("run").exists()
 
 
-def test_a_current_folder_that_is_gone_is_refused(refused):
+def test_a_deleted_working_directory_is_refused(refused):
     os.mkdir("gone")
     os.chdir("gone")
     os.rmdir("../gone")
@@ -137,7 +137,7 @@ def test_a_file_that_the_guest_cannot_see_is_refused(refused):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as two users")
-def test_exec_tells_another_users_guest_nothing():
+def test_exec_sends_nothing_to_the_guest_of_another_user():
     os.mkdir("control")
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(session.SOCKET)

@@ -1,4 +1,4 @@
-"""Runs in a real guest: repeatable, reachable while they last, and gone without a trace however they end."""
+"""Runs in a real guest are repeatable, reachable while they last, and cleaned up however they end."""
 
 from __future__ import annotations
 
@@ -121,7 +121,7 @@ def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path, world):
 
 
 @pytest.mark.wifi
-def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_a_stall_does_not(tmp_path):
+def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_host_stalls_are_harmless(tmp_path):
     with live(tmp_path, "hwsim") as (caller, kernel):
         text = "".join(f"{number}\n" for number in range(300_000))
         script = "cat; echo $ROAMCAST_ADDRESS >&2; cat /proc/net/dev >&2; exit 7"
@@ -148,7 +148,7 @@ def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_a_stall_does_not(tmp_path)
 
 
 @pytest.mark.wifi
-def test_killing_the_caller_ends_the_guest_even_if_its_watchers_are_reported_to_stop(tmp_path):
+def test_killing_the_caller_ends_the_guest_even_if_its_watchers_got_sigterm(tmp_path):
     with live(tmp_path, "netns") as (caller, _):
         signal_watchers(caller, signal.SIGTERM)
         caller.kill()
@@ -157,14 +157,14 @@ def test_killing_the_caller_ends_the_guest_even_if_its_watchers_are_reported_to_
 
 
 @pytest.mark.wifi
-def test_a_guest_without_its_watchers_is_still_reported_to_end(tmp_path):
+def test_the_guest_ends_even_if_its_watchers_were_killed(tmp_path):
     with live(tmp_path, "netns") as (caller, kernel):
         scratch = Path(f"/proc/{kernel}/cwd").readlink()
         signal_watchers(caller, signal.SIGKILL)
         caller.kill()
         caller.wait()
         with contextlib.suppress(ProcessLookupError):
-            os.kill(kernel, signal.SIGCONT)  # it may have been held back
+            os.kill(kernel, signal.SIGCONT)  # it may have been stopped
         until(lambda: all(session != kernel for _, _, session, _ in processes()))
         assert not (scratch / "setup").exists()  # with the user's environment
         shutil.rmtree(scratch)

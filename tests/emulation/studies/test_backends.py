@@ -5,7 +5,7 @@ from __future__ import annotations
 from roamcast.emulation.studies import backends
 
 
-def test_scenarios_are_no_code(tmp_path):
+def test_scenarios_are_not_part_of_the_source_digest(tmp_path):
     """Editing an example must not invalidate stored results."""
     (package := tmp_path / "topologies").mkdir()
     digest = backends.source_digest.__wrapped__

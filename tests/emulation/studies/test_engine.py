@@ -18,7 +18,7 @@ from tests.support.command import ENVIRONMENT
 
 
 def doomed(given: dict) -> dict:
-    """A run in a worker of Spark, whose process may go with it, or which never ends."""
+    """A run that may kill its Spark worker, or never end."""
     if given.get("how") == "forever":
         with pytest.MonkeyPatch.context() as patch:  # the worker goes on to other tests' runs
             patch.setattr(backends, "TIMEOUT", 1)
@@ -38,8 +38,8 @@ def forever(given: dict) -> dict:
 
 @pytest.mark.extended
 @pytest.mark.parametrize("at_once", [1, 3])
-def test_a_run_that_takes_its_process_with_it_is_one_failed_run(at_once):
-    """The others go on in other processes."""
+def test_a_run_that_kills_its_worker_fails_alone(at_once):
+    """The other runs continue in other processes."""
     given: list[dict] = [{"at": at} for at in range(8)]
     for at, how in ((1, signal.SIGKILL), (4, signal.SIGABRT), (6, "forever")):
         given[at]["how"] = how
@@ -59,7 +59,7 @@ def broken(given: dict) -> dict:
 
 
 @pytest.mark.extended
-def test_what_is_no_fault_of_a_run_ends_the_sweep():
+def test_an_error_not_caused_by_a_run_ends_the_sweep():
     with pytest.raises(AnalysisError, match="a Spark task failed: ImportError: no such package"):
         engine.run_all(broken, [{}, {}], lambda given, result: pytest.fail("was kept"))
 
@@ -74,8 +74,8 @@ def descendants(pid: int | str) -> list[str]:
 
 
 @pytest.mark.extended
-def test_the_processes_of_a_sweep_end_behind_their_caller(tmp_path):
-    """However it ends: nothing is left that works for nobody."""
+def test_sweep_processes_exit_when_their_caller_ends(tmp_path):
+    """No orphan remains, however the caller ends."""
     program = (
         "from roamcast.emulation.studies import engine, store\n"
         "from roamcast.emulation.reproduction import simulators\n"

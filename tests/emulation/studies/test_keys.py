@@ -59,7 +59,7 @@ def test_the_table_of_a_study_has_the_value_of_each_key(text, value):
     assert sweep._values(tables, keys) == {keys[0]: value}
 
 
-def test_a_sweep_tells_orders_of_draws_apart():
+def test_the_cache_key_depends_on_the_order_of_random_attributes():
     _, (one, other) = settings("grid.workload.event = [{a.zipf = 3, b.zipf = 9}, {b.zipf = 9, a.zipf = 3}]")
     assert sweep._key(one) != sweep._key(other)
 
@@ -85,7 +85,7 @@ def test_a_result_repeats_the_parameters_as_they_were_given():
     assert backends.measure_keys(json.loads(text))["parameters"] == json.loads(text)
 
 
-def test_a_sweep_does_not_reuse_runs_of_another_activity():
+def test_the_cache_key_depends_on_the_activity_file():
     write("mobility.tcl", LEG)
     tables = sweep._tables(load(CARS))
     before = sweep._key(tables)

@@ -57,7 +57,7 @@ def test_seeds_are_a_resumable_sweep_whose_runs_equal_single_runs(tmp_path):
         (["--set", "radio.range=-3"], "--set radio.range: found -3"),
     ],
 )
-def test_options_of_run_that_will_not_do_are_one_sentence(tmp_path, options, said):
+def test_invalid_run_options_give_a_one_line_error(tmp_path, options, said):
     (tmp_path / "base.toml").write_text(BASE)
     done = here("run", "base.toml", *options, cwd=tmp_path)
     assert (

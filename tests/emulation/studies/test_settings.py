@@ -15,13 +15,13 @@ RUN = "[run]\nduration = 60\n"
 THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
 
 
-def test_the_table_of_a_study_has_the_values_of_keys_in_bonnmotions_spelling(tmp_path):
+def test_the_study_table_has_the_values_of_bonnmotion_style_keys(tmp_path):
     scenario = load_with_files(tmp_path, THREE_HOSTS, {"mobility.maxspeed": 7.0})
     keys = {"mobility.maxspeed": 7, "mobility.minpause": 0, "mobility.y": 200}
     assert _values(_tables(scenario), list(keys)) == keys
 
 
-def test_a_model_from_outside_gets_the_same_parameters_in_a_sweep(tmp_path, monkeypatch):
+def test_a_plugin_model_gets_the_same_parameters_in_a_sweep(tmp_path, monkeypatch):
     (tmp_path / "mine.py").write_text(
         "from roamcast.mobility.models import StaticGrid\n"
         "MODELS = {'still': lambda *given, **_: StaticGrid(area=(90, 90)).movement(*given)}\n"
@@ -45,24 +45,24 @@ def park(tmp_path):
     return tmp_path / "park.toml"
 
 
-def test_numbers_alone_keep_no_journal(park):
+def test_a_journal_without_a_run_directory_gets_a_warning(park):
     assert list(map(str, backends.warnings(topologies.load(park, {"run.journal": True})))) == [
         "run.journal: has no effect without a run directory [unused-key]"
     ]
 
 
-def of_study(park, text):
+def load_study(park, text):
     park.with_name("study.toml").write_text(f'base = "park.toml"\n{text}')
     return study.load(park.with_name("study.toml"))
 
 
-def test_a_note_of_a_study_says_for_which_settings_it_holds(park):
+def test_a_study_warning_names_the_settings_that_it_applies_to(park):
     grid = 'seeds = "1-2"\n[grid]\nnode.gossip_interval = [2, 3]\nnode.recovery = ["none"%s]'
-    [some], [every] = (sweep.check(of_study(park, grid % more)) for more in (', "push"', ""))
+    [some], [every] = (sweep.check(load_study(park, grid % more)) for more in (', "push"', ""))
     assert some == f'{every} (in the setting "gossip_interval=2, recovery=none" and 1 more of 4)'
 
 
 def test_a_sweep_says_that_it_keeps_no_journal(park):
     park.write_text("run = { duration = 60, journal = true }\nmobility.positions = [[0, 0], [90, 5]]")
-    notes = sweep.check(of_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
+    notes = sweep.check(load_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
     assert "run.journal: has no effect without a run directory [unused-key]" in notes

@@ -16,7 +16,7 @@ SWEEP = "sweep", "mine.toml"
 
 @pytest.mark.extended
 @pytest.mark.parametrize("words", [("reproduce", "self-stabilizing", "--figure", "3.10"), SWEEP], ids=lambda w: w[0])
-def test_no_output_is_written_or_quoted_through_a_link(tmp_path, words):
+def test_output_symlinks_are_not_written_through_or_echoed(tmp_path, words):
     write_study(tmp_path, STUDY.replace("1-2", "1-1"))
     (file := tmp_path / "victim").write_text("root:hush")
     (folder := tmp_path / "victims").mkdir()
@@ -36,7 +36,7 @@ def test_no_output_is_written_or_quoted_through_a_link(tmp_path, words):
 @pytest.mark.parametrize(
     "words", [("reproduce", "location", "--figure", "speed", "--seeds", "1"), SWEEP], ids=lambda w: w[0]
 )
-def test_no_file_of_the_current_folder_runs(tmp_path, words):
+def test_files_in_the_working_directory_are_not_imported(tmp_path, words):
     (folder := tmp_path / "theirs").mkdir()
     write_study(poisoned(folder, marker := tmp_path / "ran"))
     command = [*as_installed(tmp_path), *words, "--out", "out"]

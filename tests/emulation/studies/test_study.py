@@ -39,7 +39,7 @@ def test_the_command_sweeps_on_spark_and_reuses_its_results(tmp_path):
 
 
 @pytest.mark.extended
-def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
+def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
     given, out = write_study(tmp_path), tmp_path / "out"
     progress = []
     first = study.sweep(given, out, lambda *counts: progress.append(counts))
@@ -87,7 +87,7 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
 
 
 @pytest.mark.extended
-def test_a_run_that_a_worker_made_with_other_code_says_so(tmp_path, monkeypatch):
+def test_a_run_made_by_a_worker_with_different_code_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(backends, "source_digest", lambda *_: "another checkout")  # not in Spark's workers
     one = STUDY.replace('"1-2"', '"1"').replace(', "strawman"', "")
     [row] = study.sweep(write_study(tmp_path, one), tmp_path / "out").table.rows
@@ -184,7 +184,7 @@ def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
         (STUDY.replace("1-2", "2-1"), 'seeds: found the range "2-1", which runs backwards'),
     ],
 )
-def test_nothing_is_left_of_a_study_that_is_refused(tmp_path, text, message):
+def test_a_refused_study_leaves_nothing_behind(tmp_path, text, message):
     (tmp_path / "base.toml").write_text(BASE)
     (tmp_path / "mine.toml").write_text(text)
     done = here("sweep", "mine.toml", cwd=tmp_path)
@@ -210,7 +210,7 @@ def test_a_sweep_warns_that_it_keeps_no_journal(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=pytest.mark.slow)])
-def test_a_sweep_that_is_killed_loses_nothing_that_was_done(tmp_path, number):
+def test_a_killed_sweep_keeps_its_finished_runs(tmp_path, number):
     write_study(tmp_path, STUDY.replace("1-2", "1-5"))
     process = start("sweep", "mine.toml", "-j", "2", cwd=tmp_path, start_new_session=True)
     folder, until = tmp_path / "studies" / "mine" / "results", time.monotonic() + 300
@@ -227,7 +227,7 @@ def test_a_sweep_that_is_killed_loses_nothing_that_was_done(tmp_path, number):
 
 
 @pytest.mark.parametrize("command", ["run", "check"])
-def test_a_study_is_no_scenario(tmp_path, command):
+def test_a_study_is_refused_as_a_scenario(tmp_path, command):
     write_study(tmp_path)
     done = here(command, "mine.toml", cwd=tmp_path)
     assert (done.returncode, done.stderr) == (
@@ -236,8 +236,8 @@ def test_a_study_is_no_scenario(tmp_path, command):
     )
 
 
-def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch):
-    """The same names, other content: what a sweep has kept is not taken for it."""
+def test_a_changed_log_or_model_invalidates_cached_runs(tmp_path, monkeypatch):
+    """The file names stay the same, and only their content changes."""
     (tmp_path / "x.toml").write_text(
         '[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\nmodel = "plugin"\nname = '
         '"still"\n[workload]\nlog = "log.csv"\n'
