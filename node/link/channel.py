@@ -274,15 +274,37 @@ class Channel:
 
         Return whether it acknowledged new data.
         """
+        acked = self._newly_acked(cumulative_ack, sack)
+        if not acked:
+            return False
+        before = self._bytes_in_flight
+        latest = self._remove_acked(acked, cumulative_ack, now)
+        unicast_lost = self._detect_losses()
+        self._timer_started_at = self.progress_at = now
+        self.acknowledged_position = next(iter(self.in_flight)) if self.in_flight else self.next_sequence
+        self._timeouts = 0
+        round_trip = now - latest - ack_delay  # a lower bound after a retransmission
+        self._monitor.sample(round_trip, now)
+        if round_trip > TARGET_ROUND_TRIP or unicast_lost:
+            self.congestion.on_congestion(latest, now)
+        elif before >= self.congestion.size:
+            self.congestion.on_acknowledged(before - self._bytes_in_flight)
+        return True
+
+    def _newly_acked(self, cumulative_ack: int, sack: int) -> list[int]:
+        """Return the sequence numbers in flight that an ACK covers."""
         acked: list[int] = []
         for n in self.in_flight:
             if n < cumulative_ack or (n > cumulative_ack and sack >> (n - cumulative_ack - 1) & 1):
                 acked.append(n)
             elif not sack:
                 break
-        if not acked:
-            return False
-        rtt, latest, before = None, -math.inf, self._bytes_in_flight
+        return acked
+
+    def _remove_acked(self, acked: list[int], cumulative_ack: int, now: float) -> float:
+        """Remove these segments, and update the loss and RTT estimates. Return their latest transmission time (s)."""
+        rtt = None
+        latest = -math.inf
         for sequence in acked:
             sent = self.in_flight.pop(sequence)
             segment = sent.segment
@@ -307,22 +329,18 @@ class Channel:
             self._sacked_events = {n: event for n, event in self._sacked_events.items() if n >= cumulative_ack}
         if rtt is not None:
             self.rtt.sample(rtt)
-        self._timer_started_at = self.progress_at = now
+        return latest
+
+    def _detect_losses(self) -> bool:
+        """Collect the lost segments in `lost`, and return whether one of them was a unicast."""
         # A single hop does not reorder, so everything sent before an acknowledged transmission is lost.
-        self.lost, unicast_lost = [], False
+        self.lost = []
+        unicast_lost = False
         for sent in self.in_flight.values():
             if sent.last_transmission < self._newest_acked:
                 self.lost.append(sent)
                 unicast_lost = unicast_lost or not sent.broadcast
-        self.acknowledged_position = next(iter(self.in_flight)) if self.in_flight else self.next_sequence
-        self._timeouts = 0
-        round_trip = now - latest - ack_delay  # a lower bound after a retransmission
-        self._monitor.sample(round_trip, now)
-        if round_trip > TARGET_ROUND_TRIP or unicast_lost:
-            self.congestion.on_congestion(latest, now)
-        elif before >= self.congestion.size:
-            self.congestion.on_acknowledged(before - self._bytes_in_flight)
-        return True
+        return unicast_lost
 
     def is_out_of_sync(self, cumulative_ack: int, sack: int, now: float) -> bool:
         """Return whether an ACK covers unsent segments, or lacks segments that were acknowledged long ago."""

@@ -15,7 +15,7 @@ from roamcast.node import schema
 from roamcast.node.filters.language import Attributes, Filter
 from roamcast.node.schema import canonical
 from roamcast.node.wire import fields
-from roamcast.node.wire.fields import ARRAY, MAX_DEPTH, UNSIGNED, FieldType, Invalid, head, read_head
+from roamcast.node.wire.fields import ARRAY, INLINE_LIMIT, MAX_DEPTH, UNSIGNED, FieldType, Invalid, head, read_head
 from roamcast.node.wire.messages import CLASSES, Event, Message, TaggedEvent
 
 __all__ = [
@@ -49,6 +49,8 @@ REASONS = (
     "field",  # a field has the wrong type or is out of bounds
 )
 
+_MAX_HOP_COUNT: Final = 255  # a u8
+_EVENT_FIELDS_OFFSET: Final = 2  # the array's head and EVENT's code take one byte each
 _MAX_CACHED: Final = schema.header().max_datagram  # bytes; a stored event must not hold a large payload twice
 
 
@@ -142,17 +144,18 @@ def decodes_to_itself(message: Message) -> bool:
 def forwarded(event: Event | TaggedEvent) -> Event | TaggedEvent:
     """Return the event with one more hop, up to 255. Its bytes are patched, which saves encoding it on every hop."""
     hops = event.hop_count + 1
-    if not isinstance(event, Event) or hops >= 24:  # from 24 on, the count takes a second byte
-        return event._replace(hop_count=min(hops, 255))
+    if not isinstance(event, Event) or hops >= INLINE_LIMIT:  # the count would not fit one byte
+        return event._replace(hop_count=min(hops, _MAX_HOP_COUNT))
     onward = Event(
         event.source, event.epoch, event.sequence, event.published, hops,
         event.attributes, event.payload, event.signature, event.options,
     )  # fmt: skip
     if encoded := event.encoded:
-        pos = 2  # after the array's head and the code
+        pos = _EVENT_FIELDS_OFFSET
         while (initial := encoded[pos]) != fields.DOUBLE:  # skip the integers before `published`
-            pos += 1 if initial < 24 else 1 + (1 << initial - 24)
-        onward.encoded = encoded[: pos + 9] + head(UNSIGNED, hops) + encoded[pos + 10 :]
+            pos += fields.uint_size(initial)
+        pos += fields.DOUBLE_SIZE  # `hop_count` follows `published`
+        onward.encoded = encoded[:pos] + head(UNSIGNED, hops) + encoded[pos + 1 :]
     return onward
 
 
@@ -251,7 +254,7 @@ class _MessageType(FieldType):
 
     def read(self, data: bytes, pos: int, depth: int, out: list[Any]) -> int:
         start = pos
-        if ARRAY < data[pos] < ARRAY + 24 and data[pos + 1] < 24:  # the frequent messages
+        if ARRAY < data[pos] < ARRAY + INLINE_LIMIT and data[pos + 1] < INLINE_LIMIT:  # the frequent messages
             items, code = data[pos] - ARRAY, data[pos + 1]
             pos += 2
         else:

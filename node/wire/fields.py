@@ -37,6 +37,15 @@ FALSE: Final = 0xF4
 TRUE: Final = 0xF5
 NULL: Final = 0xF6
 DOUBLE: Final = 0xFB
+# An initial byte holds the major type and the "additional information", which is the argument or gives its width.
+MAJOR_MASK: Final = 0xE0
+INFO_MASK: Final = 0x1F
+INLINE_LIMIT: Final = 24  # a smaller argument is part of the initial byte
+ARGUMENT_U8: Final = 24
+ARGUMENT_U16: Final = 25
+ARGUMENT_U32: Final = 26
+ARGUMENT_U64: Final = 27
+DOUBLE_SIZE: Final = 9  # bytes, including the initial byte
 
 _BYTE: Final = [bytes((number,)) for number in range(256)]
 _SMALL: Final = [cbor2.dumps(number) for number in range(256)]
@@ -53,30 +62,35 @@ class ListTooLong(Invalid):
 
 def head(major: int, number: int) -> bytes:
     """Return the initial byte and the argument of an item."""
-    if number < 24:
+    if number < INLINE_LIMIT:
         return _BYTE[major + number]
     if number < 0x100:
-        return (major + 24 << 8 | number).to_bytes(2, "big")
+        return ((major + ARGUMENT_U8) << 8 | number).to_bytes(2, "big")
     if number < 0x10000:
-        return (major + 25 << 16 | number).to_bytes(3, "big")
+        return ((major + ARGUMENT_U16) << 16 | number).to_bytes(3, "big")
     if number < 0x100000000:
-        return (major + 26 << 32 | number).to_bytes(5, "big")
-    return _BYTE[major + 27] + number.to_bytes(8, "big")
+        return ((major + ARGUMENT_U32) << 32 | number).to_bytes(5, "big")
+    return _BYTE[major + ARGUMENT_U64] + number.to_bytes(8, "big")
+
+
+def uint_size(initial: int) -> int:
+    """Return the encoded size (bytes) of the unsigned integer that starts with this byte."""
+    return 1 if initial < INLINE_LIMIT else 1 + (1 << (initial - ARGUMENT_U8))
 
 
 def read_head(data: bytes, pos: int, major: int) -> tuple[int, int]:
     """Return an item's argument and the next position. The argument is negative for another type or a longer form."""
     info = data[pos] - major
-    if info < 24:
+    if info < INLINE_LIMIT:
         return info, pos + 1
-    if info == 24:
-        return data[pos + 1] if data[pos + 1] >= 24 else -1, pos + 2
-    if info == 25:
+    if info == ARGUMENT_U8:
+        return data[pos + 1] if data[pos + 1] >= INLINE_LIMIT else -1, pos + 2
+    if info == ARGUMENT_U16:
         return data[pos + 1] * 256 + data[pos + 2] if data[pos + 1] else -1, pos + 3
-    if info == 26:
+    if info == ARGUMENT_U32:
         upper = data[pos + 1] * 256 + data[pos + 2]
         return upper * 65536 + (data[pos + 3] * 256 + data[pos + 4]) if upper else -1, pos + 5
-    number = int.from_bytes(data[pos + 1 : pos + 8], "big") * 256 + data[pos + 8] if info == 27 else 0
+    number = int.from_bytes(data[pos + 1 : pos + 8], "big") * 256 + data[pos + 8] if info == ARGUMENT_U64 else 0
     return number if number >> 32 else -1, pos + 9
 
 
@@ -131,15 +145,15 @@ def read_items(types: list[FieldType], data: bytes, pos: int, depth: int, out: l
             pos = kind.read(data, pos, depth, out)
             continue
         number = data[pos]
-        if number < 24 and number >= kind.low:
+        if number < INLINE_LIMIT and number >= kind.low:
             pos += 1
         else:
-            if number == 26 and data[pos + 1]:  # epochs and link tokens
+            if number == ARGUMENT_U32 and data[pos + 1]:  # epochs and link tokens
                 number = ((data[pos + 1] * 256 + data[pos + 2]) * 256 + data[pos + 3]) * 256 + data[pos + 4]
                 pos += 5
             else:
                 number, pos = read_head(data, pos, UNSIGNED)
-            if number < 24 or number > kind.high:
+            if number < INLINE_LIMIT or number > kind.high:
                 raise kind.invalid()
         out.append(number)
     return pos
@@ -167,10 +181,14 @@ class DoubleType(FieldType):
         return type(value) is float
 
     def read(self, data: bytes, pos: int, depth: int, out: list[Any]) -> int:
-        if data[pos] != DOUBLE or pos + 9 > len(data) or not math.isfinite(value := _DOUBLE.unpack_from(data, pos)[1]):
+        if (
+            data[pos] != DOUBLE
+            or pos + DOUBLE_SIZE > len(data)
+            or not math.isfinite(value := _DOUBLE.unpack_from(data, pos)[1])
+        ):
             raise self.invalid()
         out.append(value)
-        return pos + 9
+        return pos + DOUBLE_SIZE
 
 
 class StringType(FieldType):
@@ -311,7 +329,7 @@ class AttributesType(FieldType):
         for _ in range(count):
             size = data[pos] - TEXT
             name: object
-            if 0 < size < 24:
+            if 0 < size < INLINE_LIMIT:
                 pos += 1 + size
                 name = data[pos - size : pos].decode()
             else:
@@ -337,8 +355,8 @@ def _read_scalar(data: bytes, pos: int) -> tuple[Any, int]:
     """Return an attribute's name or value, and the next position. Only the length of strings remains unchecked."""
     initial = data[pos]
     if initial < ARRAY:
-        major, number, end = initial & 0xE0, initial & 0x1F, pos + 1
-        if number >= 24:
+        major, number, end = initial & MAJOR_MASK, initial & INFO_MASK, pos + 1
+        if number >= INLINE_LIMIT:
             number, end = read_head(data, pos, major)
         if 0 <= number <= MAX_INTEGER:
             if major == TEXT:
@@ -351,6 +369,10 @@ def _read_scalar(data: bytes, pos: int) -> tuple[Any, int]:
                 return -1 - number, end
     elif FALSE <= initial <= TRUE:
         return initial == TRUE, pos + 1
-    elif initial == DOUBLE and pos + 9 <= len(data) and math.isfinite(value := _DOUBLE.unpack_from(data, pos)[1]):
-        return value, pos + 9
+    elif (
+        initial == DOUBLE
+        and pos + DOUBLE_SIZE <= len(data)
+        and math.isfinite(value := _DOUBLE.unpack_from(data, pos)[1])
+    ):
+        return value, pos + DOUBLE_SIZE
     raise Invalid("has a value that is not text, a number within bounds, a bool or bytes")
