@@ -20,16 +20,13 @@ from roamcast.node.schema import canonical, encryption, secret
 
 HEADER = schema.header()
 PORT = HEADER.port
-VERSIONS = (5, 6, 7, HEADER.version)  # message types that have since been removed count as malformed
-_LAST_FIELD_SINCE = {"ACK": 7, "RREP": 7, "OFFER": 7}  # the version that appended the field
 _HEADER_FIELDS = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags
-_ADDRESSED, _COPY_FLAGS = 2, 0x0C  # version 5: the flags about copies need an addressee
+_RESERVED = 8  # likewise
 _EVENT_ID = ("source", "epoch", "sequence")  # fields whose values name an event
 _NOT_AN_ENVELOPE = "RELAYED"  # holds a message, but nodes count it under its own name
 ENCRYPTED = "ENCRYPTED"
-_ENCRYPTION_SINCE = 8  # wire version
 _FLAGS_OFFSET = 3
 Secrets = tuple[bytes, ...]  # group keys
 Validator = Callable[[Any], bool]
@@ -77,11 +74,11 @@ def decode_datagram(payload: bytes, with_fields: bool = True, secrets: Secrets =
     if len(payload) < _LAYOUT.size + 1:
         raise Malformed(f"short: a datagram of {len(payload)} bytes")
     header = dict(zip(_HEADER_FIELDS, _LAYOUT.unpack_from(payload), strict=True))
-    if header["version"] not in VERSIONS:
+    if header["version"] != HEADER.version:
         raise Malformed(f"version: {header['version']}, and this is version {HEADER.version}")
     encrypted = is_encrypted(payload)
     flags, overhead = (header["flags"] ^ encryption.FLAG, encryption.OVERHEAD) if encrypted else (header["flags"], 0)
-    if flags and (not flags & _AUTHENTICATED or flags & _COPY_FLAGS and not flags & _ADDRESSED):
+    if flags and (not flags & _AUTHENTICATED or flags & _RESERVED):
         raise Malformed(f"flags: {flags:#x}")
     if not header["epoch"]:
         raise Malformed("epoch: 0")
@@ -91,7 +88,7 @@ def decode_datagram(payload: bytes, with_fields: bool = True, secrets: Secrets =
     if len(payload) < _LAYOUT.size + 1 + tag + overhead:
         raise Malformed("short: no room for the tag")
     if plain := decrypt(payload, secrets) if encrypted else payload:
-        messages = _messages(plain[_LAYOUT.size : len(plain) - tag], len(payload), header["version"], with_fields)
+        messages = _messages(plain[_LAYOUT.size : len(plain) - tag], len(payload), with_fields)
     else:
         messages = [Message(ENCRYPTED, None, len(payload), [], None, None)]
     return Datagram(header["sender"], header["epoch"], header["counter"], bool(tag), len(payload), messages)
@@ -101,7 +98,7 @@ def is_encrypted(payload: bytes) -> bool:
     if len(payload) < _LAYOUT.size or not payload.startswith(HEADER.magic):
         return False
     version, flags = payload[_FLAGS_OFFSET - 1 : _FLAGS_OFFSET + 1]
-    return version >= _ENCRYPTION_SINCE and bool(flags & _AUTHENTICATED and flags & encryption.FLAG)
+    return version == HEADER.version and bool(flags & _AUTHENTICATED and flags & encryption.FLAG)
 
 
 def decrypt(payload: bytes, secrets: Secrets) -> bytes | None:
@@ -124,7 +121,7 @@ def claimed_sender(payload: bytes) -> int | None:
     return _LAYOUT.unpack_from(payload)[_HEADER_FIELDS.index("sender")] if len(payload) >= _LAYOUT.size else None
 
 
-def _messages(body: bytes, size: int, version: int, with_fields: bool) -> list[Message]:
+def _messages(body: bytes, size: int, with_fields: bool) -> list[Message]:
     try:
         values = canonical.loads(body, HEADER.max_depth)
     except canonical.NotCbor:
@@ -135,13 +132,13 @@ def _messages(body: bytes, size: int, version: int, with_fields: bool) -> list[M
         raise Malformed("message: none in the datagram")
     lengths = [len(cbor2.dumps(value)) for value in values[1:]]
     return [
-        _message(value, length, version, with_fields)
+        _message(value, length, with_fields)
         for value, length in zip(values, [size - sum(lengths), *lengths], strict=True)
     ]
 
 
-def _message(value: Any, size: int, version: int, with_fields: bool) -> Message:
-    spec, fields = _validate(value, version)
+def _message(value: Any, size: int, with_fields: bool) -> Message:
+    spec, fields = _validate(value)
     to, inner, envelope = _recipients(spec, fields), fields, None
     while (
         (index := _nested_field(spec.name)) is not None
@@ -149,18 +146,16 @@ def _message(value: Any, size: int, version: int, with_fields: bool) -> Message:
         and spec.name != _NOT_AN_ENVELOPE
     ):
         envelope = envelope or spec.name
-        spec, inner = _validate(inner[index], version)
+        spec, inner = _validate(inner[index])
     as_json = _to_json(dict(zip(_field_names(spec.name), inner))) if with_fields else None
-    return Message(spec.name, envelope, size, to, _event(spec, inner, version), as_json)
+    return Message(spec.name, envelope, size, to, _event(spec, inner), as_json)
 
 
-def _validate(value: Any, version: int) -> tuple[schema.MessageSchema, list[Any]]:
+def _validate(value: Any) -> tuple[schema.MessageSchema, list[Any]]:
     if not isinstance(value, list) or not value or type(value[0]) is not int or value[0] not in _codes():
         raise Malformed("message: not in the schema")
     spec, checks = _codes()[value[0]]
-    if version < _LAST_FIELD_SINCE.get(spec.name, 0):
-        checks = checks[:-1]
-    if not min(spec.required, len(checks)) < len(value) <= len(checks) + 1:
+    if not spec.required < len(value) <= len(checks) + 1:
         raise Malformed(f"message: {spec.name} has {len(checks)} fields, found {len(value) - 1}")
     fields = value[1:]
     for item, check, field in zip(fields, checks, spec.fields):
@@ -199,13 +194,13 @@ def _recipients(spec: schema.MessageSchema, fields: list[Any]) -> list[Recipient
     return []
 
 
-def _event(spec: schema.MessageSchema, fields: list[Any], version: int) -> str | None:
+def _event(spec: schema.MessageSchema, fields: list[Any]) -> str | None:
     """Return the id of the event that a message is or holds."""
     names = _field_names(spec.name)
     if all(name in names for name in (*_EVENT_ID, "published")):
         return ".".join(str(fields[names.index(name)]) for name in _EVENT_ID)
     index = _nested_field(spec.name)
-    return None if index is None else _event(*_validate(fields[index], version), version)
+    return None if index is None else _event(*_validate(fields[index]))
 
 
 _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False, default=bytes.hex).encode

@@ -17,9 +17,9 @@ from roamcast.analysis.captures.reassembly import Reassembler
 from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 
 BATCH_ROWS = 5000
-_PREFIXES = tuple(datagrams.HEADER.magic + bytes([version]) for version in datagrams.VERSIONS)
+_PREFIX = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])
 _UDP_HEADER = re.compile(  # from the destination port to the start of a datagram
-    re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?=%b)" % b"|".join(map(re.escape, _PREFIXES)), re.DOTALL
+    re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?=%b)" % re.escape(_PREFIX), re.DOTALL
 )
 _STR, _INT, _FLOAT, _BOOL = pa.string(), pa.int64(), pa.float64(), pa.bool_()
 _RECIPIENTS = pa.list_(pa.struct(dict.fromkeys(datagrams.Recipient._fields, _INT)))
@@ -117,7 +117,7 @@ def extract_datagram(
             return None, str(error)
     if _UDP_HEADER.search(headers.undecoded or headers.payload or b""):
         return None, "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
-    if headers.ports and headers.payload and headers.payload.startswith(_PREFIXES):
+    if headers.ports and headers.payload and headers.payload.startswith(_PREFIX):
         return None, f"unread: a datagram on UDP port {headers.ports[1]}; only port {datagrams.PORT} is read"
     return None, None
 

@@ -87,7 +87,7 @@ def annotate(frames: DataFrame) -> DataFrame:
         "*",
         f"NOT sender <=> host AND link != '{COOKED_OUT}' AS heard",
         "link IN ('radiotap', '802.11') AS wireless",
-        "authenticated AND broadcast AS copy",  # in wire version 5, a unicast and its broadcast copy share a counter
+        "authenticated AND broadcast AS copy",  # the rate fallback sends one datagram as unicast and as broadcast
         "retries IS NOT NULL OR retry IS NOT TRUE AS original",  # a transmit report stands for the first attempt
         "coalesce(retries, bigint(retry)) AS repeats",
     )

@@ -73,8 +73,7 @@ def test_a_keyed_datagram_is_read(to):
     assert sum(item.bytes for item in actual.messages) == len(payload)
 
 
-def test_an_ack_of_version_6_has_no_delay():
+def test_another_wire_version_is_malformed():
     recorded = bytes.fromhex("5263060000000008000000010000000c818504011a78b8b5370200")
-    assert [message.type for message in datagrams.decode_datagram(recorded).messages] == ["ACK"]
-    with pytest.raises(datagrams.Malformed, match="ACK has 5 fields"):
-        datagrams.decode_datagram(recorded[:2] + b"\7" + recorded[3:])
+    with pytest.raises(datagrams.Malformed, match="version: 6"):
+        datagrams.decode_datagram(recorded)

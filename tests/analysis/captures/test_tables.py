@@ -87,7 +87,7 @@ CASES = {
     "walk": [
         *(hello(n, k, NEIGHBORS[n], signal=-60 - k) for k in range(1, 6) for n in NEIGHBORS if (n, k) != (0, 3)),
         *(data(0, 6, 1), data(0, 7, 1), data(0, 7, 1, retry=True), ack(1, 0, 2)),
-        build.radiotap(1, b"Rc\x05\0" + bytes(30)),
+        build.radiotap(1, b"Rc\x08\0" + bytes(30)),
     ],
     "promiscuous": {
         "2": [hello(0), data(0, 2, 2), hello(0, 5)],
@@ -104,7 +104,7 @@ CASES = {
         frame(1, 4, REPLY, beat(2)),
         frame(1, 5, beat(3)),
     ],
-    "version 5 copy": [build.radiotap(3, patched(KEYED, 2, b"\5"), to) for to in (5, None)],
+    "broadcast copy": [build.radiotap(3, KEYED, to) for to in (5, None)],
     "report": {"0": [own(data(0, 1, 1), retries=3, failed=True)]},
     "report and sniffer": {
         "0": [own(data(0, 1, 1), retries=3, failed=True)],
@@ -235,9 +235,9 @@ def test_a_beacon_repeated_after_a_reply_does_not_count(rows):
     assert rows("replies", "hearing", "beacons beacons_missed") == [(2, 1)]
 
 
-def test_a_version_5_unicast_and_its_copy_are_two_transmissions(summaries, rows):
-    assert rows("version 5 copy", "airtime", "messages") == [(2,)]
-    assert not any(row["duplicates"] for row in summaries["version 5 copy"].links)
+def test_a_unicast_and_its_copy_are_two_transmissions(summaries, rows):
+    assert rows("broadcast copy", "airtime", "messages") == [(2,)]
+    assert not any(row["duplicates"] for row in summaries["broadcast copy"].links)
 
 
 @pytest.mark.parametrize("case", ["report", "report and sniffer"])
