@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from functools import cached_property
 
 import numpy as np
 import pandas as pd
@@ -15,7 +14,6 @@ from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.aggregate import Breakdown
-from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.facts import Healing
 from roamcast.analysis.network import tree
 from roamcast.analysis.quality.outsiders import Outsiders
@@ -71,14 +69,10 @@ class RunResult:
     episodes: list[recovery_time.Episode]
     healing: Healing | None
 
+    numbers: dict[str, float]  # the metrics by key; NaN for those that the run does not define
     diagnostics: list[Diagnostic]
 
     @property
     def notes(self) -> list[str]:
         """The diagnostics as text."""
         return list(map(str, self.diagnostics))
-
-    @cached_property
-    def numbers(self) -> dict[str, float]:
-        """The metrics by key; NaN for those that the run does not define."""
-        return run_metrics(self)

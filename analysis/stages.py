@@ -30,6 +30,7 @@ from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, with_end
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, overhead, recovery
+from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.network import outages, roaming, tree, uptime
 from roamcast.analysis.network.intervals import Intervals, build_intervals
 from roamcast.analysis.quality import unrecorded
@@ -174,8 +175,10 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         episodes=episodes,
         healing=recovery_time.healing_facts(episodes, network.audit),
         outsiders=network.outsiders,
+        numbers={},
         diagnostics=[],
     )
+    result.numbers = run_metrics(result)
     result.diagnostics = check_run(result)
     return result
 

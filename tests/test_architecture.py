@@ -35,7 +35,6 @@ IO_MODULES = {
     "uuid",
 }
 RECONCILER_VARIANTS = ("node/reconcile/*.py", "emulation/reproduction/**/*.py", "tests/node/reconcile/*.py")
-ACYCLIC = ("cli", "emulation", "mobility", "node", "topologies")
 
 
 def modules(package: str) -> list[Path]:
@@ -62,10 +61,9 @@ def imports(tree: ast.AST) -> Iterator[tuple[int, str]]:
                 yield item.lineno, item.args[0].value
 
 
-@pytest.mark.parametrize("package", ACYCLIC)
-def test_no_import_cycles(package):
-    """Imports inside functions count too."""
-    names = module_names(package)
+def test_no_import_cycles():
+    """Imports inside functions and for type checkers count too."""
+    names = product_modules()
     order = TopologicalSorter({name: imported(parsed(path), names) - {name} for name, path in names.items()})
     try:
         order.prepare()
@@ -73,12 +71,14 @@ def test_no_import_cycles(package):
         pytest.fail(" -> ".join(error.args[1]))
 
 
-def module_name(path: Path) -> str:
-    return ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
-
-
-def module_names(package: str) -> dict[str, Path]:
-    return {module_name(path): path for path in modules(package)}
+def product_modules() -> dict[str, Path]:
+    """Return the file of each module, by its name below `roamcast`. The root package itself is "roamcast"."""
+    source = ROOT / "src/roamcast"
+    files = {path.relative_to(source): path for path in source.rglob("*.py")}
+    files |= {path.relative_to(ROOT): path for package in PACKAGES for path in modules(package)}
+    names = {".".join(file.with_suffix("").parts).removesuffix(".__init__"): path for file, path in files.items()}
+    names["roamcast"] = names.pop("__init__")
+    return names
 
 
 def imported(tree: ast.AST, names: dict[str, Path]) -> set[str]:

@@ -16,9 +16,10 @@ from roamcast.analysis.io import means
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.metrics.registry import BY_KEY, METRICS
-from roamcast.analysis.report import charts, comparison
+from roamcast.analysis.report import charts, comparison_table
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.text import SAFETY, Summary, format_estimate
+from roamcast.analysis.stats.compare import Comparison
 from roamcast.analysis.stats.groups import RunGroup
 from roamcast.diagnostics import Diagnostic
 
@@ -49,16 +50,18 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], path: Path) -> None
     _write(path, summary.title, [RunGroup("", runs)], [table], summary.diagnostics)
 
 
-def write_comparison(report: comparison.ComparisonReport, path: Path) -> None:
+def write_comparison(comparisons: Sequence[Comparison], diagnostics: Sequence[Diagnostic], path: Path) -> None:
     """Write the report of a comparison. Raises AnalysisError."""
-    groups = {group.label: group for pair in report.comparisons for group in (pair.left, pair.right)}
+    groups = {group.label: group for pair in comparisons for group in (pair.left, pair.right)}
     tables = []
-    for pair in report.comparisons:
-        header, *cells = comparison.cells(pair)
+    for pair in comparisons:
+        header, *cells = comparison_table.cells(pair)
         rows = [[f"{section}: {label}", *values] for section, label, *values in cells]
-        tables.append(_Table(comparison.title(pair), ["metric", *header[2:]], rows, comparison.conclusions(pair)))
-    title = f"{report.comparisons[0].left.runs[0].name}: {' | '.join(groups)}"
-    _write(path, title, list(groups.values()), tables, report.diagnostics)
+        tables.append(
+            _Table(comparison_table.title(pair), ["metric", *header[2:]], rows, comparison_table.conclusions(pair))
+        )
+    title = f"{comparisons[0].left.runs[0].name}: {' | '.join(groups)}"
+    _write(path, title, list(groups.values()), tables, diagnostics)
 
 
 def _write(

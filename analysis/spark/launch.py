@@ -25,7 +25,7 @@ from pyspark import SparkConf, SparkContext
 from pyspark.java_gateway import launch_gateway
 from pyspark.sql import SparkSession
 
-import roamcast
+from roamcast import compiled
 from roamcast.analysis.errors import AnalysisError
 from roamcast.util.stages import PROGRESS
 
@@ -101,7 +101,7 @@ def start(master: str | None = None, cores: int | None = None, archive_to: Path 
 
 def worker_environment() -> dict[str, str]:
     """Return the variables with which a child's Python imports this Roamcast, and nothing from its working folder."""
-    root = str(Path(roamcast.__file__).absolute().parents[1])
+    root = str(Path(compiled.__file__).absolute().parents[1])
     paths = [path for path in os.environ.get("PYTHONPATH", "").split(os.pathsep) if path and path != root]
     variables = {"PYTHONPATH": os.pathsep.join([root, *paths]), "PYTHONSAFEPATH": "1"}
     if locale.nl_langinfo(locale.CODESET).upper() not in ("UTF-8", "UTF8"):

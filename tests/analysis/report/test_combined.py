@@ -14,7 +14,7 @@ import pytest
 
 from roamcast.analysis import load
 from roamcast.analysis.driver import analyse_run
-from roamcast.analysis.report import combined, comparison
+from roamcast.analysis.report import combined, comparison_table
 from roamcast.analysis.report.text import format_estimate
 from roamcast.cli.main import main
 from tests.analysis.support.rundirs import network
@@ -114,9 +114,9 @@ def test_several_settings_are_compared_in_one_report(seeds):
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
     assert (
         numbers["Delivery: delivery ratio"]
-        == comparison.cells(pair)[1 + [row.metric.key for row in pair.rows].index("ratio")][2:]
+        == comparison_table.cells(pair)[1 + [row.metric.key for row in pair.rows].index("ratio")][2:]
     )
-    assert comparison.conclusions(pair)[0] in html.unescape(page) and "%3Cother%3E-1/report.html" in page
+    assert comparison_table.conclusions(pair)[0] in html.unescape(page) and "%3Cother%3E-1/report.html" in page
     assert drawn(page, "sides-ratio")["side"].nunique() == 2
 
 
