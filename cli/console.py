@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from typing import TextIO, cast
 
-from roamcast.cli.errors import UserError
+from roamcast.errors import RoamcastError
 
 _quiet = False
 _warned: set[str] = set()
@@ -137,7 +137,7 @@ def safe_stdout() -> Iterator[None]:
         except SystemExit:  # after --help
             stream.flush()
             raise
-        except (UserError, KeyboardInterrupt):
+        except (RoamcastError, KeyboardInterrupt):
             with suppress(OutputError):  # the first error matters more
                 stream.flush()
             raise

@@ -7,8 +7,6 @@ import contextlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.cli.errors import UserError
-
 if TYPE_CHECKING:
     from roamcast.node.auth.keys import Keyring
 
@@ -23,7 +21,7 @@ def add_keys_argument(parser: argparse.ArgumentParser) -> None:
 
 
 def load_secrets(path: Path | None) -> tuple[bytes, ...]:
-    """Return the group keys for decrypting captures. Raises UserError, or PluginError without the library."""
+    """Return the group keys for decrypting captures. Raises KeyFileError, or PluginError without the library."""
     from roamcast.node.schema import encryption
 
     if path is None:
@@ -33,7 +31,7 @@ def load_secrets(path: Path | None) -> tuple[bytes, ...]:
 
 
 def load_keys(path: Path) -> Keyring:
-    """Return the keys of a key file, or the key of a file's `node.secret`. Raises UserError."""
+    """Return the keys of a key file, or the key of a file's `node.secret`. Raises KeyFileError."""
     import tomllib
 
     from roamcast.node.auth.keys import Keyring
@@ -41,9 +39,9 @@ def load_keys(path: Path) -> Keyring:
 
     try:
         return keyfile.read(path)
-    except keyfile.KeyFileError as error:
+    except keyfile.KeyFileError:
         with contextlib.suppress(OSError, ValueError, LookupError, TypeError):
             secret = tomllib.loads(path.read_text(encoding="utf-8-sig"))["node"]["secret"]
             if keys := Keyring.from_passphrase(str(secret)):
                 return keys
-        raise UserError(str(error)) from None
+        raise

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from roamcast.cli import spark_options
@@ -61,14 +61,3 @@ def load(args: SelectionArguments, paths: Sequence[str]) -> Results:
     if args.master or args.remote:
         spark_options.check(args)
     return analysis.analyse(paths, reports=False, notify=info, master=args.master, remote=args.remote).where(wanted)
-
-
-@contextmanager
-def analysis_errors() -> Iterator[None]:
-    """Raise an AnalysisError as a UserError."""
-    from roamcast.analysis.errors import AnalysisError
-
-    try:
-        yield
-    except AnalysisError as error:
-        raise UserError(str(error)) from None

@@ -9,7 +9,6 @@ from functools import cache
 
 from roamcast.cli.bootstrap import extras
 from roamcast.cli.console import info
-from roamcast.cli.errors import UserError
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -20,15 +19,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def check(args: argparse.Namespace) -> None:
-    """Raise UserError unless the deployment is reachable. Install Spark Connect's client if it is needed."""
-    from roamcast.analysis.errors import AnalysisError
+    """Raise RoamcastError unless the deployment is reachable. Install Spark Connect's client if it is needed."""
     from roamcast.analysis.spark import requirements
 
     remote = args.remote or (None if args.master else os.environ.get("SPARK_REMOTE"))
-    try:
-        requirements.check(args.master, remote)
-    except AnalysisError as error:
-        raise UserError(str(error)) from None
+    requirements.check(args.master, remote)
     if remote:
         extras.require("connect")
 

@@ -11,7 +11,6 @@ from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.console import hint, info, print_error, warn
 from roamcast.cli.errors import FAILED, INVALID, UserError
-from roamcast.cli.results import analysis_errors
 
 if TYPE_CHECKING:
     from roamcast.analysis import Results
@@ -72,21 +71,20 @@ def run(args: Arguments) -> int:
     from roamcast import analysis
     from roamcast.analysis.io import means
 
-    with analysis_errors():
-        if args.out is not None:
-            if not args.out.suffix:
-                raise UserError(f"--out {args.out}: give a .json, .csv or .html file; for tables, use --warehouse")
-            means.check_name(args.out)
-        if args.master or args.remote:
-            spark_options.check(args)
-        results = analysis.analyse(
-            args.runs, args.warehouse, reports=args.reports, notify=info, master=args.master, remote=args.remote
-        )
-        code = print_results(results, args.full)
-        if args.warehouse is not None:
-            print(f"Tables: {args.warehouse}")
-        if args.out is not None:
-            _export(results, args.out)
+    if args.out is not None:
+        if not args.out.suffix:
+            raise UserError(f"--out {args.out}: give a .json, .csv or .html file; for tables, use --warehouse")
+        means.check_name(args.out)
+    if args.master or args.remote:
+        spark_options.check(args)
+    results = analysis.analyse(
+        args.runs, args.warehouse, reports=args.reports, notify=info, master=args.master, remote=args.remote
+    )
+    code = print_results(results, args.full)
+    if args.warehouse is not None:
+        print(f"Tables: {args.warehouse}")
+    if args.out is not None:
+        _export(results, args.out)
     return code
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from roamcast.cli import scenarios
 from roamcast.cli.console import warn
 from roamcast.cli.errors import UserError
+from roamcast.errors import RoamcastError
 
 HELP = "check scenarios without running them"
 
@@ -27,7 +28,7 @@ def run(args: Arguments) -> int:
     for path in args.scenarios:
         try:
             _check(path, args)
-        except UserError as error:
+        except RoamcastError as error:
             problems.append(str(error))
     if problems:
         raise UserError("\n".join(problems))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from roamcast.cli.console import print_report
 from roamcast.cli.errors import INVALID
-from roamcast.cli.results import SelectionArguments, add_selection, analysis_errors, load
+from roamcast.cli.results import SelectionArguments, add_selection, load
 
 HELP = "compare settings and separate real differences from noise"
 
@@ -46,11 +46,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from roamcast.analysis.io import means
 
-    with analysis_errors():
-        if args.out is not None:
-            means.check_name(args.out)
-        report = load(args, args.paths).compare(args.by, other=load(args, args.right) if args.right else None)
-        print_report(str(report))
-        if args.out is not None:
-            report.save(args.out)
+    if args.out is not None:
+        means.check_name(args.out)
+    report = load(args, args.paths).compare(args.by, other=load(args, args.right) if args.right else None)
+    print_report(str(report))
+    if args.out is not None:
+        report.save(args.out)
     return 0 if report.valid else INVALID

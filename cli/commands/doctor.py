@@ -68,10 +68,7 @@ def _check_device(args: Arguments) -> int:
     if sys.platform != "linux":
         raise UserError("device: a node needs Linux; run this on the device")
     path = args.config or (NODE_FILE if NODE_FILE.exists() else None)
-    try:
-        file = settings.read(path) if path else None
-    except settings.SettingsError as error:
-        raise UserError(str(error)) from None
+    file = settings.read(path) if path else None
     keys: dict[str, Any] = dict(file.keys) if file else {}
     network, results = file.network if file else None, list[checks.Check]()
     names = [args.interface or keys.get("interface") or [*checks.radios(), "wlan0"][0]]

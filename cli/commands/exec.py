@@ -6,7 +6,6 @@ import argparse
 import os
 from pathlib import Path
 
-from roamcast.cli.errors import UserError
 from roamcast.cli.hosts import host_of
 
 HELP = "run a command inside a host of a live run"
@@ -34,16 +33,13 @@ def run(args: Arguments) -> int:
     """Return the command's exit code."""
     from roamcast.emulation import addresses
     from roamcast.emulation.guest import session
-    from roamcast.emulation.realtime.live import LiveRun, NotLive, environment
+    from roamcast.emulation.realtime.live import LiveRun, environment
 
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
     command = command or [os.environ.get("SHELL", "/bin/sh")]
-    try:
-        live = session.connect(args.run) or LiveRun(args.run)
-        host = host_of(args.run, args.host)
-        variables = environment(args.run.resolve(), host, addresses.INTERFACE, str(addresses.ipv4(host)))
-        if isinstance(live, LiveRun):
-            return live.execute(host, command, variables)
-        return session.attach(live, command, variables, (args.run.resolve(), host))
-    except NotLive as error:
-        raise UserError(str(error)) from None
+    live = session.connect(args.run) or LiveRun(args.run)
+    host = host_of(args.run, args.host)
+    variables = environment(args.run.resolve(), host, addresses.INTERFACE, str(addresses.ipv4(host)))
+    if isinstance(live, LiveRun):
+        return live.execute(host, command, variables)
+    return session.attach(live, command, variables, (args.run.resolve(), host))

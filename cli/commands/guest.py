@@ -41,8 +41,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """Return 0, or the command's exit code. Raises UserError."""
-    from roamcast.emulation.guest import GuestError, machine
+    """Return 0, or the command's exit code. Raises RoamcastError."""
+    from roamcast.emulation.guest import machine
     from roamcast.emulation.worlds.mininet import installation
 
     if args.verb == "build":
@@ -51,19 +51,16 @@ def run(args: Arguments) -> int:
         print(f"The guest is ready in {build(args.source)}")
         return 0
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
-    try:
-        shares = [machine.current_folder(), *args.share]
-        for share in shares:
-            if not share.is_dir() or str(share.resolve()) in ("/", *machine.HIDDEN):
-                raise UserError(f"{share}: cannot be shared with the guest; use an existing folder of your own")
-        return machine.execute(command or ["/bin/sh"], shares)
-    except GuestError as error:
-        raise UserError(str(error)) from None
+    shares = [machine.current_folder(), *args.share]
+    for share in shares:
+        if not share.is_dir() or str(share.resolve()) in ("/", *machine.HIDDEN):
+            raise UserError(f"{share}: cannot be shared with the guest; use an existing folder of your own")
+    return machine.execute(command or ["/bin/sh"], shares)
 
 
 def build(source: Path | None = None) -> Path:
-    """Build the guest unless it exists; returns its folder. Raises UserError."""
-    from roamcast.emulation.guest import GuestError, cache
+    """Build the guest unless it exists; returns its folder. Raises RoamcastError."""
+    from roamcast.emulation.guest import cache
 
     shown: set[str] = set()
 
@@ -73,8 +70,5 @@ def build(source: Path | None = None) -> Path:
             shown.add(line)
             info(line)
 
-    try:
-        cache.build(info, step, source)
-    except GuestError as error:
-        raise UserError(str(error)) from None
+    cache.build(info, step, source)
     return cache.folder()

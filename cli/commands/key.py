@@ -31,12 +31,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.node.host import keyfile
 
-    try:
-        (_create_group_key if args.verb == "new" else _create_signing_key)(args)
-    except keyfile.KeyFileError as error:
-        raise UserError(str(error)) from None
+    (_create_group_key if args.verb == "new" else _create_signing_key)(args)
     return 0
 
 

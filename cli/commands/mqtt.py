@@ -57,16 +57,12 @@ def run(args: Arguments) -> int:
     extras.require("mqtt")
     import trio
 
-    from roamcast.node.host import DaemonError
     from roamcast.node.mqtt.bridge import Bridge
     from roamcast.node.mqtt.connection import BrokerAddress
 
     both = args.topics if args.topics or args.inbound or args.outbound else ["#"]
     address = BrokerAddress(*args.broker, args.username, _read_password(args))
-    try:
-        trio.run(Bridge(control_of(args), address, both + args.outbound, both + args.inbound, info).run)
-    except DaemonError as error:
-        raise UserError(str(error)) from None
+    trio.run(Bridge(control_of(args), address, both + args.outbound, both + args.inbound, info).run)
     return 0
 
 

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 
 from roamcast.cli.console import warn
-from roamcast.cli.results import SelectionArguments, add_selection, analysis_errors, load
+from roamcast.cli.results import SelectionArguments, add_selection, load
 
 HELP = "plot metrics against a scenario key, churn, time, speed or distance, with 95 % intervals"
 OVER = ("time", "speed", "distance", "change")
@@ -58,25 +58,24 @@ def run(args: Arguments) -> int:
     first = Path(args.paths[0])
     folder = args.out or (first if len(args.paths) == 1 and is_study(first) else Path())
     suffix = (f"-over-{args.over}" if args.over else "") + ("-difference" if args.against else "")
-    with analysis_errors():
-        results = load(args, args.paths)
-        charts = [
-            results.chart(metric, x=args.x, by=args.by, over=args.over, against=args.against)
-            for metric in dict.fromkeys(args.metric or ["ratio"])
-        ]
-        for chart in charts:
-            paths = figures.save(chart, folder / f"figure-{chart.metric.key}{suffix}", results.warnings)
-            counts = sorted({chart.points["runs"].min(), chart.points["runs"].max()})
-            print(
-                f"{chart.metric.name}: {len(chart.points)} points, {' to '.join(map(str, counts))} seeds each, "
-                f"bars are 95 % intervals: {', '.join(map(str, paths))}"
-            )
-            if chart.averaged:
-                print(f"note: each point averages the values of {', '.join(chart.averaged)}; --where selects one")
-            if chart.missing:
-                print(f"note: not drawn because there is no value: {'; '.join(chart.missing)}")
-            if counts[0] == 1:
-                print("note: points with one seed have no interval")
+    results = load(args, args.paths)
+    charts = [
+        results.chart(metric, x=args.x, by=args.by, over=args.over, against=args.against)
+        for metric in dict.fromkeys(args.metric or ["ratio"])
+    ]
+    for chart in charts:
+        paths = figures.save(chart, folder / f"figure-{chart.metric.key}{suffix}", results.warnings)
+        counts = sorted({chart.points["runs"].min(), chart.points["runs"].max()})
+        print(
+            f"{chart.metric.name}: {len(chart.points)} points, {' to '.join(map(str, counts))} seeds each, "
+            f"bars are 95 % intervals: {', '.join(map(str, paths))}"
+        )
+        if chart.averaged:
+            print(f"note: each point averages the values of {', '.join(chart.averaged)}; --where selects one")
+        if chart.missing:
+            print(f"note: not drawn because there is no value: {'; '.join(chart.missing)}")
+        if counts[0] == 1:
+            print("note: points with one seed have no interval")
     for warning in results.warnings:
         warn(warning)
     return 0

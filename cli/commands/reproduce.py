@@ -123,12 +123,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """Return 0, or 1 if some runs failed. Raises UserError if nothing could be started."""
+    """Return 0, or 1 if some runs failed. Raises RoamcastError if nothing could be started."""
     return _run_overlay(args) if args.what == "overlay" else _run_evaluation(args)
 
 
 def _run_evaluation(args: Arguments) -> int:
-    from roamcast.analysis import AnalysisError
     from roamcast.emulation.reproduction import papers
     from roamcast.emulation.reproduction.runner import reproduce
 
@@ -136,11 +135,8 @@ def _run_evaluation(args: Arguments) -> int:
     options = {key: value for key in OPTIONS if (value := getattr(args, key, None))}
     out = args.out or Path("reproduction") / args.what
     start = time.monotonic()
-    try:
-        with for_runs(raw(sys.stderr)) as progress:
-            outcome = reproduce(evaluation, out, args.figure, args.seeds, options, progress, args.reuse_old)
-    except AnalysisError as error:
-        raise UserError(str(error)) from None
+    with for_runs(raw(sys.stderr)) as progress:
+        outcome = reproduce(evaluation, out, args.figure, args.seeds, options, progress, args.reuse_old)
     _print_outcome(outcome, evaluation, time.monotonic() - start)
     if args.seeds == 1:
         print("warning: one seed gives no intervals, so a verdict on measured numbers may be chance")

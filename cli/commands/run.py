@@ -24,7 +24,6 @@ from roamcast.cli.bootstrap import extras
 from roamcast.cli.commands.analyse import add_full, print_results, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
 from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError
-from roamcast.cli.results import analysis_errors
 
 if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
@@ -270,14 +269,11 @@ def _run_once(args: Arguments) -> int:
 def _analyse(args: Arguments, paths: list[Path]) -> int:
     from roamcast import analysis
 
-    with analysis_errors():
-        return print_results(analysis.analyse(paths, notify=info, master=args.master, remote=args.remote), args.full)
+    return print_results(analysis.analyse(paths, notify=info, master=args.master, remote=args.remote), args.full)
 
 
 def _record(args: Arguments, scenario: Scenario, out: Path) -> Path:
-    from roamcast import api, mobility
-    from roamcast.emulation.rundir import RunDirError
-    from roamcast.emulation.worlds.base import WorldError
+    from roamcast import api
 
     try:
         with _display(args, scenario, out) as report:
@@ -289,8 +285,6 @@ def _record(args: Arguments, scenario: Scenario, out: Path) -> Path:
                 progress=report,
                 notify=info,
             )
-    except (RunDirError, mobility.TraceError, WorldError) as error:
-        raise UserError(str(error)) from None
     except OSError as error:
         if error.errno != errno.ELOOP:  # a symlink was planted in the run directory
             raise

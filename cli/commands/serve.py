@@ -60,16 +60,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     if args.notebook is not None:
         _open_notebook(args.notebook if args.port == PORT else [f"--port={args.port}", *args.notebook])
-    from roamcast.analysis import AnalysisError
     from roamcast.analysis.report.server import HOST, ReportServer, find_runs
 
     with ExitStack() as resources:
         is_fleet = args.folder.suffix == ".toml" and not args.folder.is_dir()
-        try:
-            content = resources.enter_context(_watch_fleet(args.folder)) if is_fleet else args.folder
-            httpd = resources.enter_context(ReportServer(content, args.port))
-        except AnalysisError as error:
-            raise UserError(str(error)) from None
+        content = resources.enter_context(_watch_fleet(args.folder)) if is_fleet else args.folder
+        httpd = resources.enter_context(ReportServer(content, args.port))
         try:
             shown = f"{len(find_runs(args.folder))} runs in" if isinstance(httpd.content, Path) else "live map of"
             print(f"{shown} {args.folder}: http://{HOST}:{httpd.port}/ (Ctrl-C to stop)", flush=True)
@@ -95,15 +91,11 @@ def _watch_fleet(path: Path) -> Iterator[LiveMap]:
     """Yield the live map of a fleet, while its devices are polled over ssh."""
     from roamcast.analysis.live.fleet import DeviceReport, FleetView
     from roamcast.analysis.live.snapshot import LiveMap
-    from roamcast.emulation.fleet import FleetError, config
+    from roamcast.emulation.fleet import config
     from roamcast.emulation.fleet.status import Monitor
-    from roamcast.topologies import ScenarioError
 
-    try:
-        fleet = config.load(path)
-        monitor = Monitor(fleet)
-    except (ScenarioError, FleetError) as error:
-        raise UserError(str(error)) from None
+    fleet = config.load(path)
+    monitor = Monitor(fleet)
     if not fleet.devices:
         raise UserError("\n".join(fleet.conflicts))
     for conflict in fleet.conflicts:

@@ -11,7 +11,7 @@ from numbers import Number
 from typing import TYPE_CHECKING
 
 from roamcast.cli.console import has_reader, info, print_lines, warn
-from roamcast.cli.results import SelectionArguments, add_selection, analysis_errors, load
+from roamcast.cli.results import SelectionArguments, add_selection, load
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
@@ -40,16 +40,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from roamcast.analysis.spark.session import running_jobs
 
-    with analysis_errors():
-        results = load(args, args.paths)
-        frame = results.sql(sys.stdin.read() if args.query == "-" else args.query)
-        with running_jobs(results.spark):
-            if args.format == "table":
-                _print_table(frame.columns, frame.take(MAX_ROWS + 1))
-            elif args.format == "json":
-                print_lines(json.dumps(row.asDict(recursive=True), default=str) for row in frame.toLocalIterator())
-            else:
-                _print_csv(frame)
+    results = load(args, args.paths)
+    frame = results.sql(sys.stdin.read() if args.query == "-" else args.query)
+    with running_jobs(results.spark):
+        if args.format == "table":
+            _print_table(frame.columns, frame.take(MAX_ROWS + 1))
+        elif args.format == "json":
+            print_lines(json.dumps(row.asDict(recursive=True), default=str) for row in frame.toLocalIterator())
+        else:
+            _print_csv(frame)
     for warning in results.warnings:
         warn(warning)
     return 0

@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING, Literal
 from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.console import escape, hint, info, raw, warn
-from roamcast.cli.errors import FAILED, UserError
+from roamcast.cli.errors import FAILED
 from roamcast.cli.progress import for_runs
-from roamcast.cli.results import analysis_errors
 
 if TYPE_CHECKING:
     from roamcast.emulation.studies.study import Outcome
@@ -70,13 +69,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """Return 0, or 1 if some runs failed or violated safety. Raises UserError if nothing could be started."""
+    """Return 0, or 1 if some runs failed or violated safety. Raises RoamcastError if nothing could be started."""
     from roamcast import api
 
     study = _load(args.study, args.keep)
     spark_options.check(args)
     info(f"{study.name}: {_describe_size(study)} ...")
-    with analysis_errors(), for_runs(raw(sys.stderr)) as progress:
+    with for_runs(raw(sys.stderr)) as progress:
         results = api.sweep(
             study, args.out, keep=args.keep, jobs=args.jobs, progress=progress, master=args.master, remote=args.remote
         )
@@ -84,19 +83,15 @@ def run(args: Arguments) -> int:
 
 
 def _load(path: Path, keep: str) -> Study:
-    """Load and validate a study, and print its warnings. Raises UserError."""
-    from roamcast import topologies
+    """Load and validate a study, and print its warnings. Raises RoamcastError."""
     from roamcast.emulation.studies.study import check
     from roamcast.topologies import study
 
-    try:
-        loaded = study.load(path)
-        for summary in dict.fromkeys(filter(None, (setting.scenario.trace_summary() for setting in loaded.settings))):
-            info(escape(summary))
-        for warning in check(loaded, keep):
-            warn(warning)
-    except topologies.ScenarioError as error:
-        raise UserError(str(error)) from None
+    loaded = study.load(path)
+    for summary in dict.fromkeys(filter(None, (setting.scenario.trace_summary() for setting in loaded.settings))):
+        info(escape(summary))
+    for warning in check(loaded, keep):
+        warn(warning)
     return loaded
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 from roamcast.cli import spark_options
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.console import print_report
-from roamcast.cli.errors import UserError
 from roamcast.cli.keys import add_keys_argument, load_secrets
 
 HELP = "read the records and captures of runs into Parquet tables"
@@ -36,12 +35,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.analysis.captures import commands
-    from roamcast.analysis.errors import AnalysisError
 
     session = spark_options.lazy_session(args, "Ingesting (Spark) ...")
-    try:
-        for line in commands.ingest(args.runs, session, load_secrets(args.keys)):
-            print_report(line)
-    except AnalysisError as error:
-        raise UserError(str(error)) from None
+    for line in commands.ingest(args.runs, session, load_secrets(args.keys)):
+        print_report(line)
     return 0

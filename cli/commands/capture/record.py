@@ -39,7 +39,7 @@ def run(args: Arguments) -> int:
     from contextlib import nullcontext
 
     from roamcast.cli.errors import FAILED, UserError
-    from roamcast.emulation.capture.sniffer import Monitor, Sniffer, SnifferError
+    from roamcast.emulation.capture.sniffer import Monitor, Sniffer
     from roamcast.emulation.records import DiskFull
 
     stop: list[object] = []
@@ -50,8 +50,6 @@ def run(args: Arguments) -> int:
             sniffer = Sniffer(name, args.out)
             deadline = time.monotonic() + (args.seconds or float("inf"))
             sniffer.run(lambda: not stop and time.monotonic() < deadline)
-    except SnifferError as error:
-        raise UserError(str(error)) from None
     except FileExistsError:
         raise UserError(f"{args.out}: exists already; choose another with --out, or remove it") from None
     except DiskFull as error:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.commands.fleet import collect
 from roamcast.cli.console import hint, info, print_error, warn
-from roamcast.cli.errors import FAILED, UserError
+from roamcast.cli.errors import FAILED
 
 if TYPE_CHECKING:
     from roamcast.emulation.fleet.config import Device, Fleet
@@ -68,24 +68,18 @@ def run(args: Arguments) -> int:
     path = collect.fleet_file(args) if args.verb == "collect" else args.fleet
     if path is None:
         return collect.from_copies(args)
-    from roamcast.emulation.fleet import FleetError, config, ssh
+    from roamcast.emulation.fleet import config, ssh
     from roamcast.emulation.fleet.session import Session
-    from roamcast.topologies import ScenarioError
 
-    try:
-        fleet = config.load(path)
-        with Session(fleet, ssh.prompt_for_password) as session:
-            try:
-                code = _ACTIONS[args.verb](args, session)
-            finally:
-                sys.stdout.flush()
-                failures = [
-                    f"{device}: {session.errors[device]}" for device in fleet.devices if device in session.errors
-                ]
-                for error in fleet.conflicts + failures:
-                    print_error(f"roamcast: {error}")
-    except (FleetError, ScenarioError) as error:
-        raise UserError(str(error)) from None
+    fleet = config.load(path)
+    with Session(fleet, ssh.prompt_for_password) as session:
+        try:
+            code = _ACTIONS[args.verb](args, session)
+        finally:
+            sys.stdout.flush()
+            failures = [f"{device}: {session.errors[device]}" for device in fleet.devices if device in session.errors]
+            for error in fleet.conflicts + failures:
+                print_error(f"roamcast: {error}")
     return code or (FAILED if fleet.conflicts or failures else 0)
 
 

@@ -112,10 +112,8 @@ def fleet_file(args: Arguments) -> Path | None:
 
 def from_devices(args: Arguments, session: Session) -> int:
     """Download a run from the devices of a fleet, and return the exit code."""
-    from roamcast.emulation.field.collect import CollectError
     from roamcast.emulation.fleet import download
     from roamcast.emulation.records import DiskFull
-    from roamcast.emulation.rundir import RunDirError
 
     info("collecting...")
     if not (runs := download.list_runs(session)):
@@ -129,8 +127,6 @@ def from_devices(args: Arguments, session: Session) -> int:
         for device, outcome in download.download(session, chosen).items():
             print(f"{device}: {outcome}")
         result = download.merge(session, chosen, out, args.gpx, args.walk)
-    except (CollectError, RunDirError) as error:
-        raise UserError(str(error)) from None
     except (DiskFull, OSError) as error:
         raise UserError(
             f"cannot store the records on this machine ({error}); fix that, and repeat the command"

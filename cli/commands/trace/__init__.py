@@ -110,16 +110,13 @@ def _add_source(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Run the action and return 0, also after warnings. Raises UserError if a trace cannot be read or written."""
-    from roamcast.analysis import AnalysisError
-    from roamcast.mobility import TooDense, TraceError
+    from roamcast.mobility import TraceError
 
     actions = {"inspect": _inspect, "convert": _convert, "contacts": _contacts, "plot": _plot, "generate": _generate}
     try:
         actions[args.action](args)
     except TraceError as error:
         raise UserError(str(TraceError(error.path, error.line, text.with_flags(error.problem)))) from None
-    except (TooDense, AnalysisError) as error:
-        raise UserError(str(error)) from None
     return 0
 
 
