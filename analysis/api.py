@@ -346,7 +346,7 @@ def _distinct_runs(sources: Mapping[AnyPath, Sequence[RunSummary]]) -> list[RunS
         for run in source:
             if runs.get(run.run_id, run).metrics != run.metrics:
                 message = (
-                    f"runs occur twice with different results, and only {path} is used; compare the two with --with"
+                    f"runs occur twice with different results, and only {path} is used; compare the two with `other=`"
                 )
                 run = replace(run, diagnostics=[*run.diagnostics, Diagnostic("mixed-runs", "", message)])
             runs[run.run_id] = run

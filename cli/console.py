@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from typing import TextIO, cast
 
+from roamcast.cli.errors import with_flags
 from roamcast.errors import RoamcastError
 
 _quiet = False
@@ -46,8 +47,8 @@ def hint(message: str) -> None:
 
 
 def print_error(line: str) -> None:
-    """Print a line on stderr."""
-    print(line, file=sys.stderr, flush=True)
+    """Print a line on stderr, with flags in place of the API's arguments."""
+    print(with_flags(line), file=sys.stderr, flush=True)
 
 
 def print_lines(lines: Iterable[str]) -> None:

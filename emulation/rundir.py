@@ -78,7 +78,7 @@ class RunDirectory:
             str(path.absolute()).encode()
         except UnicodeEncodeError:
             raise RunDirError(
-                f"{path}: its name is not UTF-8, and the analysis cannot open such a folder; choose another with --out"
+                f"{path}: its name is not UTF-8, and the analysis cannot open such a folder; choose another with `out=`"
             ) from None
         self.path = path
         self._now = now
@@ -88,7 +88,7 @@ class RunDirectory:
             path.mkdir()
         except OSError as error:
             if path.exists() or path.is_symlink():
-                raise RunDirError(f"{path}: exists already; choose another with --out, or remove it") from None
+                raise RunDirError(f"{path}: exists already; choose another with `out=`, or remove it") from None
             raise _creation_error(path, error) from None
         self.manifest: dict[str, object] = {
             "roamcast": __version__,
@@ -235,7 +235,7 @@ class RunDirectory:
 
 def _creation_error(path: Path, error: Exception) -> RunDirError:
     reason = getattr(error, "strerror", None) or error
-    return RunDirError(f"{path}: cannot be created: {reason}; choose a folder you may write to with --out")
+    return RunDirError(f"{path}: cannot be created: {reason}; choose a folder you may write to with `out=`")
 
 
 def _utc_now() -> str:

@@ -270,7 +270,7 @@ class LocalClients:
         if not filters and self._must_advertise:
             raise ClientError(
                 'event: found no advertisement of this client, which node.advertisements = "on" requires; '
-                "advertise first, with `roamcast pub --advertise FILTER` or `client.advertise(FILTER)`"
+                "advertise first, with `client.advertise(FILTER)`"
             )
         if filters and not any(advertisement.matches(attributes) for advertisement in filters):
             shown = shorten(" or ".join(map(str, filters)), MAX_SHOWN, placeholder=" ...")

@@ -74,7 +74,7 @@ def test_a_sweep_keeps_tables_and_on_request_records_and_captures(calm, tmp_path
     assert results.table("expected_deliveries").count() == results.summary()["expected"] > 0
     cost = results.to_pandas("overhead").bytes_per_delivery.sum()
     assert cost == pytest.approx(results.summary()["bytes_per_delivery"]) and not (tmp_path / "out/runs").exists()
-    for table, option in (("published", "--keep records"), ("airtime", "--keep captures")):
+    for table, option in (("published", '`keep="records"`'), ("airtime", '`keep="captures"`')):
         with pytest.raises(roamcast.AnalysisError, match=option):
             results.table(table)
 

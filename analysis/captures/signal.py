@@ -91,7 +91,7 @@ class _SignalReader:
             owners = enumerate_briefly(sorted(self._own_ids))
             yield problem(key, f"captured by the radio of node {owners}", "name the file after that node")
         if not len(signals):
-            hint = "capture with --monitor, on a radio that reports signals in dBm"
+            hint = "use `roamcast capture record --monitor`, on a radio that reports signals in dBm"
             yield problem(key, "no frame from another host has a signal strength", hint)
             return
         yield from check_placeholders(key, signals["signal"].unique().to_pylist())

@@ -152,7 +152,7 @@ def partitions(runs: Sequence[RunSummary], table: str) -> list[RunTables]:
         if run.tables is None:
             raise AnalysisError(f"{run.run_id}: has metrics but no tables; repeat `roamcast sweep` to create them")
         if run.path is None and table not in TABLES:
-            raise AnalysisError(f"{table}: the study kept no records; repeat the sweep with --keep records")
+            raise AnalysisError(f'{table}: the study kept no records; repeat the sweep with `keep="records"`')
     return [run.tables for run in runs if run.tables]
 
 

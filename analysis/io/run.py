@@ -183,7 +183,7 @@ def read(location: PathLike) -> Run:
         if run.world == "field" and not run.manifest.get("clocks"):
             raise AnalysisError(
                 f"{path / 'manifest.json'}: says nothing about clocks, and every field node writes its "
-                f"records by its own clock; align them: roamcast fleet collect {path / 'nodes'} --out DIR"
+                f"records by its own clock; align them: `roamcast fleet collect {path / 'nodes'}`"
             )
         return _with_record_files(run)
     except OSError as error:
@@ -216,7 +216,7 @@ def _explain_missing_scenario(path: AnyPath) -> str:
     if not path.is_dir():
         return f"not a folder; {hint}"
     if any(path.glob("*.jsonl")):
-        hint = f"roamcast fleet collect {path} --out DIR makes one from these records"
+        hint = f"`roamcast fleet collect {path}` makes one from these records"
     return f"not a run directory, it has no scenario.toml; {hint}"
 
 

@@ -71,7 +71,7 @@ def check_measurement(
     diagnostics = []
     if violations := ", ".join(f"{metrics[key]:g} {key}" for key in SAFETY if metrics[key]):
         diagnostics.append(Diagnostic("safety-violation", "", f"{UNSAFE}: {violations}"))
-    hint = "`roamcast run` without --measure checks it"
+    hint = "the analysis of a recorded run checks it"
     if scenario.node.order != "none":
         diagnostics.append(Diagnostic("not-measured", "node.order", f"{scenario.node.order} is not checked here", hint))
     if corrupted:

@@ -165,7 +165,7 @@ def _warn_without_executors(context: SparkContext) -> None:
         if context._jsc is not None and context._jsc.sc().getExecutorMemoryStatus().size() == 1:  # only the driver
             PROGRESS.warning(
                 "still waiting for a worker of %s: start one with a free core and 1 GB of memory that can reach this "
-                "machine, or press Ctrl-C and leave out --master",
+                "machine, or press Ctrl-C and leave out `master=`",
                 context.master,
             )
 

@@ -19,21 +19,21 @@ _REMOTE = re.compile(r"sc://(?P<host>[^\s/:;\[]+|\[[0-9a-fA-F:]+\])(:(?P<port>[0
 def check(master: str | None = None, remote: str | None = None) -> None:
     """Raise AnalysisError if a URL is malformed, its server refuses connections, or Spark cannot run here."""
     if master is not None and remote is not None:
-        raise AnalysisError("give --master or --remote, not both")
+        raise AnalysisError("give `master=` or `remote=`, not both")
     if remote is not None:
         if not (url := _REMOTE.fullmatch(remote)):
             address = remote.partition(";")[0]  # the parameters may hold a token
             raise AnalysisError(f"{address!r} is not a Spark Connect URL; give sc://HOST or sc://HOST:PORT")
-        _check_listening("Spark Connect server", "--remote", [f"{url['host']}:{url['port'] or CONNECT_PORT}"])
+        _check_listening("Spark Connect server", "`remote=`", [f"{url['host']}:{url['port'] or CONNECT_PORT}"])
         return
     if master is not None and not _MASTER.fullmatch(master):
         raise AnalysisError(
             f"{master!r} is not a Spark master; give spark://HOST:PORT, local[N], yarn or k8s://HOST:PORT, "
-            "or use --remote for sc://HOST"
+            "or use `remote=` for sc://HOST"
         )
     _check_localhost()
     if master is not None and master.startswith("spark://"):
-        _check_listening("Spark master", "--master", master.removeprefix("spark://").split(","))
+        _check_listening("Spark master", "`master=`", master.removeprefix("spark://").split(","))
 
 
 def _check_listening(server: str, option: str, addresses: list[str]) -> None:
@@ -58,6 +58,6 @@ def _check_localhost() -> None:
     except OSError as error:
         raise AnalysisError(
             f"this machine cannot resolve localhost ({error.strerror or error}), which Spark needs to "
-            "analyse runs; as root, run: echo '127.0.0.1 localhost' >> /etc/hosts (run --no-analysis "
+            "analyse runs; as root, run: echo '127.0.0.1 localhost' >> /etc/hosts (recording alone "
             "needs no Spark)"
         ) from None

@@ -79,7 +79,7 @@ class Views:
             from roamcast.analysis.captures import tables
 
             if not (folders := {run.run_id: str(run.path.resolve()) for run in self._runs if run.path}):
-                raise AnalysisError(f"{name}: these runs have no captures; repeat the sweep with --keep captures")
+                raise AnalysisError(f'{name}: these runs have no captures; repeat the sweep with `keep="captures"`')
             return tables.view(self.spark, name, folders)
         if name in TABLES or name in records.schemas():
             return read_parquet(self.spark, catalog.partitions(self._runs, name), name, arrow_schema(name))

@@ -75,8 +75,7 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
         if len(runs) == 2:
             return [pair_sides(runs[:1], runs[1:])], []
         raise AnalysisError(
-            "these runs have only one setting; add runs of another, or name both sides: roamcast compare RUN ... "
-            "--with RUN ..."
+            "these runs have only one setting; add runs of another, or give the second side with `other=`"
         )
     pairs, unpaired = [], []
     labels = {

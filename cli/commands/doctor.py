@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast import compiled
-from roamcast.cli.errors import FAILED, UserError
+from roamcast.cli.errors import FAILED, UserError, with_flags
 
 HELP = "check a device's radio, clock and disk, or list what each world still needs; gives the fixes"
 NODE_FILE = Path("/etc/roamcast/node.toml")
@@ -53,7 +53,7 @@ def run(args: Arguments) -> int:
     for title, problems in sections.items():
         print(f"{title}: {'not ready' if problems else 'ready'}")
         for problem in problems:
-            print(f"  - {problem}")
+            print(f"  - {with_flags(problem)}")
     if not args.world:
         state = "out of date" if compiled.is_stale() else "not in use"
         print("compiled build:", "in use" if compiled.is_active() else f"{state} (optional: roamcast compile)")

@@ -23,7 +23,7 @@ from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.bootstrap import extras
 from roamcast.cli.commands.analyse import add_full, print_results, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
-from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError
+from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError, with_flags
 
 if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
@@ -332,5 +332,5 @@ def _describe_outcome(path: Path, manifest: Manifest) -> str:
     if manifest["outcome"] == "interrupted":
         return f"Interrupted: the run stopped after {took}; its records are in {path}"
     if manifest["outcome"] == "failed":
-        return f"The run failed after {took}: {manifest['reason']}; its records are in {path}"
+        return f"The run failed after {took}: {with_flags(str(manifest['reason']))}; its records are in {path}"
     return f"Ran {took}; recorded in {path}"

@@ -26,7 +26,10 @@ Peer = tuple[NodeId, int | None]  # node, and its epoch if known
 def check_selection(aligned: Alignment, excluded: Mapping[IncarnationId, str]) -> Iterator[str]:
     """Report the walks and incarnations that are not part of the run."""
     if others := [walk for walk in aligned.walks if aligned.clocks.keys().isdisjoint(walk.members)]:
-        yield f"this is walk {aligned.walk} of {len(aligned.walks)}; --walk selects another: {format_walks(others)}"
+        yield (
+            f"this is walk {aligned.walk} of {len(aligned.walks)}; "
+            f"`roamcast fleet collect --walk` selects another: {format_walks(others)}"
+        )
     for (node, epoch), reason in excluded.items():
         yield f"node {node}, epoch {epoch} is left out: {reason}"
 
@@ -119,12 +122,15 @@ def check_settings(logs: Sequence[NodeLog], clocks: Clocks, config: NodeConfig |
         if len(nodes_by_value) > 1:
             yield f"node.{key} was {values}, so events may have been lost; give all nodes the same value"
         elif values and config and (given := as_text(getattr(config, key))) not in nodes_by_value:
-            yield f"node.{key} was {values}, but --config says {given}; pass the node.toml of this walk"
+            yield f"node.{key} was {values}, but the given settings say {given}; collect with this walk's node.toml"
         if key == "root":
             for root in sorted(nodes_by_value.keys() - {str(node) for node, _ in clocks}):
                 yield f"node.root was {root}, but that node has no records; a colored tree cannot form without it"
     if config is None:
-        yield "the nodes' settings were not given, so the analysis assumes the defaults; pass --config node.toml"
+        yield (
+            "the nodes' settings were not given, so the analysis assumes the defaults; "
+            "use `roamcast fleet collect --config node.toml`"
+        )
 
 
 def check_duration(duration: float, warm_up: float, deadline: float) -> Iterator[str]:

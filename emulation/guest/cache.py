@@ -48,7 +48,7 @@ def require_built() -> None:
 def missing_for_build(source: Path | None = None) -> list[str]:
     """Return a message, with its fix, for each missing prerequisite of `build`."""
     if (machine := f"{platform.system()} {platform.machine()}") != "Linux x86_64":
-        return [f"the guest needs Linux x86_64, and this is {machine}; use the Vagrantfile, or --world sim"]
+        return [f'the guest needs Linux x86_64, and this is {machine}; use the Vagrantfile, or `run.world="sim"`']
     work = _work_folder()
     problems = [*programs.missing(uml.TOOLS, "the guest"), *uml.missing_source(source)]
     if re.search(r"[\s:]", real := os.path.realpath(root())):

@@ -32,7 +32,7 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
     """Return a real-time world by name: in a guest if `virtual_time` is set or this kernel has no radios for it."""
     if not virtual.in_guest():
         if virtual_time:
-            return GuestWorld(name, "--virtual-time needs a guest")
+            return GuestWorld(name, "`virtual_time=True` needs a guest")
         if name in NEED_RADIOS and (reason := radio.load_module()):
             return GuestWorld(name, f"{reason}, so world {name} needs a guest")
     world = worlds.named(name)
@@ -58,8 +58,8 @@ class GuestWorld:
     def check(self, scenario: Scenario) -> None:
         problems = [*self.missing(), *launcher.missing_commands(scenario, programs.search_path())]
         problems += [
-            f"{self._reason}, which cannot reach host {host}'s real device behind {interface}; use --world netns in "
-            "real time"
+            f"{self._reason}, which cannot reach host {host}'s real device behind {interface}; "
+            'use `run.world="netns"` in real time'
             for host in range(len(scenario.names))
             if (interface := scenario.hosts.interface_of(host)) is not None
         ]
@@ -138,7 +138,7 @@ class GuestRun:
                 guest.listen(control, control)
         except OSError as error:
             raise Refusal(
-                f"{path}: cannot be shared with the guest ({error.strerror}); use --out with a folder on a local "
+                f"{path}: cannot be shared with the guest ({error.strerror}); use `out=` with a folder on a local "
                 "Linux file system"
             ) from None
 

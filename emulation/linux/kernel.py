@@ -80,7 +80,9 @@ def make_network() -> None:
                 "no more network namespaces are allowed; raise the limit as root (sysctl "
                 "user.max_net_namespaces), or use fewer hosts"
             ) from None
-        raise Unsupported(f"this system cannot create network namespaces ({error.strerror}); use --world sim") from None
+        raise Unsupported(
+            f'this system cannot create network namespaces ({error.strerror}); use `run.world="sim"`'
+        ) from None
 
 
 def setns(descriptor: int, kind: int) -> None:
@@ -110,7 +112,9 @@ def enter_namespaces() -> None:
         return
     except OSError as error:
         if error.errno != errno.EPERM:
-            raise Unsupported(f"this kernel cannot create pid namespaces ({error.strerror}); use --world sim") from None
+            raise Unsupported(
+                f'this kernel cannot create pid namespaces ({error.strerror}); use `run.world="sim"`'
+            ) from None
     user, group = os.geteuid(), os.getegid()
     try:
         unshare(CLONE_NEWUSER | CLONE_NEWPID)
@@ -126,11 +130,11 @@ def _no_user_namespaces(user: int, error: OSError) -> str:
     if user == 0:
         return (
             f"root lacks full privileges here, as in a container, and cannot create user namespaces either ({reason}); "
-            "grant the capability SYS_ADMIN, or use --world sim"
+            'grant the capability SYS_ADMIN, or use `run.world="sim"`'
         )
     return (
         "an ordinary user needs user namespaces for this world, and this system refuses them "
-        f"({reason}); run as root, or use --world sim"
+        f'({reason}); run as root, or use `run.world="sim"`'
     )
 
 
@@ -145,7 +149,7 @@ def open_tap(name: str, index: int) -> int:
         fcntl.ioctl(descriptor, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TAP | IFF_NO_PI))
     except OSError as error:
         os.close(descriptor)
-        raise Unsupported(f"{TUN} cannot create a TAP device ({error.strerror}); use --world sim") from None
+        raise Unsupported(f'{TUN} cannot create a TAP device ({error.strerror}); use `run.world="sim"`') from None
     return descriptor
 
 
@@ -155,21 +159,25 @@ def open_tun() -> int:
         return os.open(TUN, os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError as error:
         if error.errno in (errno.ENOENT, errno.ENODEV, errno.ENXIO):
-            raise Unsupported(f"{TUN} does not exist; load it as root (modprobe tun), or use --world sim") from None
+            raise Unsupported(
+                f'{TUN} does not exist; load it as root (modprobe tun), or use `run.world="sim"`'
+            ) from None
         raise Unsupported(
-            f"{TUN} cannot be opened ({error.strerror}); make it writable for you, or use --world sim"
+            f'{TUN} cannot be opened ({error.strerror}); make it writable for you, or use `run.world="sim"`'
         ) from None
 
 
 def missing_support(device: Callable[[], object] = lambda: None) -> list[str]:
     """Create namespaces in a child process and call `device` in them. Return the error message, if any."""
     if not os.path.exists("/proc/self/ns/net"):
-        return ["/proc is not mounted; mount it (mount -t proc proc /proc), or use --world sim"]
+        return ['/proc is not mounted; mount it (mount -t proc proc /proc), or use `run.world="sim"`']
     reading, writing = os.pipe()
     try:
         child = os.fork()
     except OSError as error:
-        return [f"cannot start another process ({error.strerror}); raise the limit (ulimit -u), or use --world sim"]
+        return [
+            f'cannot start another process ({error.strerror}); raise the limit (ulimit -u), or use `run.world="sim"`'
+        ]
     if child == 0:
         reason = ""
         try:
@@ -179,7 +187,7 @@ def missing_support(device: Callable[[], object] = lambda: None) -> list[str]:
         except Unsupported as error:
             reason = str(error)
         except BaseException as error:
-            reason = f"this system cannot create hosts ({type(error).__name__}: {error}); use --world sim"
+            reason = f'this system cannot create hosts ({type(error).__name__}: {error}); use `run.world="sim"`'
         os.write(writing, reason.encode())
         os._exit(0)
     os.close(writing)

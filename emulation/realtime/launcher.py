@@ -67,7 +67,7 @@ def scenario_problems(scenario: Scenario) -> list[str]:
         max_hosts = max((allowed - FILES) // FILES_PER_HOST, 0)
         problems.append(
             f"{hosts} hosts need {needed} open files and this session may have {allowed}, enough for {max_hosts} "
-            f"hosts; raise the limit as root (ulimit -Hn {needed}), or use --world sim"
+            f'hosts; raise the limit as root (ulimit -Hn {needed}), or use `run.world="sim"`'
         )
     for host in range(hosts):
         if (interface := scenario.hosts.interface_of(host)) is not None:

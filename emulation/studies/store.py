@@ -96,7 +96,7 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
     folder = out / "results"
     for other in {"evaluation", "study"} - {kind}:
         if (out / other).exists():
-            raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another folder")
+            raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another `out=`")
     try:
         if folder.is_symlink():
             check_destination(folder)
@@ -104,13 +104,13 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
         check_destination(out / kind)
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
-        raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another folder") from None
+        raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another `out=`") from None
     with file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             raise AnalysisError(
-                f"{out}: another process is using it; wait until it ends, or give another folder"
+                f"{out}: another process is using it; wait until it ends, or give another `out=`"
             ) from None
         except OSError:  # a file system that has no locks
             pass
@@ -118,7 +118,7 @@ def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Pat
         owner = file.read(1000).strip()
         if owner not in ("", name):
             raise AnalysisError(
-                f"{out}: holds the {kind} {owner!r}, whose {product} would be lost; give another folder"
+                f"{out}: holds the {kind} {owner!r}, whose {product} would be lost; give another `out=`"
             )
         if not owner:
             print(name, file=file, flush=True)

@@ -122,7 +122,7 @@ def sweep(
     try:
         if not (out / "study").exists():
             for path in (out / name for name in names if (out / name).is_file()):
-                raise AnalysisError(f"{path}: would be replaced, but no sweep made this folder; give another folder")
+                raise AnalysisError(f"{path}: would be replaced, but no sweep made this folder; give another `out=`")
         with locked_folder(out, "study", study.name, "table") as folder:
             for name in names:
                 check_destination(out / name)
@@ -200,7 +200,7 @@ class _Sweep:
         if stored and not any(run.key in stored for run in self._plan(self._study.seeds)):
             raise AnalysisError(
                 f"{self._out}: holds the results of {len(stored)} runs, but none belongs to this study: they come "
-                "from another one, or the scenario was changed; give another folder, or remove this one"
+                "from another one, or the scenario was changed; give another `out=`, or remove the folder"
             )
 
     def _execute(self, planned: list[PlannedRun]) -> None:

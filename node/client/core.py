@@ -147,7 +147,7 @@ class Session:
         """End the session if no node has ever answered, unless the node's listen backlog is merely full."""
         if not self.greeting and not isinstance(error, BlockingIOError):
             self.ended = (
-                f"no node listens here ({error.strerror or error}); start `roamcast node --control` with this path"
+                f"no node listens here ({error.strerror or error}); start `roamcast node` with this control socket"
             )
 
     def data_to_send(self) -> bytes:

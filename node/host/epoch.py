@@ -56,7 +56,7 @@ def next_epoch(path: Path, node: NodeId) -> Epoch:
         sync_folder(path.parent)
     except OSError as error:
         raise DaemonError(
-            f"{path}: cannot store the boot epoch ({error.strerror}); give another path for --state"
+            f"{path}: cannot store the boot epoch ({error.strerror}); give another path for `state=`"
         ) from None
     return epoch
 
@@ -75,5 +75,5 @@ def _last_epoch(path: Path, node: NodeId) -> Epoch:
             f"{path}: not a node's state; remove it if you do not need it (the clock then gives the next epoch)"
         ) from None
     if owner != node:
-        raise DaemonError(f"{path}: found the state of node {owner}, not of {node}; give another path for --state")
+        raise DaemonError(f"{path}: found the state of node {owner}, not of {node}; give another path for `state=`")
     return epoch

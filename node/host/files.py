@@ -99,7 +99,7 @@ def lock_files(files: Mapping[str, Path | None]) -> ExitStack:
     """Lock a node's files, given by option name, until the returned stack is closed. Raises DaemonError."""
     with ExitStack() as locks:
         for option, path in files.items():
-            advice = f"choose another path for --{option}"
+            advice = f"choose another path for `{option}=`"
             try:
                 if path is not None and (path.is_file() or not path.exists()):  # not a terminal or pipe
                     locks.enter_context(file_lock(path))

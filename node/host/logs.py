@@ -101,7 +101,7 @@ class RecordLog:
                 self._file = open(path, "ab+", buffering=0, opener=open_nofollow)
                 truncate_partial_line(self._file)
             except OSError as error:
-                raise DaemonError(f"{path}: {error.strerror}; give another path for --records") from None
+                raise DaemonError(f"{path}: {error.strerror}; give another path for `records=`") from None
 
     @property
     def _open_file(self) -> FileIO:
@@ -404,7 +404,7 @@ class JournalFile:
                 with contextlib.suppress(OSError):
                     sync_folder(path.parent)
         except OSError as error:
-            raise DaemonError(f"{path}: {error.strerror}; give another path for --journal") from None
+            raise DaemonError(f"{path}: {error.strerror}; give another path for `journal=`") from None
         self._used = sum(p.stat().st_size for p in [*rotated_files(path), path] if p.is_file())
         self._written = 0
         self.synced = True

@@ -43,7 +43,7 @@ class Locator:
             destination_attributes(attributes.get(AREA), attributes.get(RADIUS))
             if RADIUS in attributes and origin_of(attributes) is None:
                 raise FilterError(
-                    "radius: this node has no position yet; give one with `--position X,Y` or "
+                    "radius: this node has no position yet; give one with "
                     "`client.set_position(x, y)`, or start the node with `gpsd` and `origin`"
                 )
         return attributes

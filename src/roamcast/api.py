@@ -102,6 +102,9 @@ def run(
         jobs: With `seeds`, as for `sweep`.
         progress: With `seeds`, as for `sweep`.
         allow_commands: Run the scenario's host commands and topology script with your privileges.
+
+    Raises:
+        RoamcastError: The scenario is invalid, `out` cannot be used, the world cannot start, or the analysis failed.
     """
     resolved = _resolve(scenario)
     if seeds is None:
@@ -143,6 +146,9 @@ def record(
 
     `virtual_time` runs a real-time world in a guest kernel. `progress` is called for each second of the run, and
     `notify` with status messages. A run that fails after its start keeps its records.
+
+    Raises:
+        RoamcastError: The scenario is invalid, `out` cannot be created, or the world cannot start.
     """
     resolved, world = _resolve(scenario), None
     if not allow_commands and (resolved.topology or resolved.hosts.commands(len(resolved.names))):

@@ -96,7 +96,7 @@ INFO_CODES: dict[str, str] = {
     "observed-bound": "The bound comes from the contacts that real nodes observed, which may miss brief links.",
     "no-bound": "This world does not record radio links, so there is no physical bound.",
     "node-version": "The field nodes ran another version than `roamcast fleet collect`.",
-    "not-measured": "`run --measure` skips a check that the full analysis makes.",
+    "not-measured": "`roamcast run --measure` skips a check that the full analysis makes.",
     "shutdown-losses": "Tree links were lost because field nodes were switched off one by one.",
 }
 

@@ -87,7 +87,7 @@ def test_no_output_replaces_a_file_of_a_run_or_study(run, cli, out):
 def test_a_sweep_overwrites_no_unrelated_file(cli, name):
     write_study("node.hello_interval")
     Path(name).write_bytes(b"\xff")
-    assert "another folder" in cli(2, "sweep s.toml --out .") and Path(name).read_bytes() == b"\xff"
+    assert "another --out" in cli(2, "sweep s.toml --out .") and Path(name).read_bytes() == b"\xff"
 
 
 def test_a_sweep_removes_only_its_own_temporary_files(tmp_path):

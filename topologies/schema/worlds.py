@@ -40,9 +40,10 @@ class Mininet(Section):
     """[mininet]: a network that the user builds or controls with Mininet-WiFi."""
 
     topology: str | None = Field(
-        None, description="a Python file with a function `topology(net, stations)`; runs only with `--allow-commands`"
+        None,
+        description="a Python file with a function `topology(net, stations)`; needs `roamcast run --allow-commands`",
     )
-    cli: bool = Field(False, description="open Mininet-WiFi's prompt during the run, like `run --cli`")
+    cli: bool = Field(False, description="open Mininet-WiFi's prompt during the run, like `roamcast run --cli`")
     attached: str | None = Field(None, description="name of the script that called `attach`, which sets this key")
 
     @property

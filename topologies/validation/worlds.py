@@ -52,7 +52,7 @@ def check_mininet_table(scenario: Scenario) -> Iterator[Finding]:
     if table is None:
         return
     if scenario.run.world != "mininet":
-        yield "mininet", f'this table or --cli in world "{scenario.run.world}"', 'use the world "mininet"'
+        yield "mininet", f'this table or its prompt in world "{scenario.run.world}"', 'use the world "mininet"'
     if path is not None:
         if not os.path.isfile(path) or not os.access(path, os.R_OK):
             yield (

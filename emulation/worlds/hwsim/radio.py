@@ -83,7 +83,9 @@ def attach() -> socket.socket:
                 f"{MODULE} has radios with several channels and cannot use an external medium; reload it "
                 f"as root (modprobe -r {MODULE}; modprobe {MODULE} radios=0)"
             ) from None
-        raise kernel.Unsupported(f"{MODULE} cannot create a radio ({error.strerror}); use --world netns") from None
+        raise kernel.Unsupported(
+            f'{MODULE} cannot create a radio ({error.strerror}); use `run.world="netns"`'
+        ) from None
     try:
         port.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
     except PermissionError:  # unprivileged users are limited by net.core.rmem_max
@@ -118,7 +120,7 @@ def await_carrier(interface: str, timeout: float) -> None:
             if time.monotonic() > deadline:
                 raise NotJoined(
                     f"its radio {interface} did not join the ad hoc network in {timeout:g} s; the kernel's log "
-                    "(dmesg) may show why, and --world netns needs no radios"
+                    '(dmesg) may show why, and `run.world="netns"` needs no radios'
                 )
             time.sleep(POLL)
 
@@ -148,7 +150,7 @@ def _ethtool(interface: str, command: bytearray) -> None:
 def missing() -> list[str]:
     """Return the reasons why this machine cannot create radios in namespaces."""
     if reason := load_module():
-        return [f"{reason}; add --virtual-time, or use --world netns"]
+        return [f'{reason}; add `virtual_time=True`, or use `run.world="netns"`']
     return kernel.missing_support(lambda: attach().close())
 
 

@@ -34,7 +34,7 @@ def missing() -> list[str]:
     if driver.SOCKET in os.environ:
         return []  # a script has built the network already
     if os.geteuid() != 0:
-        return [*installation.missing(), "Mininet-WiFi needs root; use sudo, or add --virtual-time"]
+        return [*installation.missing(), "Mininet-WiFi needs root; use sudo, or add `virtual_time=True`"]
     return [*installation.missing(), *radio.missing()]
 
 
@@ -94,7 +94,7 @@ def _acquire_lock() -> None:
     except BlockingIOError:
         raise Refused(
             "another run in world mininet is active here, and Mininet-WiFi serves one at a time: wait "
-            "until it ends, or use --world hwsim"
+            'until it ends, or use `run.world="hwsim"`'
         ) from None
 
 

@@ -208,7 +208,7 @@ class Connection:
             options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         _refuse_oversized(self._broker, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
-            raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
+            raise ClientError("this node keeps no records to sync; give it a records file, or publish without synced")
         event = str(self._broker.publish(self._name, attributes, payload, options))
         return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
 

@@ -69,7 +69,7 @@ class ControlServer:
         except BlockingIOError:
             raise DaemonError(f"{path}: a node already listens here; stop it, or give another path") from None
         except OSError as error:
-            raise DaemonError(f"{path}: {error.strerror or error}; give another path for --control") from None
+            raise DaemonError(f"{path}: {error.strerror or error}; give another path for `control=`") from None
 
     async def serve(self) -> None:
         """Serve until cancelled. The clients in `connections` are then disconnected, but not detached."""

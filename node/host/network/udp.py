@@ -266,7 +266,7 @@ class UdpTransport:
             print_status(
                 f"{self.interface} is in managed mode, so it hears only what an access point forwards, and no "
                 "neighbor directly; "
-                f"use `roamcast radio up {self.interface} --ibss NAME --channel N` for ad hoc mode"
+                f"use `roamcast radio up {self.interface}` for ad hoc mode"
             )
 
     async def follow(self, tick: Callable[[], object]) -> None:
@@ -340,9 +340,9 @@ class UdpTransport:
                 f"`ip address add {example} dev {name}`, or use `ip link set {name} up` if it then gets one itself"
             )
         if state.broadcast is None and self._broadcast is None:
-            advice = f"set one (`ip address change ... brd + dev {name}`) or give --broadcast"
+            advice = f"set one (`ip address change ... brd + dev {name}`) or give `broadcast=`"
             if state.address.startswith("127."):  # the kernel ignores one on a loopback interface
-                advice = "give --broadcast 127.255.255.255"
+                advice = 'give `broadcast="127.255.255.255"`'
             raise DaemonError(f"interface {name} has no broadcast address; {advice}")
 
     def _open(self) -> socket.socket:
@@ -362,7 +362,7 @@ class UdpTransport:
             if error.errno == errno.EADDRINUSE:
                 raise DaemonError(
                     f"UDP port {self._port} is in use on {self.interface}, perhaps by another node; "
-                    "stop that, or give another --port"
+                    "stop that, or give another `port=`"
                 ) from None
             raise DaemonError(f"UDP port {self._port} on {self.interface}: {error.strerror}") from None
         return sock

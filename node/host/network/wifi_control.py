@@ -60,7 +60,7 @@ def _check_interface(name: str, action: str, dry_run: bool) -> Interface:
         raise WirelessError(conflict)
     if os.geteuid() != 0 and not dry_run:
         raise WirelessError(
-            f"setting up {name} needs root: sudo roamcast radio {action} ..., or --dry-run to see the commands"
+            f"setting up {name} needs root: sudo roamcast radio {action} ..., or `dry_run=True` to see the commands"
         )
     return interface
 

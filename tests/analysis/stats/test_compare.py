@@ -92,7 +92,7 @@ def test_confounders_and_settings_without_a_partner_are_reported():
 
 def test_equal_settings_need_explicit_sides():
     before, after = Results(samples([1, 1, 1])), Results(samples([1, 1, 0], invalid_because=["90 ms late"]))
-    with pytest.raises(AnalysisError, match="--with"):
+    with pytest.raises(AnalysisError, match="`other=`"):
         before.compare()
     report = before.compare(other=after)
     assert labels(report) == [("left", "right")] and not report.valid and "90 ms late" in str(report)

@@ -312,7 +312,7 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
     for number, epoch, lasts in ((None, 100, 315.0), (1, 100, 315.0), (2, 200, 75.0)):
         result = collect([cards], tmp_path / f"run-{number}", NodeConfig(), number)
         assert {name[1] for name in result.clocks} == {epoch} and result.duration == pytest.approx(lasts, abs=0.1)
-        assert result.notes[0].startswith(f"this is walk {number or 1} of 2; --walk selects another")
+        assert result.notes[0].startswith(f"this is walk {number or 1} of 2; `roamcast fleet collect --walk` selects")
         assert result.period == periods[number == 2] and periods[number != 2] in result.notes[0]
         assert result.notes == json.loads((tmp_path / f"run-{number}" / "manifest.json").read_text())["notes"]
     for number in (0, 3, -1):

@@ -82,7 +82,7 @@ def test_mismatched_settings_are_reported_by_collect_and_the_analysis(tmp_path, 
 def test_given_settings_are_checked_against_the_recorded_ones(tmp_path, given):
     folder = write(tmp_path / "in", n0=set_up(0, optimize="mst"), n1=set_up(1, optimize="mst"))
     output = "\n".join(collect([folder], tmp_path / "run", NodeConfig(optimize=given)).notes)
-    assert (f"node.optimize was mst at nodes 0, 1, but --config says {given}" in output) == (given != "mst")
+    assert (f"node.optimize was mst at nodes 0, 1, but the given settings say {given}" in output) == (given != "mst")
 
 
 def notes_with_config(folder: Path, **files: list[dict | bytes]) -> list[str]:

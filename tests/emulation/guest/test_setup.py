@@ -156,7 +156,7 @@ def test_a_folder_that_cannot_hold_the_sockets_is_refused(tmp_path):
     run = GuestRun(scenario, scenario.movement(), None, print)
     directory = RunDirectory(tmp_path / "run", "", world="netns", now=run.now)
     (directory.path / "control").touch()
-    with pytest.raises(Refusal, match="cannot be shared with the guest .*--out"):
+    with pytest.raises(Refusal, match="cannot be shared with the guest .*`out=`"):
         run.run(directory)
 
 

@@ -121,7 +121,7 @@ def test_a_folder_belongs_to_one_evaluation_and_one_process_at_a_time(tmp_path):
     ):
         reproduce(SMALL_ONE, out, (14,), seeds=1)
     (tmp_path / "file").touch()
-    with pytest.raises(AnalysisError, match="file/results: cannot be created: Not a directory; give another folder"):
+    with pytest.raises(AnalysisError, match="file/results: cannot be created: Not a directory; give another `out=`"):
         reproduce(SMALL_ONE, tmp_path / "file", (14,), seeds=1)
 
 

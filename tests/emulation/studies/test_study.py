@@ -81,7 +81,7 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
         study.sweep(write_study(tmp_path, base=BASE.replace("20", "21")), out)
     (tmp_path / "other.toml").write_text(STUDY)
     with pytest.raises(
-        AnalysisError, match="out: holds the study 'mine', whose table would be lost; give another folder"
+        AnalysisError, match="out: holds the study 'mine', whose table would be lost; give another `out=`"
     ):
         study.sweep(studies.load(tmp_path / "other.toml"), out)
 

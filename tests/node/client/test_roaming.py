@@ -99,7 +99,7 @@ def test_the_state_file_keeps_the_identity(tmp_path):
 
 @pytest.mark.parametrize("option", ["state", "records"])
 def test_a_locked_file_is_refused(tmp_path, option):
-    with file_lock(tmp_path / "file"), pytest.raises(ClientError, match=f"another running node .* for --{option}"):
+    with file_lock(tmp_path / "file"), pytest.raises(ClientError, match=f"another running node .* for `{option}=`"):
         RoamingClient("lo", id=7, **{option: tmp_path / "file"})
     assert list(tmp_path.iterdir()) == []
 

@@ -58,7 +58,7 @@ every = 0.25
 def test_an_ordinary_user_is_reported(monkeypatch):
     monkeypatch.setattr(network.installation, "missing", list)
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    assert network.missing() == ["Mininet-WiFi needs root; use sudo, or add --virtual-time"]
+    assert network.missing() == ["Mininet-WiFi needs root; use sudo, or add `virtual_time=True`"]
 
 
 def test_one_run_at_a_time(monkeypatch, tmp_path):

@@ -89,7 +89,7 @@ def test_echoes_of_own_broadcasts_are_ignored():
 
 
 def test_loopback_needs_a_broadcast_address():
-    with pytest.raises(DaemonError, match="lo has no broadcast address; give --broadcast 127.255.255.255$"):
+    with pytest.raises(DaemonError, match='lo has no broadcast address; give `broadcast="127.255.255.255"`$'):
         UdpTransport(Settings(node=1, interface="lo", port=0))
 
 
