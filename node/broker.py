@@ -1,40 +1,36 @@
-"""The broker: builds a node's components, and passes inputs and notifications between them.
+"""The broker: runs the routing core (core.py) on the link layer, and serves local clients and roaming devices.
 
-This is the mediator of cugola-murphy-picco-mobile-environment, section 6. The listener interfaces that it implements
-are documented in interfaces.py. Inputs are handled one at a time, so a callback must not re-enter the broker.
+The listener interfaces that the broker implements are documented in interfaces.py. Inputs are handled one at a time,
+so a callback must not re-enter the broker.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
-from dataclasses import asdict
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from roamcast.node import exchange, optimize, overlay, reconcile, recovery, wire
+from roamcast.node import overlay, wire
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import SigningKeys
+from roamcast.node.component import Component
 from roamcast.node.config import NodeConfig, implementations
+from roamcast.node.core import OPTIMIZERS, RoutingCore
 from roamcast.node.environment import Environment
-from roamcast.node.exchange.coordinator import Exchange
-from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import (
     Digest,
     HopHandlers,
-    LinkHandlers,
-    Recovery,
-    RoutedHandlers,
     SessionRouter,
+    TreeListener,
     TreeStatus,
 )
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.endpoint import Decode, Endpoint
-from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.endpoint import Decode
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.link.relay import Relay
@@ -42,42 +38,28 @@ from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.location.geometry import Position
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.optimize import Optimizer
+from roamcast.node.optimize.optimizer import Optimizer
 from roamcast.node.optimize.radio_costs import RadioCosts
 from roamcast.node.optimize.tap import Tap
-from roamcast.node.overlay import Tree
 from roamcast.node.overlay.maodv.tree import Maodv
-from roamcast.node.reconcile import Reconciler, Routing
-from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.overlay.tree import Tree, TreeClass
 from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
-from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.location import LocationForwarding
 from roamcast.node.routing.outages import Outages
 from roamcast.node.routing.overhearing import Overhearing
 from roamcast.node.routing.propagation import MERGE_WINDOW, PropagatingStrategy
-from roamcast.node.routing.strategy import Context, Strategy
-from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.routing.tree_strategy import TreeStrategy
-from roamcast.node.schema.config import enabled_features, location_tables_need
 from roamcast.node.settings_check import SettingsCheck
-from roamcast.node.store import EventStore
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.wire.events import AnyEvent, id_of, key_of, untagged
+from roamcast.node.wire.events import AnyEvent, id_of, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 
 if TYPE_CHECKING:
     from roamcast.node.carry.carrier import Carrier
 
-# The replaceable components, by their names in schema/config.toml.
-TREES: Mapping[str, Callable[[overlay.Context], Tree]] = implementations("tree")
-STRATEGIES: Mapping[str, Callable[[Context], Strategy]] = implementations("strategy")
-RECONCILERS: Mapping[str, Callable[[reconcile.Context[Routing]], Reconciler]] = implementations("reconcile")
-RECOVERIES: Mapping[str, Callable[[recovery.Context], Recovery]] = implementations("recovery")
-OPTIMIZERS: Mapping[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
+
+TREES: Mapping[str, TreeClass] = implementations("tree")  # by their names in schema/config.toml
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -88,7 +70,9 @@ class Broker:
     (util/workqueue.py), or None for no limit. Raises ValueError if settings conflict.
     """
 
-    channel_manager_class: ClassVar[type[ChannelManager]] = ChannelManager  # a subclass may instrument the channels
+    # A subclass may instrument these.
+    channel_manager_class: ClassVar[type[ChannelManager]] = ChannelManager
+    core_class: ClassVar[type[RoutingCore]] = RoutingCore
 
     def __init__(
         self,
@@ -105,83 +89,65 @@ class Broker:
             raise ValueError("{}: found {}; {}".format(*conflict))
         self.config = config
         self.env = env  # in real time; the components use the endpoint's, which follows `time_scale`
-        self._features = enabled_features(asdict(config))
 
         # Link layer
-        endpoint_class, neighbors_class = getattr(TREES[config.tree], "link_layer", (Endpoint, Neighbors))
-        endpoint: Endpoint = endpoint_class(node, epoch, config, env, decode, keys, self.is_established)
+        tree_class = TREES[config.tree]
+        endpoint = tree_class.endpoint_class(node, epoch, config, env, decode, keys, self.is_established)
         self.endpoint = endpoint
         endpoint.work.budget = work_budget
         self.local = endpoint.local
         self._monitor = monitor = CongestionMonitor(endpoint.config.data_rate)
-        self.neighbors: Neighbors = neighbors_class(endpoint, self, monitor, self._is_attached)
+        self.neighbors = tree_class.neighbors_class(endpoint, self, monitor, self._is_attached)
         self.signatures = Signatures(endpoint, signing) if config.signatures else None
         self.relay = Relay(endpoint, self.neighbors, monitor)
         self.source_router = SourceRouter(endpoint, self.relay, self)
         self.links = self.channel_manager_class(endpoint, self.neighbors, self, monitor)
         self.relay.on_timeout = self.links.on_timeout = endpoint.fallback.timed_out
         self.qualities = QualityEstimator(endpoint, self.neighbors, self.links)
-        self.settings_check = SettingsCheck(endpoint, self.links, check_diameter="renewals" in self._features)
 
         # Protocols. Those that the settings turn off are None.
-        table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures, endpoint.limiter)
-        self.store, self._seen = EventStore(endpoint), seen
         self.carrier: Carrier | None = None
-        interceptor = Interceptor(self.links) if "exchanges" in self._features else None
-        self.tree = TREES[config.tree](overlay.Context(endpoint, self.neighbors, self.relay, self.links, self))
-        self.recovery = self._create_recovery(table, seen)
-        ctx = self._routing_context(table, seen, interceptor)
-        self.routing = self._create_routing(ctx)
-        # Without a tree, this is a null object that never gets a link.
-        self.tree_routing = self.routing if isinstance(self.routing, TreeStrategy) else TreeStrategy(ctx)
+        self.core = core = self.core_class(
+            endpoint=endpoint,
+            channels=self.links,
+            source_router=self.source_router,
+            delivery=self,
+            create_tree=self._create_tree,
+            seen=SeenEvents(env.now, config.signatures, endpoint.limiter),
+            neighbors=self.neighbors,
+            transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
+            measures_outages=True,
+            observe=self._observe,
+        )
+        self.tree = core.tree
+        self.routing = core.routing
+        self.store = core.store
+        self.settings_check = SettingsCheck(endpoint, self.links, self.tree, check_diameter="renewals" in core.features)
         self.outages = self._create_outages()
-        self.exchange = self._create_exchange(interceptor)
-        self.reconciler = self._create_reconciler()
         self.optimizer = self._create_optimizer()
         self.make_before_break = self._create_make_before_break()
 
         # Clients
         router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
-        advertiser = self.tree_routing if config.advertisements == "on" else None
+        advertiser = self.core.tree_routing if config.advertisements == "on" else None
         self.clients = LocalClients(endpoint, router, advertiser, self.signatures)
         self.sessions = Sessions(
             endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.signatures
         )
-        self.overhearing = self._create_overhearing(seen)
+        self.overhearing = self._create_overhearing(core.seen)
 
         self._injector: Injector | None = None
+        core.add(self.settings_check, self.sessions, self.outages, self.optimizer, self.make_before_break)
         self._register_handlers()
         if config.carry != "none":
             self._require_carrier()
 
     # ---- construction ----------------------------------------------------------------------------------------------
-    def _create_recovery(self, table: SubscriptionTable, seen: SeenEvents) -> Recovery | None:
-        if self.config.recovery == "none":
-            return None
-        ctx = recovery.Context(self.endpoint, self.links, self.source_router, table, seen, self, self._tree_links)
-        return RECOVERIES[self.config.recovery](ctx._replace(store=self.store))
-
-    def _routing_context(self, table: SubscriptionTable, seen: SeenEvents, interceptor: Interceptor | None) -> Context:
-        config = self.config
-        # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
-        may_wait = config.strategy == "subscription" and config.reconcile != "path" and interceptor is None
-        return Context(self.endpoint, interceptor or self.links, self.tree, self, table, seen, self.recovery)._replace(
-            neighbors=self.neighbors,
-            has_room=self.links.accepts_control,
-            announcements_may_wait=may_wait,
-            transport=OneHopTransport(self.endpoint, self.neighbors, self.source_router, self),
-            store=self.store,
-            measures_outages=True,
-            observe=self._observe,
+    def _create_tree(self, listener: TreeListener) -> Tree:
+        ctx = overlay.Context(
+            endpoint=self.endpoint, neighbors=self.neighbors, relay=self.relay, channels=self.links, listener=listener
         )
-
-    def _create_routing(self, ctx: Context) -> Strategy:
-        config = self.config
-        if config.strategy == "subscription" and config.advertisements == "on":
-            return AdvertisedForwarding(ctx)
-        if config.location_tables and not location_tables_need(asdict(config)):
-            return LocationForwarding(ctx)
-        return STRATEGIES[config.strategy](ctx)
+        return TREES[self.config.tree](ctx)
 
     def _create_outages(self) -> Outages | None:
         if not isinstance(self.routing, PropagatingStrategy) or self.config.replay_window <= MERGE_WINDOW:
@@ -193,41 +159,38 @@ class Broker:
         if self.carrier is None:
             from roamcast.node.carry import carrier
 
-            services = self.endpoint, self.neighbors, self.links, self.tree, self.store, self.signatures
-            ctx = carrier.Context(*services, self._tree_links, self._subscribers, self._was_routed, self.deliver)
+            ctx = carrier.Context(
+                endpoint=self.endpoint,
+                neighbors=self.neighbors,
+                channels=self.links,
+                tree=self.tree,
+                store=self.store,
+                signatures=self.signatures,
+                tree_links=self.core.tree_links,
+                subscribers=self._subscribers,
+                was_routed=self.core.was_routed,
+                deliver=self.deliver,
+            )
             self.carrier = carrier.Carrier(ctx)
-            self._neighbor_down_hooks.append(self.carrier.neighbor_down)
+            self.core.add(self.carrier)
             self.clients.next_revision = self.carrier.retained.next_revision
             self.sessions.on_subscribed = self._subscribed
             self.sessions.on_served = self._deliver_carried
         return self.carrier
 
-    def _create_exchange(self, interceptor: Interceptor | None) -> Exchange | None:
-        if interceptor is None:
-            return None
-        tree, routing = self.tree, self.routing
-        assert isinstance(tree, Maodv) and isinstance(routing, SubscriptionForwarding), "required by config.toml"
-        return Exchange(exchange.Context(self.endpoint, self.links, interceptor, tree, routing, routing.table, self))
-
-    def _create_reconciler(self) -> Reconciler:
-        common, routing = (self.endpoint, self.links, self.source_router), self.tree_routing
-        if "tables" in self._features and isinstance(routing, SubscriptionForwarding):
-            return RECONCILERS[self.config.reconcile](reconcile.Context(*common, routing, routing.table))
-        return Strawman(reconcile.Context(*common, routing, routing.table))  # only adds and removes links
-
     def _create_optimizer(self) -> Optimizer | None:
-        if self.exchange is None or self.config.optimize == "none":
+        if self.config.optimize == "none":
             return None
-        costs, routing = RadioCosts(self.endpoint, self.neighbors, self.qualities), self.tree_routing
-        ctx = optimize.Context(self.endpoint, self.links, routing.links, self.exchange, costs, routing.table)
-        return OPTIMIZERS[self.config.optimize](ctx)
+        costs = RadioCosts(self.endpoint, self.neighbors, self.qualities)
+        return OPTIMIZERS[self.config.optimize](self.core.optimizer_context(costs))
 
     def _create_make_before_break(self) -> MakeBeforeBreak | None:
-        if self.exchange is None or self.config.make_before_break == "off":
+        if self.config.make_before_break == "off":
             return None
         tree = self.tree
-        assert isinstance(tree, Maodv), "required by config.toml"
-        return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, self.exchange)
+        exchange = self.core.exchange
+        assert isinstance(tree, Maodv) and exchange is not None, "required by config.toml"
+        return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
 
     def _create_overhearing(self, seen: SeenEvents) -> Overhearing | None:
         config = self.config
@@ -242,27 +205,16 @@ class Broker:
         return overhearing
 
     def _register_handlers(self) -> None:
-        """Merge the components' handler tables and neighbor hooks. Each component defines only those that it needs."""
-        components: list[object] = [self.neighbors, self.links, self.relay, self.source_router, self.settings_check]
-        components += [self.routing, self.tree, self.reconciler, self.sessions]
-        components += [self.outages, self.recovery, self.optimizer, self.make_before_break]
-
-        def merged(table: str) -> dict[type[wire.Message], Any]:
-            return dict(entry for component in components for entry in getattr(component, table, {}).items())
-
-        def hooks(name: str) -> list[Any]:
-            return [getattr(component, name) for component in components if hasattr(component, name)]
-
-        self._neighbor_up_hooks, self._neighbor_down_hooks = hooks("neighbor_up"), hooks("neighbor_down")
-        self.neighbors.beacon_extensions = hooks("beacon_messages")
-        self.relay.start(merged("relay_handlers"), self._unhandled)
-        self.hop_handlers: HopHandlers = merged("hop_handlers")
-        self.hop_handlers[wire.Contact] = self._contact_received
-        self.link_handlers: LinkHandlers = self.settings_check.wrap_handlers(merged("link_handlers"))
-        self.routed_handlers: RoutedHandlers = merged("routed_handlers")
-        # These see each message of a tree link before its handler does, and return True to consume the message.
-        self._link_hooks = [self.exchange.received] if self.exchange else []
-        self._new_link_callbacks = [self.settings_check.link_gained]
+        """Merge the handlers of the messages that radio neighbors send outside the channels."""
+        self.hop_handlers: HopHandlers = {wire.Contact: self._contact_received}
+        relay_handlers: HopHandlers = {}
+        link_layer: list[Component] = [self.neighbors, self.links, self.relay, self.source_router]
+        for component in link_layer + self.core.components:
+            self.hop_handlers.update(component.hop_handlers)
+            relay_handlers.update(component.relay_handlers)
+        self.relay.set_handlers(relay_handlers, self._unhandled)
+        self.neighbors.beacon_extensions.append(self.routing.beacon_messages)
+        self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)
         if self.signatures is not None:
             self._require_signatures(self.signatures)
 
@@ -278,8 +230,10 @@ class Broker:
                 handler(route, message)
 
         self.hop_handlers |= {kind: partial(hop, handler) for kind, handler in self.routing.hop_handlers.items()}
-        self.routed_handlers = {kind: partial(routed, handler) for kind, handler in self.routed_handlers.items()}
-        self._link_hooks.insert(
+        self.core.routed_handlers = {
+            kind: partial(routed, handler) for kind, handler in self.core.routed_handlers.items()
+        }
+        self.core.link_filters.insert(
             0, lambda link, message: not signatures.verify(message, link.other_end(self.local.node))
         )
         if self.config.retransmission:  # ONCE bypasses the channel, so an attacker could use it to reorder events
@@ -288,14 +242,12 @@ class Broker:
     # ---- inputs from the world -------------------------------------------------------------------------------------
     def start(self) -> None:
         """Start all components. Call this once."""
-        optional = self.outages, self.recovery, self.optimizer, self.make_before_break
-        beacons = (
-            self.neighbors if self.routing.needs_beacons or self.carrier or self.endpoint.keyed else None
-        )  # they carry challenges
-        for component in (self.endpoint, self.routing, beacons, self.tree, self.endpoint.traffic, *optional):
-            if component is not None:
-                component.start()
-        if "renewals" in self._features:
+        self.endpoint.start()
+        # With a group key, beacons carry the challenges.
+        needs_beacons = self.routing.needs_beacons or self.carrier is not None or self.endpoint.keyed
+        self.core.start(discovery=self.neighbors if needs_beacons else None)
+        self.endpoint.traffic.start()
+        if "renewals" in self.core.features:
             PeriodicTimer(self.env, self.config.refresh, self._renew_leases).set(self.env.random.random())
 
     def _renew_leases(self) -> None:
@@ -306,7 +258,7 @@ class Broker:
         """Shut down and reset all links, so that neighbors repair at once. The world must run no timer afterwards."""
         if not self.endpoint.running:
             return
-        for link in self._tree_links():
+        for link in self.core.tree_links():
             self.endpoint.unicast(link.other_end(self.local.node), wire.Reset(link.link_token))
         self.sessions.stop()
         self.neighbors.stop()
@@ -345,10 +297,10 @@ class Broker:
     def inject(self, injection: Injection) -> None:
         """Corrupt the routing state for an experiment, and record the routing table from now on."""
         if self._injector is None:
-            self._injector = Injector(self.endpoint, self.routing, self.link_handlers)
-            self._injector.start(self.sessions, self.clients.advertising)
-            self._link_hooks.append(self._injector.intercept)
-            self._new_link_callbacks.append(self._injector.link_gained)
+            self._injector = Injector(self.endpoint, self.routing, self.core.link_handlers)
+            self._injector.watch(self.sessions, self.clients.advertising)
+            self.core.link_filters.append(self._injector.intercept)
+            self.core.add(self._injector)
         self._injector.inject(injection)
 
     def set_position(self, position: Position) -> None:
@@ -404,18 +356,15 @@ class Broker:
     def _is_attached(self, device: Peer) -> bool:
         return self.sessions.is_attached(device)
 
-    def _tree_links(self) -> Collection[LinkId]:
-        return self.routing.links
-
     # ---- NeighborListener ------------------------------------------------------------------------------------------
     def neighbor_up(self, peer: Peer) -> None:
-        for hook in self._neighbor_up_hooks:
-            hook(peer)
+        for component in self.core.components:
+            component.neighbor_up(peer)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self.relay.abandon(peer.node)
-        for hook in self._neighbor_down_hooks:
-            hook(peer, reason)
+        for component in self.core.components:
+            component.neighbor_down(peer, reason)
 
     def suspected(self, peer: Peer, tries: int) -> None:
         self.tree.suspected(peer, tries)
@@ -428,7 +377,7 @@ class Broker:
         if self.carrier is not None:
             self.carrier.hello_received(peer, hello)
         if digests and self.config.digest:
-            self.tree_routing.digests_received(peer.node, digests)
+            self.core.tree_routing.digests_received(peer.node, digests)
 
     def tree_neighbors(self) -> list[NodeId]:
         return [link.other_end(self.local.node) for link in self.routing.links]
@@ -437,24 +386,16 @@ class Broker:
         return self.tree.status()
 
     def digests(self) -> list[Digest]:
-        return self.tree_routing.digests() if self.config.digest else []
+        return self.core.tree_routing.digests() if self.config.digest else []
 
     # ---- LinkListener and SourceRouteListener ----------------------------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        for hook in self._link_hooks:
-            if hook(link, message):
-                return
-        if handler := self.link_handlers.get(type(message)):
-            handler(link, message)
-        else:  # for example, a SUB at a node that forwards all events
-            self.endpoint.dropped("misplaced")
-            self.settings_check.announce(link)
+        self.core.link_message(link, message)
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         if reason == "channel":  # first, so that the repair avoids the unresponsive neighbor
             self.neighbors.channel_failed(link.other_end(self.local.node))
-        if self.exchange is None or not self.exchange.link_failed(link):
-            self.tree.link_failed(link, reason)
+        self.core.link_failed(link, reason)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
         self.neighbors.unanswered(link.other_end(self.local.node), since)
@@ -466,57 +407,9 @@ class Broker:
         self.tree.confirm_pending_link(link)
 
     def routed_message(self, route: Route, message: wire.Message) -> None:
-        if handler := self.routed_handlers.get(type(message)):
-            handler(route, message)
-        else:
-            self.endpoint.dropped("misplaced")
+        self.core.routed_message(route, message)
 
-    # ---- TreeListener and ExchangeListener -------------------------------------------------------------------------
-    def gained(self, link: LinkId) -> None:
-        self._record_link("link_gained", link)
-        self.links.open(link)
-        if self.outages is not None:
-            self.outages.link_gained(link)
-        self.reconciler.gained(link)
-        for callback in self._new_link_callbacks:
-            callback(link)
-
-    def lost(self, link: LinkId, reason: str) -> None:
-        self._record_link("link_lost", link, reason=reason)
-        self.links.close(link)
-        self.reconciler.lost(link)
-        if self.exchange is not None:
-            self.exchange.lost(link)
-
-    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
-        ids = {"reconfiguration_id": str(reconfiguration_id), "lost_link": str(lost), "new_link": str(new)}
-        self.env.record("link_replaced", **ids, path=None if path is None else list(path), role=role)
-        if role in reconcile.NEW_ENDS:
-            self.tree_routing.note_repair(new)
-        self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
-
-    def abandoned(self, reconfiguration_id: LinkId) -> None:
-        self.env.record("link_abandoned", reconfiguration_id=str(reconfiguration_id))
-        self.reconciler.abandoned(reconfiguration_id)
-
-    def tree_changed(self) -> None:
-        self.settings_check.path_observed(self.tree.status().depth)
-        self.tree_routing.tree_changed()
-        if self.outages is not None:
-            self.outages.tree_changed()
-
-    def retired(self, link: LinkId) -> None:
-        self._record_link("link_lost", link, reason="exchanged")
-
-    def adopted(self, link: LinkId) -> None:
-        self._record_link("link_gained", link)
-        for callback in self._new_link_callbacks:
-            callback(link)
-
-    def _record_link(self, kind: str, link: LinkId, **fields: object) -> None:
-        self.env.record(kind, link=str(link), neighbor=link.other_end(self.local.node), **fields)
-
-    # ---- Delivery and RecoveryDelivery -----------------------------------------------------------------------------
+    # ---- Delivery ----------------------------------------------------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         if (event.options or self.carrier is not None) and not self._is_due(client, event, published_at):
             return False
@@ -556,11 +449,6 @@ class Broker:
             if self._is_due(client, event, published_at):
                 self.clients.deliver(client, event, recovered=True)
 
-    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
-        self._observe(event, published_at, False)
-        _, clients = self.routing.table.match(event.attributes)
-        return sum(self.deliver(client, event, published_at) for client in clients)
-
     # ---- lifetimes, carried events and retained values -------------------------------------------------------------
     def _observe(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
         if self.carrier is not None or options_of(event).key:
@@ -576,11 +464,6 @@ class Broker:
             if any(subscription.matches(attributes) for subscription in session.filters.values())
         ]
         return self.clients.subscribers(attributes, self.endpoint.env.now()) + devices
-
-    def _was_routed(self, event: AnyEvent, published_at: float) -> bool:
-        if self.recovery is not None:
-            return self.recovery.has_received(id_of(event), published_at)
-        return self._seen.has(*key_of(event), published_at)
 
     def _is_due(self, client: str, event: AnyEvent, published_at: float | None) -> bool:
         """Return False for an event that has expired, was replaced, or has reached the client by carrying."""

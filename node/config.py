@@ -29,6 +29,10 @@ class NodeConfig(Keys):
         values = asdict(self)
         return values | config.parameter_values(values)
 
+    def features(self) -> set[str]:
+        """Return the features that the selected choices supply (schema/config.toml)."""
+        return config.enabled_features({name: getattr(self, name) for name in config.keys()})
+
     def errors(self) -> Iterator[Finding]:
         """Yield (key, found, expected) for each invalid value."""
         for name, key in config.keys().items():  # values from a Python caller are unchecked

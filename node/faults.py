@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.filters import Filter, parse
 from roamcast.node.interfaces import LinkHandlers, LocalNode
 from roamcast.node.local_clients import LocalAdvertisements
@@ -50,10 +51,11 @@ def _hop_name(hop: Hop, local: int) -> str:
     return f"client {hop}" if isinstance(hop, str) else f"neighbor {hop.other_end(local)}"
 
 
-class Injector:
+class Injector(Component):
     """Applies faults to one broker. Created at the first injection, so that other runs have no overhead."""
 
     def __init__(self, endpoint: LocalNode, routing: Strategy, handlers: LinkHandlers) -> None:
+        super().__init__()
         self._handlers = handlers
         self._env = endpoint.env
         self._local = endpoint.local.node
@@ -64,7 +66,7 @@ class Injector:
         self._restart = 0  # the fault that they belong to
         self._env.record("table_watched", epoch=endpoint.local.epoch)
 
-    def start(self, sessions: Sessions, advertising: LocalAdvertisements) -> None:
+    def watch(self, sessions: Sessions, advertising: LocalAdvertisements) -> None:
         """Start recording the table, and the sources of its entries that leave no records of their own."""
         sessions.watch(partial(self._record_source, False))
         advertising.watch(partial(self._record_source, True))

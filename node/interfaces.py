@@ -142,6 +142,8 @@ class ManagedChannels(Channels, Protocol):
 
     def open(self, link: LinkId) -> None: ...
     def close(self, link: LinkId) -> None: ...
+    def accepts_control(self, link: LinkId) -> bool:
+        """Return whether flow control lets further subscription changes into the link's channel."""
 
 
 class AckListener(Protocol):
@@ -244,12 +246,6 @@ class Delivery(Protocol):
 class Recovery(Protocol):
     """An algorithm of recovery/. The routing notifies it of each event and each change of the table."""
 
-    link_handlers: LinkHandlers
-    routed_handlers: RoutedHandlers
-
-    def start(self) -> None:
-        """Start the gossip rounds."""
-
     def process_event(
         self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
@@ -281,7 +277,7 @@ class RecoveryDelivery(Protocol):
         """Deliver to the clients that are subscribed and were so at `published_at` (s). Return their number."""
 
 
-# ---- listeners, which Broker implements ----------------------------------------------------------------------------
+# ---- listeners, which Broker and RoutingCore implement -------------------------------------------------------------
 class NeighborListener(Protocol):
     """Receives the notifications of neighbor discovery, and supplies the content of each HELLO."""
 

@@ -60,6 +60,8 @@ def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
     interface = next(
         (base for base in (MeshStrategy, SubscriptionStrategy, TreeStrategy) if issubclass(cls, base)), interface
     )
+    if not issubclass(cls, interface):
+        yield f"{cls.__name__} must derive from {interface.__module__}.{interface.__name__}"
     needs_base = {"tables", "exchangeable"}.intersection(keys()[key].choices[plugin.name].supplies)
     if needs_base and not issubclass(cls, SubscriptionForwarding):
         yield f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionStrategy'
@@ -68,7 +70,7 @@ def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
             continue
         method = getattr(cls, name, None)
         expected = f"expected {name}({_parameters(required)}), as in {interface.__module__}.{interface.__name__}"
-        if not callable(method) or method in _ABSTRACT:
+        if not callable(method) or method in _ABSTRACT or getattr(method, "__isabstractmethod__", False):
             yield f"{cls.__name__} does not define {name}; {expected}"
             continue
         try:

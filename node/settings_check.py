@@ -11,8 +11,9 @@ Nodes with different trees or roots form no link. Their beacons and unhandled me
 from __future__ import annotations
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.config import NodeConfig
-from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode
+from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, TreeView
 from roamcast.node.schema.config import as_text, defaults
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import SeenSet
@@ -50,22 +51,30 @@ def _printable(text: str) -> str:
     return ascii(text)[1:-1][:MAX_VALUE_BYTES]
 
 
-class SettingsCheck:
+class SettingsCheck(Component):
     """Records `settings_differ` once per neighbor and key, and `diameter_exceeded`."""
 
-    def __init__(self, endpoint: LocalNode, channels: Channels, check_diameter: bool) -> None:
+    def __init__(self, endpoint: LocalNode, channels: Channels, tree: TreeView, check_diameter: bool) -> None:
+        super().__init__()
         self._endpoint = endpoint
         self._channels = channels
+        self._tree = tree
         self._ours = ours = _shared_settings(endpoint.config)
         self._initiates = "lease" in ours or not _ANNOUNCED_CHOICES.isdisjoint(ours.items())
         self._announced: SeenSet[LinkId] = SeenSet(MAX_TRACKED)
         self._reported: SeenSet[tuple[NodeId, str]] = SeenSet(MAX_TRACKED)
         self._longest_path = endpoint.config.diameter if check_diameter else 0  # hops; 0 turns the check off
-        self.link_handlers: LinkHandlers = {wire.Settings: self._received}
+        self.link_handlers = {wire.Settings: self._received}
 
     def link_gained(self, link: LinkId) -> None:
         if self._initiates:
             self.announce(link)
+
+    def unhandled_link_message(self, link: LinkId) -> None:
+        self.announce(link)
+
+    def tree_changed(self) -> None:
+        self.path_observed(self._tree.status().depth)
 
     def announce(self, link: LinkId) -> None:
         """Send SETTINGS, once for each link."""

@@ -11,13 +11,14 @@ Carrying runs beside the routing strategy. A carried event goes to this node's c
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from dataclasses import dataclass
 from itertools import takewhile
-from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.carry.contacts import Contacts, Replica
 from roamcast.node.carry.retained import RetainedValues
+from roamcast.node.component import Component
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import Neighborhood, Radio, TreeView
 from roamcast.node.link.channels import ChannelManager
@@ -34,7 +35,8 @@ BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usual
 MAX_DISCARDED = 16384  # events that are no longer carried, and must not be fetched again
 
 
-class Context(NamedTuple):
+@dataclass(frozen=True, kw_only=True)
+class Context:
     """A carrier's collaborators."""
 
     endpoint: Radio
@@ -49,10 +51,11 @@ class Context(NamedTuple):
     deliver: Callable[[str, AnyEvent, float], bool]  # as in `Delivery`
 
 
-class Carrier:
+class Carrier(Component):
     """The replicas of one node. Implements `Replicator`."""
 
     def __init__(self, ctx: Context) -> None:
+        super().__init__()
         self._ctx, self._store = ctx, ctx.store
         self._env, self._config = env, config = ctx.endpoint.env, ctx.endpoint.config
         self._sprays = config.carry == "spray_and_wait"

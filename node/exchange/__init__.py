@@ -12,7 +12,8 @@ Source: jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfi
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from typing import NamedTuple, Protocol
+from dataclasses import dataclass
+from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.exchange.interceptor import Interceptor
@@ -47,7 +48,8 @@ class Routing(Protocol):
     def publish(self, event: AnyEvent) -> None: ...
 
 
-class Context(NamedTuple):
+@dataclass(frozen=True, kw_only=True)
+class Context:
     """The components that an exchange may call. The table is read-only."""
 
     endpoint: LocalNode

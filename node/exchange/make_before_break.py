@@ -18,12 +18,11 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.interfaces import (
     Broadcaster,
     Exchanger,
-    HopHandlers,
     Neighborhood,
-    RoutedHandlers,
     SourceRouting,
     TreeView,
 )
@@ -77,7 +76,7 @@ class _Search:
         return max(self.quality.value + HYSTERESIS, MIN_QUALITY)
 
 
-class MakeBeforeBreak:
+class MakeBeforeBreak(Component):
     """Monitors this node's tree links, and replies to the searches of other nodes."""
 
     def __init__(
@@ -89,6 +88,7 @@ class MakeBeforeBreak:
         qualities: QualityEstimator,
         exchanger: Exchanger,
     ) -> None:
+        super().__init__()
         self._endpoint, self._neighbors, self._source_router = endpoint, neighbors, source_router
         self._tree, self._qualities, self._exchanger = tree, qualities, exchanger
         self._env, self._local = endpoint.env, endpoint.local.node
@@ -97,8 +97,8 @@ class MakeBeforeBreak:
         self._search: _Search | None = None
         self._request = self._env.random.getrandbits(16)
         self._forwarded: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(MAX_FORWARDED)
-        self.hop_handlers: HopHandlers = {wire.Scout: self._scout_received}
-        self.routed_handlers: RoutedHandlers = {
+        self.hop_handlers = {wire.Scout: self._scout_received}
+        self.routed_handlers = {
             wire.Fading: self._fading_received,
             wire.Spare: self._spare_received,
             wire.TakeSpare: self._take_spare_received,

@@ -25,7 +25,8 @@ from functools import partial
 from typing import Final
 
 from roamcast.node import capacity, wire
-from roamcast.node.interfaces import AckListener, ChannelOwner, HopHandlers, LinkListener, Neighborhood, Radio
+from roamcast.node.component import Component
+from roamcast.node.interfaces import AckListener, ChannelOwner, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.link.backlog import BACKFILL, URGENT, Backlog, Waiting
 from roamcast.node.link.bundler import Bundler
@@ -67,12 +68,13 @@ Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class ChannelManager:
+class ChannelManager(Component):
     """Runs the channels of a node. The position and count queries return 0 for a link that is not open."""
 
     def __init__(
         self, endpoint: Radio, neighbors: Neighborhood, listener: LinkListener, monitor: CongestionMonitor
     ) -> None:
+        super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
         self._config = endpoint.config
@@ -102,7 +104,7 @@ class ChannelManager:
         self._decoded: list[Segment] = []  # only their bytes are kept after the flush
         self._unreliable: dict[Segment, list[Channel]] = {}
         self._unreliable_bytes = 0
-        self.hop_handlers: HopHandlers = {
+        self.hop_handlers = {
             wire.Data: self._on_data,
             wire.Fragment: self._on_data,
             wire.EventFragment: self._on_data,

@@ -12,8 +12,9 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import HopHandlers, NeighborListener, Radio
+from roamcast.node.interfaces import NeighborListener, Radio
 from roamcast.node.link.binding import Binding
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.hello import NO_CHECKSUM, BeaconEncoder, HeardList, is_partial
@@ -45,7 +46,7 @@ FIXED_BYTES: Final = 45  # upper bound for the other fields of HELLO and MISSED
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class Neighbors:
+class Neighbors(Component):
     """Sends beacons and maintains the neighbor table."""
 
     def __init__(
@@ -56,6 +57,7 @@ class Neighbors:
         attached: Callable[[Peer], bool] = lambda peer: False,
     ) -> None:
         """`attached(peer)` returns whether the peer is a device with a channel to this node."""
+        super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
         self._config = endpoint.config
@@ -81,7 +83,7 @@ class Neighbors:
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.two_way: dict[NodeId, Peer] = {}
         self.beacon_extensions: list[Callable[[], Iterable[wire.Message]]] = []  # return messages for each beacon
-        self.hop_handlers: HopHandlers = {
+        self.hop_handlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
             wire.Beat: self.on_beat,

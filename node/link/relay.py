@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers, Neighborhood, Radio
 from roamcast.node.link.congestion import CongestionMonitor
@@ -40,10 +41,11 @@ class _SentMessage:
     timer: Timer | None = None
 
 
-class Relay:
+class Relay(Component):
     """Sends and receives RELAY messages."""
 
     def __init__(self, endpoint: Radio, neighbors: Neighborhood, monitor: CongestionMonitor) -> None:
+        super().__init__()
         self._monitor = monitor
         self._endpoint = endpoint
         self._env = endpoint.env
@@ -55,9 +57,9 @@ class Relay:
         self._in_flight: dict[int, _SentMessage] = {}
         self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(MAX_PEERS)
         self._timeouts: BoundedDict[NodeId, int] = BoundedDict(MAX_PEERS)  # since the neighbor's last ACK
-        self.hop_handlers: HopHandlers = {wire.Relay: self._on_relay, wire.RelayAck: self._on_ack}
+        self.hop_handlers = {wire.Relay: self._on_relay, wire.RelayAck: self._on_ack}
 
-    def start(self, handlers: HopHandlers, on_unhandled: Handler | None = None) -> None:
+    def set_handlers(self, handlers: HopHandlers, on_unhandled: Handler | None = None) -> None:
         """Register the handlers for relayed messages. Call this once, before `send`."""
         self._handlers, self._on_unhandled = handlers, on_unhandled
         self._number = self._env.random.getrandbits(16)  # so that ACKs for a previous incarnation do not match

@@ -11,7 +11,8 @@ from collections import deque
 from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopHandlers, LocalNode, SourceRouteListener
+from roamcast.node.component import Component
+from roamcast.node.interfaces import LocalNode, SourceRouteListener
 from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.relay import Relay
 from roamcast.node.types import NodeId, Peer, Route, route_index
@@ -21,10 +22,11 @@ MAX_QUEUED_FRAGMENTS = 512  # for all neighbors together
 MAX_PACED_FRAGMENTS = 4096  # likewise for `send_paced`: the largest event, to ten neighbors
 
 
-class SourceRouter:
+class SourceRouter(Component):
     """Sends, forwards and receives ROUTED messages."""
 
     def __init__(self, endpoint: LocalNode, relay: Relay, listener: SourceRouteListener) -> None:
+        super().__init__()
         self._endpoint = endpoint
         self._local = endpoint.local.node
         self._relay = relay
@@ -32,7 +34,7 @@ class SourceRouter:
         self._fragmenter = Fragmenter(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
         self._waiting: dict[NodeId, deque[deque[wire.Routed]]] = {}  # by first hop: unsent fragments of each message
         self.last_fragment_at = -math.inf  # s; when a fragment for this node last arrived
-        self.relay_handlers: HopHandlers = {wire.Routed: self._on_routed}
+        self.relay_handlers = {wire.Routed: self._on_routed}
 
     def send(self, route: Route, message: wire.Message) -> None:
         """Send a message along `route`, which starts with this node. The message may be lost."""

@@ -7,11 +7,12 @@ Associativity (virgillito-event-routing-reconfiguration) has its own.
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import NamedTuple, Protocol
+from dataclasses import dataclass
+from typing import Protocol
 
-from roamcast.node.interfaces import Channels, Exchanger, LinkHandlers, LocalNode
+from roamcast.node.interfaces import Channels, Exchanger, LocalNode
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.types import EventId, LinkId, NodeId
+from roamcast.node.types import LinkId, NodeId
 
 
 class Costs(Protocol):
@@ -24,7 +25,8 @@ class Costs(Protocol):
         """Return the cost of processing at this node."""
 
 
-class Context(NamedTuple):
+@dataclass(frozen=True, kw_only=True)
+class Context:
     """The components that an optimizer may call. It only reads `links` and `table`."""
 
     endpoint: LocalNode
@@ -33,16 +35,3 @@ class Context(NamedTuple):
     exchanger: Exchanger
     costs: Costs
     table: SubscriptionTable
-
-
-class Optimizer(Protocol):
-    link_handlers: LinkHandlers
-
-    def start(self) -> None:
-        """Start the periodic search. Until then, the optimizer only responds to messages."""
-
-    def consumed(self, event: EventId) -> None:
-        """Note an event that a local client published or received. Consecutive calls for one event count once."""
-
-    def subscriptions_changed(self) -> None:
-        """Note that the local clients' entries in the table have changed."""

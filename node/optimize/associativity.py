@@ -26,8 +26,8 @@ from typing import Any, NamedTuple
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import EMPTY_ZONE, Size, Zone, ZoneError, measure_overlap, overlapping
-from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.optimize import Context
+from roamcast.node.optimize.optimizer import Optimizer
 from roamcast.node.routing.table import digest_of
 from roamcast.node.types import EventId, LinkId, NodeId, Route
 from roamcast.node.util.containers import BoundedDict
@@ -89,10 +89,11 @@ def sorted_filters(zone: Zone) -> tuple[Filter, ...]:
     return tuple(sorted(zone, key=lambda filter_: filter_.key))
 
 
-class Associativity:
+class Associativity(Optimizer):
     """An `Optimizer` that compares zones: the sets of events to which the brokers' clients subscribe."""
 
     def __init__(self, ctx: Context) -> None:
+        super().__init__()
         self._ctx = ctx
         self._endpoint, self._env, self._local = ctx.endpoint, ctx.endpoint.env, ctx.endpoint.local.node
         self._by_share = ctx.endpoint.config.associativity_metric == "share"
@@ -108,7 +109,7 @@ class Associativity:
         self._cache: BoundedDict[tuple[frozenset[bytes], ...], float] = BoundedDict(CACHE_SIZE)  # by filter hashes
         self._jobs = Lane(ctx.endpoint.work)
         self._queued = 0  # messages among the jobs
-        self.link_handlers: LinkHandlers = {
+        self.link_handlers = {
             wire.Zone: partial(self._receive, self._on_zone),
             wire.Dreq: partial(self._receive, self._on_dreq),
             wire.Prep: partial(self._receive, self._on_prep),

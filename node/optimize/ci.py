@@ -5,9 +5,10 @@ jaeger-self-managing-thesis, sections 5.5.2 and 5.5.3.
 
 from __future__ import annotations
 
-from roamcast.node.optimize import Context, Optimizer
+from roamcast.node.optimize import Context
 from roamcast.node.optimize.consensus import Consensus
 from roamcast.node.optimize.heuristic import Cycle, Interests
+from roamcast.node.optimize.optimizer import Optimizer
 
 
 def indirect_costs(cycle: Cycle, index: int, step: int, interests: Interests) -> list[tuple[int, float]]:

@@ -15,11 +15,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from roamcast.node import wire
-from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.optimize import Context
 from roamcast.node.optimize.bloom import Cache, Sample
 from roamcast.node.optimize.heuristic import Cycle, Heuristic
 from roamcast.node.optimize.interests import MAX_BROKERS, InterestTable
+from roamcast.node.optimize.optimizer import Optimizer
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record, route_index
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.util.timers import PeriodicTimer
@@ -43,12 +43,17 @@ def edge_to_remove(estimates: Sequence[float]) -> int | None:
     return estimates.index(cheapest) if cheapest < estimates[-1] * (1 - TOLERANCE) else None
 
 
-class Consensus:
+class Consensus(Optimizer):
     """An `Optimizer` that decides by a heuristic."""
 
     def __init__(self, ctx: Context, heuristic: Heuristic, cache: Cache | None = None) -> None:
         """A simulation may supply a prefilled `cache`."""
-        self._endpoint, self._channels, self._links, self._exchanger, self._costs, _ = ctx
+        super().__init__()
+        self._endpoint = ctx.endpoint
+        self._channels = ctx.channels
+        self._links = ctx.links
+        self._exchanger = ctx.exchanger
+        self._costs = ctx.costs
         self._local, self._env = ctx.endpoint.local.node, ctx.endpoint.env
         self._config = config = ctx.endpoint.config
         self._heuristic = heuristic
@@ -56,7 +61,7 @@ class Consensus:
         self.interests = InterestTable(Sample((), config.optimize_filter), config.optimize_lifetime)
         rate = Rate(burst=2 * MAX_BROKERS, per_second=MAX_BROKERS / config.optimize_interval)
         self._endpoint.limiter.configure("cost_broadcasts", Limit(total=rate))
-        self.link_handlers: LinkHandlers = {
+        self.link_handlers = {
             wire.CostBroadcast: self._on_broadcast,
             wire.CostRequest: self._on_request,
         }

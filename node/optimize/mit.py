@@ -5,9 +5,10 @@ jaeger-self-managing-thesis, sections 5.4.2 and 5.6.
 
 from __future__ import annotations
 
-from roamcast.node.optimize import Context, Optimizer
+from roamcast.node.optimize import Context
 from roamcast.node.optimize.consensus import Consensus
 from roamcast.node.optimize.heuristic import Cycle, Interests
+from roamcast.node.optimize.optimizer import Optimizer
 
 
 class MaximumInterestTree:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import SessionRouter
-from roamcast.node.optimize import Optimizer
+from roamcast.node.optimize.optimizer import Optimizer
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import id_of
 

@@ -7,26 +7,24 @@ Each end of that link reports `lost` before `replaced`, or neither if it has res
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from roamcast.node import wire
 from roamcast.node.interfaces import (
-    HopHandlers,
     HopRelay,
-    LinkHandlers,
     LocalNode,
     Neighborhood,
     Radio,
     TreeChannels,
     TreeListener,
-    TreeStatus,
 )
-from roamcast.node.types import LinkId, NodeId, Peer, Route
+from roamcast.node.types import LinkId, NodeId, Route
 
 MAX_DEPTH = 255  # the largest depth that a beacon can carry
 
 
-class Context(NamedTuple):
+@dataclass(frozen=True, kw_only=True)
+class Context:
     """The components that a tree may call."""
 
     endpoint: Radio
@@ -34,44 +32,6 @@ class Context(NamedTuple):
     relay: HopRelay
     channels: TreeChannels
     listener: TreeListener
-
-
-class Tree(Protocol):
-    """A tree maintenance protocol at one node.
-
-    To replace radio discovery, the class sets `link_layer` to its own subclasses of `Endpoint` and `Neighbors`.
-    """
-
-    hop_handlers: HopHandlers  # for unacknowledged messages
-    relay_handlers: HopHandlers  # for messages that the relay acknowledges
-    link_handlers: LinkHandlers  # for messages from the channels of tree links
-
-    @property
-    def root_path(self) -> Route:
-        """This node and its known ancestors, nearest first."""
-
-    def start(self) -> None: ...
-    def status(self) -> TreeStatus: ...
-    def neighbor_up(self, peer: Peer) -> None:
-        """Handle a new two-way neighbor."""
-
-    def neighbor_down(self, peer: Peer, reason: str) -> None:
-        """Close the links to a lost neighbor."""
-
-    def suspected(self, peer: Peer, tries: int) -> None:
-        """Probe the links to an unresponsive neighbor up to `tries` times, and close them if that fails."""
-
-    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
-        """Handle the tree status in a two-way neighbor's beacon."""
-
-    def link_failed(self, link: LinkId, reason: str) -> None:
-        """Close a link whose channel timed out or was reset."""
-
-    def link_pending(self, link: LinkId) -> bool:
-        """Return whether the peer is allowed to have opened this link before this node."""
-
-    def confirm_pending_link(self, link: LinkId) -> None:
-        """Open a pending link, so that its first message can be handled."""
 
 
 class Plan(NamedTuple):

@@ -18,11 +18,14 @@ neighbor that returns has a new link id, and no earlier timer affects it.
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
+from roamcast.node.component import Component
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, RoutedHandlers, SourceRouting
+from roamcast.node.interfaces import Channels, LocalNode, SourceRouting
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
@@ -84,7 +87,8 @@ class Routing(LinkRouting, Protocol):
 R_co = TypeVar("R_co", bound=LinkRouting, covariant=True)
 
 
-class Context(NamedTuple, Generic[R_co]):
+@dataclass(frozen=True, kw_only=True)
+class Context(Generic[R_co]):
     """The components that a protocol may call. The table is read-only."""
 
     endpoint: LocalNode
@@ -94,20 +98,25 @@ class Context(NamedTuple, Generic[R_co]):
     table: SubscriptionTable
 
 
-class Reconciler(Protocol):
-    """A reconciliation protocol. The broker passes it every change of the tree."""
+class Reconciler(Component, ABC):
+    """A reconciliation protocol, which the routing core notifies of every change of the tree."""
 
-    link_handlers: LinkHandlers
-    routed_handlers: RoutedHandlers
+    @abstractmethod
+    def lost(self, link: LinkId) -> None:
+        """Remove a lost link from the routing."""
 
-    def lost(self, link: LinkId) -> None: ...
-    def gained(self, link: LinkId) -> None: ...
+    @abstractmethod
+    def gained(self, link: LinkId) -> None:
+        """Add a new link to the routing."""
+
+    @abstractmethod
     def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """Note that `new` replaces `lost`. Called after `lost` at the old ends, and before `gained` at the new ends.
 
         `role` is old_near, old_far, new_near, new_far or on_path. A broker with several roles gets one call for each.
         """
 
+    @abstractmethod
     def abandoned(self, reconfiguration_id: LinkId) -> None:
         """Note that the lost link will not be replaced."""
 

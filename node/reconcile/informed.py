@@ -16,7 +16,7 @@ The timers should satisfy inequality (1): T_u + t_prop < T_s + t_rep.
 from __future__ import annotations
 
 from roamcast.node import reconcile
-from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Path, Replacement, Routing
+from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Path, Reconciler, Replacement, Routing
 from roamcast.node.reconcile.activation import NewEnd, OldEnd
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending
@@ -25,8 +25,9 @@ from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict
 
 
-class Informed:
+class Informed(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
+        super().__init__()
         self._local, self._config, self._routing = ctx.endpoint.local.node, ctx.endpoint.config, ctx.routing
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         self.pending = Pending(ctx)

@@ -11,22 +11,21 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.2. Our copy lack
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import RoutedHandlers
-from roamcast.node.reconcile import MAX_RECONFIGURATIONS, NEW_ENDS, Context, Path, Replacement, Routing
+from roamcast.node.reconcile import MAX_RECONFIGURATIONS, NEW_ENDS, Context, Path, Reconciler, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict
 
 
-class Notified:
+class Notified(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
+        super().__init__()
         self._routing, self._config = ctx.routing, ctx.endpoint.config
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         self.pending = Pending(ctx)
         self.flush = Flush(ctx, self._on_flush)
         self.link_handlers = self.flush.link_handlers  # [4]
-        self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
         """removeLinkTo(n)"""

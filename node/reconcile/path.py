@@ -27,8 +27,16 @@ from collections.abc import Sequence
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
-from roamcast.node.reconcile import MAX_RECONFIGURATIONS, NEW_ENDS, Context, Path, Replacement, Routing, head_end_index
+from roamcast.node.reconcile import (
+    MAX_RECONFIGURATIONS,
+    NEW_ENDS,
+    Context,
+    Path,
+    Reconciler,
+    Replacement,
+    Routing,
+    head_end_index,
+)
 from roamcast.node.reconcile.activation import NewEnd, OldEnd
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending
@@ -43,9 +51,13 @@ MAX_HOLD = 4  # times `path_wait`, in all, until a new link is activated; each r
 ACK_TIMEOUT = 20.0  # s until a REC counts as acknowledged; table digests do not check its link meanwhile
 
 
-class ReconfigurationPath:
+class ReconfigurationPath(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
-        self._endpoint, self._channels, self._source_router, self._routing, _ = ctx
+        super().__init__()
+        self._endpoint = ctx.endpoint
+        self._channels = ctx.channels
+        self._source_router = ctx.source_router
+        self._routing = ctx.routing
         self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         # At the far old end, by lost link. The tree's report of the new link and PATH_REFUSED arrive in any order.
@@ -57,14 +69,14 @@ class ReconfigurationPath:
         self.old_end = OldEnd(ctx)
         self.new_end = NewEnd(ctx, self.flush)
         self.reservation = Reservation(ctx, self.new_end, self._on_reserved, self._on_refused, self._on_broken)
-        self.link_handlers: LinkHandlers = {
+        self.link_handlers = {
             **self.flush.link_handlers,
             **self.reservation.link_handlers,
             wire.Flush: self._flush_received,
             wire.Rec: self._rec_received,
             wire.RecAck: self._rec_ack_received,
         }
-        self.routed_handlers: RoutedHandlers = {wire.PathRefused: self._refusal_received}
+        self.routed_handlers = {wire.PathRefused: self._refusal_received}
         self.routed_handlers |= self.new_end.routed_handlers
 
     def lost(self, link: LinkId) -> None:

@@ -5,16 +5,14 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section III-B and figure 2.
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
-from roamcast.node.reconcile import Context, LinkRouting, Path
+from roamcast.node.reconcile import Context, LinkRouting, Path, Reconciler
 from roamcast.node.types import LinkId
 
 
-class Strawman:
+class Strawman(Reconciler):
     def __init__(self, ctx: Context[LinkRouting]) -> None:
+        super().__init__()
         self._routing = ctx.routing
-        self.link_handlers: LinkHandlers = {}
-        self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
         """removeLinkTo(n): run processUnsubFrom(n, p) for every entry of the link."""

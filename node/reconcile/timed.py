@@ -6,18 +6,16 @@ tables that still hold the old entries, so they stop after few hops (observation
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
-from roamcast.node.reconcile import Context, Path, Routing
+from roamcast.node.reconcile import Context, Path, Reconciler, Routing
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.types import LinkId
 
 
-class Timed:
+class Timed(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
+        super().__init__()
         self._routing, self._config = ctx.routing, ctx.endpoint.config
         self.pending = Pending(ctx)
-        self.link_handlers: LinkHandlers = {}
-        self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
         """removeLinkTo(n): unsubscribe the link's entries when T_u expires."""

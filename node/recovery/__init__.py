@@ -13,7 +13,7 @@ Each algorithm implements `interfaces.Recovery`.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from roamcast.node.interfaces import Channels, LocalNode, RecoveryDelivery, SourceRouting
 from roamcast.node.routing.duplicates import SeenEvents
@@ -22,7 +22,8 @@ from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId
 
 
-class Context(NamedTuple):
+@dataclass(frozen=True, kw_only=True)
+class Context:
     """The components that an algorithm may call. `table` and `seen` are read-only, and any message may get lost."""
 
     endpoint: LocalNode
@@ -31,5 +32,5 @@ class Context(NamedTuple):
     table: SubscriptionTable
     seen: SeenEvents  # events published here or received over the tree
     delivery: RecoveryDelivery
-    tree_links: Callable[[], Collection[LinkId]] = tuple  # returns the open links; needed only with covering
-    store: EventStore | None = None  # by default, one of its own
+    tree_links: Callable[[], Collection[LinkId]]  # returns the open links; needed only with covering
+    store: EventStore

@@ -9,16 +9,15 @@ from __future__ import annotations
 from random import Random
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, covers
-from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
 from roamcast.node.recovery import Context
 from roamcast.node.recovery.cache import Cache
 from roamcast.node.recovery.digest import Digest, too_large
 from roamcast.node.recovery.lost import Loss
 from roamcast.node.recovery.replies import ReplyQueue
 from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
-from roamcast.node.store import EventStore
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.wire.events import AnyEvent, id_of, key_of, record_fields
@@ -50,14 +49,20 @@ class GossipInterval:
         return was_longer
 
 
-class Gossip:
+class Gossip(Component):
     """Implements `Recovery`. A subclass adds `start_round`, `_resolve_loss` and its message handlers."""
 
     def __init__(self, ctx: Context) -> None:
-        self._endpoint, self._channels, self._source_router, self._table, self._seen, self._delivery = ctx[:6]
+        super().__init__()
+        self._endpoint = ctx.endpoint
+        self._channels = ctx.channels
+        self._source_router = ctx.source_router
+        self._table = ctx.table
+        self._seen = ctx.seen
+        self._delivery = ctx.delivery
         self._env, self._config = env, config = ctx.endpoint.env, ctx.endpoint.config
         self._local, self._rng = ctx.endpoint.local.node, env.random
-        self.cache = Cache(EventStore(ctx.endpoint) if ctx.store is None else ctx.store, config.cache_lifetime, env.now)
+        self.cache = Cache(ctx.store, config.cache_lifetime, env.now)
         self._replies = ReplyQueue(ctx.endpoint, ctx.source_router)
         # Separate from `seen`: a recovered event must still be forwarded when it arrives over the tree.
         self._recovered = SeenEvents(env.now, True) if config.signatures else RecoveredEvents(env.now)
@@ -66,8 +71,7 @@ class Gossip:
         self._idle = True  # no event was missing, here or elsewhere, since the last round
         rate = Rate(burst=MAX_MESSAGES, per_second=MAX_MESSAGES / config.gossip_interval)
         self._endpoint.limiter.configure("gossip_messages", Limit(per_neighbor=rate))
-        self.link_handlers: LinkHandlers = {}
-        self.routed_handlers: RoutedHandlers = {wire.GossipAnswer: self._reply_received}
+        self.routed_handlers = {wire.GossipAnswer: self._reply_received}
 
     def start_round(self) -> bool:
         """startGossipRound: send one gossip message, or return False if there is none to send."""

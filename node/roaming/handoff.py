@@ -25,7 +25,7 @@ from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.interfaces import HopHandlers, LinkHandlers, Radio, RoutedHandlers, SessionRouter
 from roamcast.node.link.channels import ChannelManager
-from roamcast.node.overlay import Tree
+from roamcast.node.overlay.tree import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.session import Session
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index, tree_path
@@ -176,7 +176,7 @@ class Handoffs:
     def _tree_paths(self, session: Session) -> list[Route]:
         """Return the tree path to each previous broker, or no paths if any is unusable."""
         brokers = dict.fromkeys(node for node, _, _ in session.previous_brokers)
-        paths = [tree_path(self._tree.root_path, session.paths.get(node, ())) for node in brokers]
+        paths = [tree_path(self._tree.path_to_root(), session.paths.get(node, ())) for node in brokers]
         return paths if all(1 < len(path) <= MAX_ROUTE and self._link_to(path[1]) for path in paths) else []
 
     def _link_to(self, node: NodeId) -> LinkId | None:

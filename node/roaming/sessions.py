@@ -9,10 +9,10 @@ from collections.abc import Callable
 
 from roamcast.node import capacity, wire
 from roamcast.node.auth.signatures import Signatures
+from roamcast.node.component import Component
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
     FilterObserver,
-    HopHandlers,
     LinkHandlers,
     Neighborhood,
     Radio,
@@ -21,7 +21,7 @@ from roamcast.node.interfaces import (
 )
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.neighbor import MAX_KEEPALIVE_INTERVALS
-from roamcast.node.overlay import Tree
+from roamcast.node.overlay.tree import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.handoff import Handoffs, last_serial
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS, DigestCheck, state_digest
@@ -33,7 +33,7 @@ MAX_PATH = 16  # brokers in the root path sent to a device (schema/messages.toml
 SILENT_ALIVES = 3.25  # keepalive periods, with jitter, after which a device counts as away
 
 
-class Sessions:
+class Sessions(Component):
     """All sessions of a broker."""
 
     def __init__(
@@ -46,6 +46,7 @@ class Sessions:
         router: SourceRouting,
         verifier: Signatures | None = None,
     ) -> None:
+        super().__init__()
         self._endpoint = endpoint
         self._env, self._config = endpoint.env, endpoint.config
         self._local = endpoint.local.node
@@ -64,7 +65,7 @@ class Sessions:
         self._watcher: FilterObserver = lambda *_: None
         args = endpoint, channels, routing, tree, self, verifier
         self.handoffs = MeshHandoffs(neighbors, router, *args) if self._config.tree == "none" else Handoffs(*args)
-        self.hop_handlers: HopHandlers = {
+        self.hop_handlers = {
             **self.handoffs.hop_handlers,
             wire.Attach: self._on_attach,
             wire.Alive: self._on_alive,
@@ -189,7 +190,7 @@ class Sessions:
 
     def _root_path(self) -> Route:
         """Return this broker's position in the tree, which the device passes to its next broker."""
-        return self._tree.root_path[:MAX_PATH]
+        return self._tree.path_to_root()[:MAX_PATH]
 
     def _on_move_in(self, link: LinkId, message: wire.MoveIn) -> None:
         """Start the handoff. All of the device's filters have been subscribed by now."""

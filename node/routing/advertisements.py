@@ -112,7 +112,7 @@ class AdvertisementForwarding(SubscriptionForwarding):
         config = replace(ctx.endpoint.config, replay_window=0.0)  # no events pass through here
         if config.forwarding == "simple":  # an advertisement does not name its publisher
             config = replace(config, forwarding="identity")
-        layer_ctx = ctx._replace(channels=_AdvertisementAdapter(ctx.channels), table=SubscriptionTable(), recovery=None)
+        layer_ctx = replace(ctx, channels=_AdvertisementAdapter(ctx.channels), table=SubscriptionTable(), recovery=None)
         super().__init__(layer_ctx, config)
         self._on_added, self._on_removed = added, removed
         handlers = self.link_handlers

@@ -14,7 +14,8 @@ import math
 from collections import deque
 
 from roamcast.node import wire
-from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, TreeView
+from roamcast.node.component import Component
+from roamcast.node.interfaces import Channels, LocalNode, TreeView
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.routing.backfill import MAX_OFFERED_BYTES
 from roamcast.node.routing.propagation import MERGE_WINDOW, PropagatingStrategy
@@ -31,7 +32,7 @@ DETECTION_TIME = 6.0  # for which a link may have been broken before the tree ch
 BUSY_DELAY = 3.0  # for which old events give way to the recent ones; below SETTLING_TIME
 
 
-class Outages:
+class Outages(Component):
     """Extends the backfill of `routing` on the links that end a long outage."""
 
     def __init__(
@@ -43,6 +44,7 @@ class Outages:
         monitor: CongestionMonitor,
         store: EventStore,
     ) -> None:
+        super().__init__()
         self._env, self._monitor, self._store = node.env, monitor, store
         self._postponed: set[LinkId] = set()
         self._now, self._window = node.env.now, node.config.replay_window
@@ -51,7 +53,7 @@ class Outages:
         self._settled_at = math.inf
         self._followed_until: BoundedDict[NodeId, float] = BoundedDict(MAX_LEADERS)
         self._outages: deque[tuple[float, float]] = deque(maxlen=MAX_OUTAGES)  # start and end
-        self.link_handlers: LinkHandlers = {wire.History: self._history_received, wire.Outage: self._outage_received}
+        self.link_handlers = {wire.History: self._history_received, wire.Outage: self._outage_received}
 
     def start(self) -> None:
         self.tree_changed()
@@ -63,8 +65,8 @@ class Outages:
             resumed = now - self._history().get(status.leader, -math.inf) <= SHORT_OUTAGE
             self._leader, self._settled_at = leader, now if resumed else now + SETTLING_TIME
 
-    def link_gained(self, link: LinkId) -> None:
-        """Send the history. Call this before the link's subscriptions are sent."""
+    def link_opened(self, link: LinkId) -> None:
+        """Send the history, ahead of the link's subscriptions."""
         if history := self._history():
             cutoff = min(self._now() - self._window, max(history.values()))
             leaders = tuple((leader, self._age(until)) for leader, until in history.items() if until >= cutoff)
@@ -87,7 +89,7 @@ class Outages:
             ours.update(theirs)
             self._outages.extend(outages)
             for other in self._links_except(link):
-                self.link_gained(other)
+                self.link_opened(other)
             return
         shared = [min(ours[leader], until) for leader, until in theirs.items() if leader in ours]
         parted_at = max([now - self._window, *shared])

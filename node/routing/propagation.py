@@ -12,7 +12,6 @@ from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.backfill import Backfill, RecentEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.tree_strategy import TreeStrategy
-from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
@@ -45,7 +44,7 @@ class PropagatingStrategy(TreeStrategy):
         self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)
         self._backfill: Backfill | None = None
         if self._window:
-            self._recent = RecentEvents(self._window, EventStore(ctx.endpoint) if ctx.store is None else ctx.store)
+            self._recent = RecentEvents(self._window, ctx.store)
             self._backfill = Backfill(self._env, ctx.channels, self._recent, self._forward)
             self.link_handlers[wire.BackfillRequest] = self._backfill.request_received
 

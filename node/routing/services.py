@@ -9,7 +9,6 @@ from typing import Any, ClassVar
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import RoutedHandlers
 from roamcast.node.routing import message_codec
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -49,7 +48,6 @@ class BaseStrategy(Strategy):
             if len(cls.__name__.encode()) > MAX_NAME_BYTES:
                 raise TypeError(f"the name of the message {cls.__name__} is longer than {MAX_NAME_BYTES} bytes")
         self.__classes = {cls.__name__: cls for cls in self.messages}
-        self.routed_handlers: RoutedHandlers = {}
         self._register_handler(wire.StrategyControl, self.__received)
 
     # ---- callbacks

@@ -7,16 +7,16 @@ goes. A *hop* is the target of a table entry: a tree link, or a local client's n
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import ClassVar, NamedTuple
+from dataclasses import dataclass
+from typing import ClassVar
 
 from roamcast.node import wire
+from roamcast.node.component import Component
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
     Broadcaster,
     Channels,
     Delivery,
-    HopHandlers,
-    LinkHandlers,
     Neighborhood,
     Recovery,
     TreeView,
@@ -28,14 +28,18 @@ from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.store import EventStore
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of, record_fields
 
 MAX_HOPS = 255  # an event's hop count is a u8
 
+# Takes a new event, its publication time (s) if the event is late, and whether the event is published here.
+EventObserver = Callable[[AnyEvent, float | None, bool], None]
 
-class Context(NamedTuple):
-    """A strategy's collaborators. The table and the duplicate filter are shared with recovery."""
+
+@dataclass(frozen=True, kw_only=True)
+class Context:
+    """A strategy's collaborators. The table, the duplicate filter and the store are shared with recovery."""
 
     endpoint: Broadcaster
     channels: Channels
@@ -43,28 +47,28 @@ class Context(NamedTuple):
     delivery: Delivery
     table: SubscriptionTable
     seen: SeenEvents
+    store: EventStore
     recovery: Recovery | None
-    quiet: bool = False  # omit the records of events, for studies that count messages themselves
-    neighbors: Neighborhood | None = None  # in a world with a radio
-    has_room: Callable[[LinkId], bool] = lambda link: True  # the channels' flow control for subscription changes
+    record_events: bool  # False for studies that count messages themselves
+    neighbors: Neighborhood | None  # in a world with a radio
+    transport: OneHopTransport | None  # likewise
+    has_room: Callable[[LinkId], bool]  # the channels' flow control for subscription changes
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
     # triggers the wildcard at once.
-    announcements_may_wait: bool = False
-    transport: OneHopTransport | None = None  # in a world with a radio
-    store: EventStore | None = None  # shared with recovery and carrying
-    measures_outages: bool = False  # True if outages.py runs. Otherwise a merge backfills the whole window.
-    # Passes a new event to the carrier, with its publication time if it is late, and whether it is local.
-    observe: Callable[[AnyEvent, float | None, bool], None] = lambda event, published_at, published_here: None
+    announcements_may_wait: bool
+    measures_outages: bool  # True if outages.py runs. Otherwise a merge backfills the whole window.
+    observe: EventObserver  # for carrying
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class Strategy:
+class Strategy(Component):
     """One node's routing. `TreeStrategy` adds forwarding over tree links."""
 
     uses_tree: ClassVar[bool] = False
     needs_beacons = True
 
     def __init__(self, ctx: Context) -> None:
+        super().__init__()
         self._endpoint = ctx.endpoint
         self._env = ctx.endpoint.env
         self._local = ctx.endpoint.local.node
@@ -75,19 +79,8 @@ class Strategy:
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
         self.table = ctx.table
         self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
-        self.link_handlers: LinkHandlers = {}
-        self.hop_handlers: HopHandlers = {}
-
-    def start(self) -> None:
-        """Called when the node starts."""
 
     # ---- neighbors
-    def neighbor_up(self, peer: Peer) -> None:
-        """Called when a two-way radio link has come up."""
-
-    def neighbor_down(self, peer: Peer, reason: str) -> None:
-        """Called when a two-way neighbor is lost. `reason` is silent, one_way, restarted or channel."""
-
     def beacon_messages(self) -> tuple[wire.Message, ...]:
         """Return the messages to append to the beacon that is about to be sent."""
         return ()

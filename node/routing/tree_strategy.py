@@ -34,7 +34,7 @@ class TreeStrategy(Strategy):
         super().__init__(ctx)
         self._channels = ctx.channels
         self._recovery = ctx.recovery
-        self._quiet = ctx.quiet
+        self._record_events = ctx.record_events
         self._recent: RecentEvents | None = None  # the cache for backfill
         self.blocked_link: LinkId | None = None  # closed to events during an exchange (node/exchange/colors.py)
         self.link_handlers = {
@@ -61,9 +61,6 @@ class TreeStrategy(Strategy):
 
     def synchronized_links(self) -> list[LinkId]:
         return [link for link in self.links if not self.holds_back(link)]
-
-    def tree_changed(self) -> None:
-        """Called when this node's parent, depth or leader has changed."""
 
     # ---- local clients
     def advertise(self, advertisement: Filter) -> None:
@@ -109,7 +106,7 @@ class TreeStrategy(Strategy):
             self._endpoint.dropped("dead_link")
             return
         if not self._seen.add_if_new(event.source, event.epoch, event.sequence, event.published, published_at):
-            if not self._quiet:
+            if self._record_events:
                 self._env.record("duplicate", **record_fields(event), link=str(link))
             return
         self._route(event, link, published_at)
@@ -141,7 +138,7 @@ class TreeStrategy(Strategy):
             for link in links:
                 record("event_dropped", **record_fields(event), link=str(link), reason="hops")
             return
-        if not self._quiet:
+        if self._record_events:
             record(
                 "forwarded",
                 **{

@@ -65,7 +65,7 @@ class Table(ChannelAdapter):
         super().__init__(ctx.channels)
         self.color = 0
         self.retired = False  # the old table originates no messages: its color may be the new one on arrival
-        self.inner = SubscriptionForwarding(ctx._replace(channels=self, table=SubscriptionTable()), config)
+        self.inner = SubscriptionForwarding(replace(ctx, channels=self, table=SubscriptionTable()), config)
 
     def set_links(self, links: Sequence[LinkId]) -> None:
         staying = set(links)
@@ -99,7 +99,7 @@ class ColoredRouting(TreeStrategy):
 
     def __init__(self, ctx: Context) -> None:
         self._event_adapter = EventAdapter(ctx.channels)
-        super().__init__(ctx._replace(channels=self._event_adapter))
+        super().__init__(replace(ctx, channels=self._event_adapter))
         self._config = config = ctx.endpoint.config
         self._tree = cast(ColoredOverlay, ctx.tree)  # config.toml refuses any other tree
         self._new_table = partial(Table, ctx, replace(config, replay_window=0.0))

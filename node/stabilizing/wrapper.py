@@ -9,6 +9,7 @@ I is not needed. docs/concepts/stabilization.md explains where and why this diff
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
@@ -38,7 +39,7 @@ class Table(ChannelAdapter):
         self.tags: dict[LinkId, int] = {}  # the name of this table on each link
         self.subscriptions: dict[tuple[str, FilterHash], Filter] = {}  # of local clients
         self.advertisements: dict[FilterHash, Filter] = {}  # likewise
-        self.inner = _inner(ctx._replace(channels=self, table=SubscriptionTable()))
+        self.inner = _inner(replace(ctx, channels=self, table=SubscriptionTable()))
         self.inner.share_backfill(wrapper)
         self.inner.tree_changed()
 

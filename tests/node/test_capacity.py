@@ -56,7 +56,7 @@ class FullBroker:
         self.world.envs[0].record = lambda kind, **fields: self.reached.add(fields.get("name", kind))
         self.links = [LinkId(0, peer, 1) for peer in range(1, defaults.max_links + 1)]
         for link in self.links:
-            self.broker.gained(link)
+            self.broker.core.gained(link)
         for device in range(1000, 1000 + defaults.max_devices):
             self.broker.sessions.hop_handlers[wire.Attach](Peer(device, 1), wire.Attach(1, 1, bytes(16), (), ()))
         self.device_links = list(self.broker.sessions.links)

@@ -17,16 +17,12 @@ from roamcast.emulation.reproduction.overlay.events import PatternTable, SharedS
 from roamcast.emulation.reproduction.overlay.literal import Literal, Staying, on_timers
 from roamcast.emulation.reproduction.overlay.network import End, Network, Timer, loses
 from roamcast.emulation.reproduction.overlay.parameters import Parameters
-from roamcast.node import reconcile, recovery, wire
-from roamcast.node.broker import RECONCILERS, RECOVERIES, STRATEGIES
+from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
+from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.interfaces import LinkHandlers, Recovery, RoutedHandlers, TreeStatus
+from roamcast.node.core import ReconcilerFactory, RoutingCore
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.reconcile import Reconciler, Routing
-from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.wire.events import AnyEvent
 
@@ -57,7 +53,7 @@ class Variant(NamedTuple):
     """Replacements for the node's routing and reconciler. None keeps the node's own."""
 
     routing: type[SubscriptionForwarding] | None = None
-    reconciler: Callable[[reconcile.Context[Routing]], Reconciler] | None = None
+    reconciler: ReconcilerFactory | None = None
 
 
 DEFAULT_VARIANT = Variant()
@@ -84,13 +80,13 @@ class OutOfBand:
                 return
         else:
             duration = network.account(message, 1)
-        handler = self._peers[route[-1]].routed[type(message)]
+        handler = self._peers[route[-1]].core.routed_message
         network.call_at(network.time + duration, lambda: handler(route, message), network.cause)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Dispatcher(OverlayEndpoint):
-    """Serves as the endpoint and the channels of its components (`node.interfaces`)."""
+    """Serves as the endpoint and the channels of a routing core (`node.interfaces`)."""
 
     def __init__(
         self,
@@ -106,28 +102,21 @@ class Dispatcher(OverlayEndpoint):
         self.ends: dict[LinkId, End] = {}
         self._network = network
         self._bit = 1 << node
-        source_router, seen = OutOfBand(network, peers), SharedSeenEvents(node, network.seen)
-        self.table = table = PatternTable()
-        self.recovery: Recovery | None = None
-        if config.recovery != "none":
-            self.recovery = RECOVERIES[config.recovery](recovery.Context(self, self, source_router, table, seen, self))
-        routing = (variant.routing or STRATEGIES[config.strategy])(
-            Context(self, self, self, self, table, seen, self.recovery, quiet=True)
+        self.table = PatternTable()
+        self.core = RoutingCore(
+            endpoint=self,
+            channels=self,
+            source_router=OutOfBand(network, peers),
+            delivery=self,
+            create_tree=lambda listener: StaticTree(),
+            table=self.table,
+            seen=SharedSeenEvents(node, network.seen),
+            strategy=variant.routing,
+            reconciler=variant.reconciler,
+            record_events=False,
         )
-        assert isinstance(routing, TreeStrategy)
-        self.routing = routing
-        if isinstance(self.routing, SubscriptionForwarding):
-            self.reconciler: Reconciler = (variant.reconciler or RECONCILERS[config.reconcile])(
-                reconcile.Context(self, self, source_router, self.routing, table)
-            )
-        else:
-            self.reconciler = Strawman(reconcile.Context(self, self, source_router, self.routing, table))
+        self.routing = self.core.routing
         self.since: dict[bytes, float] = {}  # filter hash -> time of subscription
-        self.handlers: LinkHandlers = {**self.routing.link_handlers, **self.reconciler.link_handlers}
-        self.routed: RoutedHandlers = dict(self.reconciler.routed_handlers)
-        if self.recovery is not None:
-            self.handlers |= self.recovery.link_handlers
-            self.routed |= self.recovery.routed_handlers
 
     # ---- services ---------------------------------------------------------------------------------
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
@@ -161,19 +150,13 @@ class Dispatcher(OverlayEndpoint):
         network.order = order
 
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
-        cast(Text, event.attributes).got |= self._bit
-        return True
-
-    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
-        """Deliver the event if the client was subscribed at its publication. Return the number of deliveries."""
+        """Deliver an event. A recovered event needs a subscription that is at least as old."""
         text = cast(Text, event.attributes)
-        if not any(self.since.get(key, math.inf) <= text.at for key in text.patterns):
-            return 0
-        if not text.got & self._bit:
-            self._network.late.append(self._network.time - text.at)
+        if published_at is not None:
+            if not any(self.since.get(key, math.inf) <= text.at for key in text.patterns):
+                return False
+            if not text.got & self._bit:
+                self._network.late.append(self._network.time - text.at)
+            text.recovered |= self._bit
         text.got |= self._bit
-        text.recovered |= self._bit
-        return 1
-
-    def status(self) -> TreeStatus:
-        raise NotImplementedError("no strategy of the overlay asks where it stands in its tree")
+        return True

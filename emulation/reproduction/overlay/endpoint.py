@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import math
+
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class OverlayEndpoint:
-    """The parts of `Broadcaster` and `Channels` (node/interfaces.py) that all simulators share."""
+    """The parts of `Broadcaster` and `ManagedChannels` (node/interfaces.py) that all simulators share."""
 
     def __init__(self, node: NodeId, config: NodeConfig, env: Runtime) -> None:
         self.local, self.config, self.env = Peer(node, 1), config, env
@@ -26,6 +28,15 @@ class OverlayEndpoint:
     def broadcast(self, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
 
+    def open(self, link: LinkId) -> None:
+        """Do nothing: by default, the simulator manages the channels."""
+
+    def close(self, link: LinkId) -> None:
+        """Do nothing, as in `open`."""
+
+    def accepts_control(self, link: LinkId) -> bool:
+        return True
+
     def sent_position(self, link: LinkId) -> int:
         """Return 0: only backfill and the digests in beacons read channel positions."""
         return 0
@@ -35,3 +46,13 @@ class OverlayEndpoint:
 
     def acknowledged_position(self, link: LinkId) -> int:
         return 0
+
+
+class NoSourceRouting:
+    """The `SourceRouting` of a simulator whose protocols send messages only over tree links."""
+
+    def __init__(self) -> None:
+        self.last_fragment_at = -math.inf
+
+    def send(self, route: Route, message: wire.Message) -> None:
+        raise NotImplementedError("this overlay has no out-of-band channel")

@@ -14,6 +14,7 @@ timer. Figure 2's rule does the rest, and figure 9's P is not empty where an old
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from roamcast.node import reconcile, wire
 from roamcast.node.filters import Filter
@@ -119,4 +120,4 @@ class WithoutFlush:
 
 
 def on_timers(ctx: reconcile.Context[Routing]) -> Informed:
-    return Informed(ctx._replace(channels=WithoutFlush(ctx.channels)))
+    return Informed(replace(ctx, channels=WithoutFlush(ctx.channels)))

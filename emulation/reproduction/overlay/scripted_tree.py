@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcast.node.interfaces import TreeListener, TreeStatus
 from roamcast.node.overlay import Plan
-from roamcast.node.overlay.static import StaticTree
+from roamcast.node.overlay.tree import Tree
 from roamcast.node.types import LinkId, NodeId
 
 Edge = tuple[NodeId, NodeId]
@@ -172,7 +172,19 @@ class Script:
                     yield (a, near), (b, far)
 
 
-class Scripted(StaticTree):
+class StaticTree(Tree):
+    """One node's position in a tree whose links the simulator opens and closes directly."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.parent: NodeId | None = None
+        self.depth = 0
+
+    def status(self) -> TreeStatus:
+        return TreeStatus(0, self.depth, self.parent, False)
+
+
+class Scripted(Tree):
     """One node's tree protocol, which relays the script's notifications."""
 
     def __init__(self, local: NodeId, script: Script, listener: TreeListener) -> None:

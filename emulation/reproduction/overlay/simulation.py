@@ -80,8 +80,7 @@ class Run:
                 Dispatcher(node, config, self.network, self.records, self.dispatchers, rng, selected)
             )
         for dispatcher in self.dispatchers:
-            if dispatcher.recovery is not None:
-                dispatcher.recovery.start()
+            dispatcher.core.start()
         self.tree = scripted_tree.Script(parameters.dispatchers, self._notice)
         for a, b in script.edges:
             self.tree.join(a, b)
@@ -105,15 +104,14 @@ class Run:
         if notice == "gained" and link not in self.dispatchers[node].ends:
             for sender, receiver in (link[:2], link[1::-1]):
                 self.dispatchers[sender].ends[link] = self.network.connect(
-                    link, sender, receiver, self.dispatchers[receiver].handlers
+                    link, sender, receiver, self.dispatchers[receiver].core.link_handlers
                 )
         elif notice == "lost":
             for end in link[:2]:
                 gone = self.dispatchers[end].ends.pop(link, None)
                 if gone is not None:
                     gone.open = False
-            arguments = (link,)  # a reconciler takes no reason
-        getattr(self.dispatchers[node].reconciler, notice)(*arguments)
+        getattr(self.dispatchers[node].core, notice)(*arguments)
 
     def _break(self, change: Reconfiguration) -> None:
         low, high = change.lost

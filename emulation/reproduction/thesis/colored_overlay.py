@@ -12,16 +12,15 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
+from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import overlay, wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import RoutingCore
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import COLORS
+from roamcast.node.interfaces import COLORS, TreeListener
 from roamcast.node.overlay.colored.tree import ColoredTree
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.stabilizing.colored import ColoredRouting
 from roamcast.node.types import LinkId, NodeId, Peer, Route, tree_path
 from roamcast.node.util.timers import PeriodicTimer
@@ -32,7 +31,7 @@ OLD, CURRENT, NEW = range(COLORS)
 
 
 class Broker(OverlayEndpoint):
-    """The colored tree and routing with their context, wired as in node/broker.py."""
+    """A routing core on the colored tree, with its environment, endpoint, channels and client."""
 
     keyed = False
 
@@ -45,14 +44,26 @@ class Broker(OverlayEndpoint):
         self.random: random.Random = keyed_random.stream(world.seed, "colors", node)
         self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != node}
         self.subscriptions: dict[Filter, float] = {}  # -> since when (s)
-        self.tree = ColoredTree(overlay.Context(self, self, _Direct(node, world), self, self))
+        self.core = RoutingCore(
+            endpoint=self,
+            channels=self,
+            source_router=NoSourceRouting(),
+            delivery=self,
+            create_tree=self._create_tree,
+            record_events=False,
+        )
+        assert isinstance(self.core.routing, ColoredRouting)
+        self.routing = self.core.routing
+
+    def _create_tree(self, listener: TreeListener) -> ColoredTree:
+        relay = _Direct(self.local.node, self._world)
+        ctx = overlay.Context(endpoint=self, neighbors=self, relay=relay, channels=self, listener=listener)
+        self.tree = ColoredTree(ctx)
         self.tree.proposals.allowed = True
-        ctx = Context(self, self, self.tree, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
-        self.routing = ColoredRouting(ctx)
-        self._handlers = self.routing.link_handlers | self.tree.link_handlers
+        return self.tree
 
     def start(self) -> None:
-        self.tree.start()
+        self.core.start()
         PeriodicTimer(self, self.config.refresh, self._refresh).set(self.random.random())
 
     def _refresh(self) -> None:
@@ -89,29 +100,12 @@ class Broker(OverlayEndpoint):
         if link not in self.routing.links and self.tree.link_pending(link):
             self.tree.confirm_pending_link(link)
         if link in self.routing.links:
-            self._handlers[type(message)](link, message)
+            self.core.link_message(link, message)
         else:
             self.dropped("dead_link")
 
     def serves_tree(self, link: LinkId) -> bool:
         return link in self.routing.links
-
-    # ---- tree listener ----------------------------------------------------------------------
-    def gained(self, link: LinkId) -> None:
-        self.routing.add_link(link)
-
-    def lost(self, link: LinkId, reason: str) -> None:
-        self._world.lost[reason] += 1
-        self.routing.remove_link(link)
-
-    def tree_changed(self) -> None:
-        self.routing.tree_changed()
-
-    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
-        raise NotImplementedError("the colored tree repairs no links")
-
-    def abandoned(self, reconfiguration_id: LinkId) -> None:
-        raise NotImplementedError("the colored tree repairs no links")
 
     # ---- runtime and endpoint -------------------------------------------------------------------------
     def now(self) -> float:
@@ -122,6 +116,8 @@ class Broker(OverlayEndpoint):
 
     def record(self, kind: str, **fields: object) -> None:
         self._world.records[kind] += 1
+        if kind == "link_lost":
+            self._world.lost[str(fields["reason"])] += 1
 
     def dropped(self, reason: str) -> None:
         self._world.dropped[reason] += 1

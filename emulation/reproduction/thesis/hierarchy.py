@@ -14,17 +14,15 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
+from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable, Text, pattern
+from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.emulation.studies.markov import CompleteTree
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import RoutingCore
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import TreeStatus
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Context
-from roamcast.node.stabilizing.leased import Leased
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent
@@ -64,28 +62,37 @@ def _client(number: int) -> str:
 
 
 class Broker(OverlayEndpoint):
-    """A strategy and its context (`node.interfaces`): environment, endpoint, channels, tree and clients."""
+    """A routing core with its environment, endpoint, channels and clients."""
 
     alive = True
 
     def __init__(self, node: int, given: Parameters, clock: Clock, counts: Counter[str]) -> None:
         super().__init__(node, config(given.refresh), self)
         self.random: random.Random = keyed_random.stream(given.seed, f"clocks/{given}", node)
-        self.neighbors: dict[LinkId, Leased] = {}
+        self.neighbors: dict[LinkId, RoutingCore] = {}
         self.subscribers: Counter[Filter] = Counter()
         self._clock, self._counts = clock, counts
-        self._status = TreeStatus(0, 0, None, False)
-        ctx = Context(self, self, self, self, PatternTable(), SeenEvents(), None, quiet=True)
-        self.routing = Leased(ctx)
-        self.routing.start()
+        self.tree = StaticTree()
+        self.core = RoutingCore(
+            endpoint=self,
+            channels=self,
+            source_router=NoSourceRouting(),
+            delivery=self,
+            create_tree=lambda listener: self.tree,
+            table=PatternTable(),
+            record_events=False,
+        )
+        self.routing = self.core.routing
+        self.core.start()
         PeriodicTimer(self, given.refresh, self._refresh).set(self.random.random())  # as in node/broker.py
 
     def join(self, parent: Broker) -> LinkId:
-        self._status = TreeStatus(0, parent.status().depth + 1, parent.local.node, False)
+        self.tree.parent = parent.local.node
+        self.tree.depth = parent.tree.depth + 1
         link = LinkId.between(parent.local.node, self.local.node, 0)
         for near, far in ((self, parent), (parent, self)):
-            near.neighbors[link] = far.routing
-            near.routing.add_link(link)
+            near.neighbors[link] = far.core
+            near.core.gained(link)
         return link
 
     # ---- clients: subscribers to the same filter are interchangeable, so they are just numbered ----
@@ -109,7 +116,7 @@ class Broker(OverlayEndpoint):
 
     def _arrive(self, links: Sequence[LinkId], message: wire.Message) -> None:
         """As in the thesis, each filter counts as a message, although the node packs several into one."""
-        counts, kind = self._counts, type(message)
+        counts = self._counts
         if isinstance(message, (wire.Sub, wire.Unsub)):
             (link,) = links
             held = self.neighbors[link].table.filters_of(link)
@@ -119,9 +126,9 @@ class Broker(OverlayEndpoint):
         else:
             counts["events"] += len(links)
         for link in links:
-            self.neighbors[link].link_handlers[kind](link, message)
+            self.neighbors[link].link_message(link, message)
 
-    # ---- runtime and tree -------------------------------------------------------------------
+    # ---- runtime ----------------------------------------------------------------------------
     def now(self) -> float:
         return self._clock.time
 
@@ -133,9 +140,6 @@ class Broker(OverlayEndpoint):
 
     def dropped(self, reason: str) -> None:
         raise RuntimeError(f"broker {self.local.node} dropped a message: {reason}")
-
-    def status(self) -> TreeStatus:
-        return self._status
 
 
 class Hierarchy:

@@ -18,13 +18,14 @@ from roamcast.emulation.reproduction.thesis.jobs import LONGEST_DELAY, Condition
 from roamcast.emulation.reproduction.thesis.meter import BIN, Meter
 from roamcast.emulation.reproduction.thesis.world import World
 from roamcast.node import optimize, wire
-from roamcast.node.broker import OPTIMIZERS
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import OPTIMIZERS
 from roamcast.node.filters import Constraint, Filter
 from roamcast.node.optimize.ci import CostAndInterest
 from roamcast.node.optimize.consensus import Consensus
 from roamcast.node.optimize.heuristic import Heuristic
 from roamcast.node.optimize.mit import MaximumInterestTree
+from roamcast.node.optimize.optimizer import Optimizer
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import NodeId
 
@@ -94,13 +95,10 @@ class Experiment:
         self.records: Counter[str] = Counter()  # by kind, with the outcome or reason if there is one
         self._costs = [_Costs() for _ in world.brokers]
         self.optimizers = self.make_optimizers(
-            [
-                optimize.Context(broker, broker, broker.links, broker.exchange, costs, broker.table)
-                for broker, costs in zip(world.brokers, self._costs)
-            ]
+            [broker.core.optimizer_context(costs) for broker, costs in zip(world.brokers, self._costs)]
         )
         for broker, optimizer in zip(world.brokers, self.optimizers):
-            broker.handlers |= optimizer.link_handlers
+            broker.core.add(optimizer)
         self._counts = dict.fromkeys(("broadcasts", "reconfigurations", "control messages", "exchanges"), 0.0)
         self._newest = next(reversed(world.tree.links))
         self._change(0, workload.conditions[0])
@@ -108,16 +106,16 @@ class Experiment:
             self._move_subscribers(job, [], group[1:])
         self._schedule()
 
-    def make_optimizers(self, arounds: list[optimize.Context]) -> list[optimize.Optimizer]:
+    def make_optimizers(self, contexts: list[optimize.Context]) -> list[Optimizer]:
         """One for each broker, as the node builds them, but with caches that need not be told of each event."""
         config = self._settings.config()
         if config.optimize == "none":
             return []
         if config.optimize not in BY_EVENTS:
-            return list(map(OPTIMIZERS[config.optimize], arounds))
+            return list(map(OPTIMIZERS[config.optimize], contexts))
         sizes = config.optimize_cache, config.optimize_history, config.optimize_filter
         filled = caches(self.workload, *sizes, lambda: self.world.clock.time / TICK)
-        return [Consensus(ctx, BY_EVENTS[config.optimize], cache) for ctx, cache in zip(arounds, filled)]
+        return [Consensus(ctx, BY_EVENTS[config.optimize], cache) for ctx, cache in zip(contexts, filled)]
 
     def _schedule(self) -> None:
         call_at, workload = self.world.clock.call_at, self.workload

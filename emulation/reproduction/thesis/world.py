@@ -2,7 +2,7 @@
 
 jaeger-self-managing-thesis, section 4.4.3. The brokers run the node's routing and its planned exchange, unchanged, on
 the scripted tree. Links are reliable and FIFO, and their bandwidth has no limit. An experiment watches through the
-world's hooks, and may add parts to its brokers.
+world's hooks, and may add components to its brokers' cores.
 """
 
 from __future__ import annotations
@@ -12,21 +12,18 @@ from functools import partial
 from typing import Any
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
+from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable
 from roamcast.emulation.reproduction.overlay.scripted_tree import Edge, Script, Scripted
 from roamcast.emulation.reproduction.thesis.underlay import Floats
 from roamcast.emulation.scheduler import Clock, Timer
-from roamcast.node import exchange, wire
+from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.exchange.coordinator import Exchange
-from roamcast.node.exchange.interceptor import Interceptor
-from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.core import RoutingCore
+from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.types import Epoch, LinkId, NodeId, Route
+from roamcast.node.types import Epoch, LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent
 
 EVENTS = frozenset({wire.Event, wire.Gray})
@@ -63,10 +60,10 @@ class World:
             self.tree.join(a, b)
 
     def _notice(self, node: NodeId, notice: str, arguments: tuple[Any, ...]) -> None:
-        getattr(self.brokers[node], notice)(*arguments)
+        getattr(self.brokers[node].core, notice)(*arguments)
 
 
-class _Forgetful(SeenEvents):
+class NoDuplicateFilter(SeenEvents):
     """The thesis's brokers have no duplicate filter, and the node's would hide an event that an exchange doubled."""
 
     def add_if_new(
@@ -76,10 +73,7 @@ class _Forgetful(SeenEvents):
 
 
 class Broker(OverlayEndpoint):
-    """The environment, endpoint, channels and listener of its components, wired as in node/broker.py.
-
-    A further part adds its messages to `handlers`.
-    """
+    """A routing core with its environment, endpoint, channels and clients."""
 
     alive = True
 
@@ -87,13 +81,23 @@ class Broker(OverlayEndpoint):
         super().__init__(node, config, self)
         self.table = table
         self.random = keyed_random.stream(seed, "node", node)
-        self.links: dict[LinkId, None] = {}  # of the tree
         self._world, self._clock = world, world.clock
         self._channels: dict[LinkId, tuple[Broker, float]] = {}  # the open ones -> far end, delay
-        tree, interceptor = Scripted(node, world.tree, self), Interceptor(self)
-        self.routing = SubscriptionForwarding(Context(self, interceptor, tree, self, table, _Forgetful(), None, True))
-        self.exchange = Exchange(exchange.Context(self, self, interceptor, tree, self.routing, table, self))
-        self.handlers: LinkHandlers = dict(self.routing.link_handlers)
+        self.core = RoutingCore(
+            endpoint=self,
+            channels=self,
+            source_router=NoSourceRouting(),
+            delivery=self,
+            create_tree=partial(Scripted, node, world.tree),
+            table=table,
+            seen=NoDuplicateFilter(),
+            reconciler=Strawman,
+            exchanges=True,
+            record_events=False,
+        )
+        assert self.core.exchange is not None
+        self.exchange = self.core.exchange
+        self.routing = self.core.routing
 
     # ---- channels ---------------------------------------------------------------------------------
     def open(self, link: LinkId) -> None:
@@ -114,36 +118,9 @@ class Broker(OverlayEndpoint):
                 clock.call_at(clock.time + delay, partial(far.link_message, link, message))
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        """What was under way when its channel closed is lost."""
-        if link in self._channels and not self.exchange.received(link, message):
-            self.handlers[type(message)](link, message)
-
-    # ---- notices of the tree and of the exchange --------------------------------------------------
-    def gained(self, link: LinkId) -> None:
-        self.open(link)
-        self.adopted(link)
-        self.routing.add_link(link)
-
-    def lost(self, link: LinkId, reason: str) -> None:
-        self.close(link)
-        self.retired(link)
-        self.routing.remove_link(link)
-        self.exchange.lost(link)
-
-    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
-        """As in node/reconcile/strawman.py, `lost` and `gained` do all the work."""
-
-    def abandoned(self, reconfiguration_id: LinkId) -> None:
-        """Likewise."""
-
-    def tree_changed(self) -> None:
-        """No part here depends on the root."""
-
-    def adopted(self, link: LinkId) -> None:
-        self.links[link] = None
-
-    def retired(self, link: LinkId) -> None:
-        self.links.pop(link, None)
+        """Receive a message, unless its channel has closed in the meantime."""
+        if link in self._channels:
+            self.core.link_message(link, message)
 
     # ---- runtime and clients ----------------------------------------------------------------
     def now(self) -> float:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import RoutingCore
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.endpoint import Decode
@@ -118,36 +119,33 @@ class _TrackedLinks(ChannelManager):
                 self.tracker.queued(link, self._local, after)
 
 
-class _TrackedBroker(Broker):
-    channel_manager_class = _TrackedLinks
+class _TrackedCore(RoutingCore):
+    """A core that handles each message and each change of the tree under its cause."""
 
-    def __init__(
-        self, tracker: Involvement, node: NodeId, epoch: int, config: NodeConfig, env: Environment, decode: Decode
-    ) -> None:
-        super().__init__(node, epoch, config, _TrackedEnvironment(tracker, env), decode)
-        self._tracker = tracker
-        if isinstance(self.links, _TrackedLinks):
-            self.links.tracker = tracker
+    tracker: Involvement
+    now: Callable[[], float]  # the world's time, regardless of `time_scale`
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        tracker, handle = self._tracker, super().link_message
+        tracker, handle = self.tracker, super().link_message
         if type(message) is wire.Event:
             handle(link, message)
             return
-        cause = tracker.received(link, link.other_end(self.local.node), self.links.received_position(link))
+        cause = tracker.received(
+            link, link.other_end(self._endpoint.local.node), self._channels.received_position(link)
+        )
         if cause is not None and type(message) in ROUTING_MESSAGES:
-            tracker.changes[cause].add(self.local.node)
+            tracker.changes[cause].add(self._endpoint.local.node)
         tracker.run_with_cause(cause, lambda: handle(link, message))
 
     def routed_message(self, route: tuple[NodeId, ...], message: wire.Message) -> None:
         reconfiguration_id = getattr(message, "reconfiguration_id", None)
         cause = None if reconfiguration_id is None else ("lost", LinkId(*reconfiguration_id))
         handle = super().routed_message
-        self._tracker.run_with_cause(cause if cause in self._tracker.changes else None, lambda: handle(route, message))
+        self.tracker.run_with_cause(cause if cause in self.tracker.changes else None, lambda: handle(route, message))
 
     def gained(self, link: LinkId) -> None:
         handle = super().gained
-        self._track(self._tracker.gained(link), link, lambda: handle(link))
+        self._track(self.tracker.gained(link), link, lambda: handle(link))
 
     def lost(self, link: LinkId, reason: str) -> None:
         handle = super().lost
@@ -158,7 +156,7 @@ class _TrackedBroker(Broker):
     ) -> None:
         handle = super().replaced
         self._track(
-            self._tracker.replaced(reconfiguration_id, new),
+            self.tracker.replaced(reconfiguration_id, new),
             new,
             lambda: handle(reconfiguration_id, lost, new, path, role),
         )
@@ -168,4 +166,17 @@ class _TrackedBroker(Broker):
         self._track(("lost", reconfiguration_id), reconfiguration_id, lambda: handle(reconfiguration_id))
 
     def _track(self, cause: Cause, link: LinkId, action: Callable[[], None]) -> None:
-        self._tracker.run_with_cause(self._tracker.begin(cause, self.env.now(), link), action)
+        self.tracker.run_with_cause(self.tracker.begin(cause, self.now(), link), action)
+
+
+class _TrackedBroker(Broker):
+    channel_manager_class = _TrackedLinks
+    core_class = _TrackedCore
+
+    def __init__(
+        self, tracker: Involvement, node: NodeId, epoch: int, config: NodeConfig, env: Environment, decode: Decode
+    ) -> None:
+        super().__init__(node, epoch, config, _TrackedEnvironment(tracker, env), decode)
+        assert isinstance(self.links, _TrackedLinks) and isinstance(self.core, _TrackedCore)
+        self.links.tracker = self.core.tracker = tracker
+        self.core.now = env.now

@@ -232,7 +232,7 @@ class Connection:
         broker = self._broker
         if isinstance(broker, Device):
             raise ClientError("this host is a roaming client, which cannot settle; subscribe without it")
-        routing = broker.tree_routing
+        routing = broker.core.tree_routing
         for link in routing.links:
             if link not in targets and not routing.holds_back(link):
                 targets[link] = broker.links.sent_position(link)

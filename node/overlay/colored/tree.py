@@ -15,19 +15,21 @@ from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import COLORS, Coloring, HopHandlers, LinkHandlers, TreeStatus
+from roamcast.node.interfaces import COLORS, Coloring, TreeStatus
 from roamcast.node.overlay import MAX_DEPTH, Context, can_add_link
 from roamcast.node.overlay.colored.join import TIMEOUT_MARGIN, Joiner, Waitlist
 from roamcast.node.overlay.colored.layer import Layer, Role
 from roamcast.node.overlay.colored.proposals import Proposals
+from roamcast.node.overlay.tree import Tree
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
 
 
-class ColoredTree:
+class ColoredTree(Tree):
     """A `Tree` whose links stay open while any of its three layers contains them."""
 
     def __init__(self, ctx: Context) -> None:
+        super().__init__()
         self._endpoint, self._neighbors, self._relay = ctx.endpoint, ctx.neighbors, ctx.relay
         self._channels, self._listener = ctx.channels, ctx.listener
         self._env, self._local = ctx.endpoint.env, ctx.endpoint.local.node
@@ -47,14 +49,13 @@ class ColoredTree:
         self._timer: Timer | None = None
         self.joiner, self.proposals = Joiner(ctx), Proposals(ctx, self)
         self._waitlist = Waitlist()
-        self.hop_handlers: HopHandlers = {}
-        self.relay_handlers: HopHandlers = {
+        self.relay_handlers = {
             wire.AskPlace: self._on_join_request,
             wire.Pointer: self.joiner.pointer_received,
             wire.Leave: self._on_leave,
             wire.Probe: lambda sender, message: None,  # the relay's acknowledgement is the answer
         }
-        self.link_handlers: LinkHandlers = {
+        self.link_handlers = {
             wire.Recolor: self._on_recolor,
             wire.Recolored: self._on_recolored,
             wire.Placed: self._on_placed,
@@ -73,8 +74,7 @@ class ColoredTree:
     def layers(self) -> tuple[Layer, Layer, Layer]:
         return self.old, self.current, self.new
 
-    @property
-    def root_path(self) -> Route:
+    def path_to_root(self) -> Route:
         parent = self.status().parent
         return (self._local,) if parent is None else (self._local, parent)
 

@@ -18,7 +18,8 @@ MAX_ANCESTORS = 3  # beyond the parent
 class FixedTree(RootedTree):
     """A `Tree` in which no broker has more than `max_degree` links."""
 
-    link_layer = RoutedEndpoint, RoutedNeighbors
+    endpoint_class = RoutedEndpoint
+    neighbors_class = RoutedNeighbors
     join_class = BoundedJoin
 
     def __init__(self, ctx: Context) -> None:

@@ -14,7 +14,7 @@ from functools import partial
 from typing import ClassVar
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopHandlers, LinkHandlers, TreeStatus
+from roamcast.node.interfaces import TreeStatus
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import MAX_DEPTH, Context
 from roamcast.node.overlay.maodv.join import Join
@@ -22,6 +22,7 @@ from roamcast.node.overlay.maodv.merge import Merge
 from roamcast.node.overlay.maodv.repair import Repair, response_cost
 from roamcast.node.overlay.maodv.reroot import Reroot
 from roamcast.node.overlay.maodv.state import MAX_PATH, SEEKING, TRANSITIONS, TreeState
+from roamcast.node.overlay.tree import Tree
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.fsm import transition
@@ -36,12 +37,13 @@ RATE_LIMIT_CLASSES: dict[type[wire.Message], str] = {
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class RootedTree(ABC):
+class RootedTree(Tree, ABC):
     """The base of a `Tree` with leader beacons and joins. Every node starts as its own leader."""
 
     join_class: ClassVar[type[Join]] = Join
 
     def __init__(self, ctx: Context) -> None:
+        super().__init__()
         self._endpoint, self._relay = ctx.endpoint, ctx.relay
         self._channels, self._listener = ctx.channels, ctx.listener
         self._env, self._config, self.local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
@@ -61,10 +63,9 @@ class RootedTree(ABC):
         self._leader_heard_at = 0.0
         self._reported: TreeStatus | None = None
         self.join = self.join_class(ctx, self)
-        self.relay_handlers: HopHandlers = {wire.Leave: self._on_leave, wire.Probe: self._on_probe}
+        self.relay_handlers = {wire.Leave: self._on_leave, wire.Probe: self._on_probe}
         self.relay_handlers |= self.join.relay_handlers
-        self.hop_handlers: HopHandlers = {}
-        self.link_handlers: LinkHandlers = {wire.Leader: self._on_beacon}
+        self.link_handlers = {wire.Leader: self._on_beacon}
 
     @abstractmethod
     def _find_parent(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
@@ -78,8 +79,8 @@ class RootedTree(ABC):
     def status(self) -> TreeStatus:
         return TreeStatus(self.leader, self.depth, self.parent, not self.has_leader)
 
-    def neighbor_up(self, peer: Peer) -> None:
-        return
+    def path_to_root(self) -> Route:
+        return self.root_path
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         if (link := self.links.get(peer.node)) is not None:
@@ -90,9 +91,6 @@ class RootedTree(ABC):
         if (link := self.links.get(peer.node)) is not None:
             failed = partial(self.link_failed, link, "unanswered")
             self._relay.send(peer.node, wire.Probe(link.link_token), failed, tries=tries)
-
-    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
-        return
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self.close_link(link, reason, notify=True)

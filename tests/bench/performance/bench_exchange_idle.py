@@ -37,11 +37,11 @@ def work(world: RadioWorld, seconds: int, rate: int) -> None:
 def counted() -> None:
     """Run under valgrind. Each fork inherits its parent's count, so an idle fork gives the baseline."""
     for on in (False, True):
-        with mock.patch("roamcast.node.broker.enabled_features", return_value={"tables", *["exchanges"] * on}):
+        with mock.patch("roamcast.node.config.NodeConfig.features", return_value={"tables", *["exchanges"] * on}):
             world = RadioWorld(NODES)
         world.link(*range(NODES))
         for broker in world.brokers.values():
-            assert (broker.exchange is not None) == on
+            assert (broker.core.exchange is not None) == on
             broker.attach("c", lambda event: None)
             broker.subscribe("c", "x >= 0")
         world.run(8)

@@ -92,7 +92,7 @@ def in_color(group, event):
 
 
 def from_cache(group, event):
-    group.brokers[MEMBER].recovery.cache.add(event, True, None)
+    group.brokers[MEMBER].core.recovery.cache.add(event, True, None)
 
 
 FLOODING = {"tree": "none", "strategy": "flood"}
@@ -126,7 +126,7 @@ def test_key_holder_cannot_forge_or_suppress_an_event(path, on):
     victim = group.brokers[VICTIM]
     assert (VICTIM, MEMBER, "bad_signature") in group.rejected()
     assert not victim.routing._seen.contains(PUBLISHER, 1, 1)
-    assert victim.recovery is None or not victim.recovery.has_received((PUBLISHER, 1, 1))
+    assert victim.core.recovery is None or not victim.core.recovery.has_received((PUBLISHER, 1, 1))
     group.publish()
     assert group.payloads(VICTIM) == group.payloads(BEHIND) == [b"genuine"]
 

@@ -46,8 +46,7 @@ class Line(ExchangeWorld):
 
     def until(self, condition):
         while not condition():
-            assert self.heap, "it never happened"
-            self.run(self.heap[0][0] - self.time + 1e-9)
+            assert self.advance(), "it never happened"
 
     def link(self, a, b):
         return self.script.neighbors[a][b]
@@ -264,7 +263,9 @@ def test_early_tree_messages_wait_in_a_bounded_queue():
     for count, outcome in ((MAX_EARLY, "done"), (MAX_EARLY + 1, "overflow")):
         world, heard = Line(), []
         core = world.cores[5]
-        core.handlers[wire.Leave] = lambda link, message, w=world, heard=heard: heard.append(link in w.script.links)
+        core.link_handlers[wire.Leave] = lambda link, message, w=world, heard=heard: heard.append(
+            link in w.script.links
+        )
         world.exchange(CYCLE, OLD)
         world.until(lambda core=core: core.exchange.busy)
         for _ in range(count):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node.broker import RECOVERIES
+from roamcast.node.core import RECOVERIES
 from tests.node.support.exchange_histories import sweep
 
 REGRESSION_SEEDS = {

@@ -324,9 +324,9 @@ def test_the_start_time_of_an_incarnation_is_restored(tmp_path, begins):
 
         def make(node, epoch, config, env, decode):
             world = env.world
-            world.time += begins
+            world.clock.time += begins
             broker = JournaledBroker(file, node, epoch, config, env, decode, keys=keys)
-            world.time -= begins
+            world.clock.time -= begins
             return broker
 
         world = RadioWorld(1, seed=3, shift=0.0, make=make)

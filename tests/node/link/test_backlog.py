@@ -51,7 +51,7 @@ def test_sustained_overload_drops_whole_old_events_and_records_each():
     delays = []
     b.on_message = lambda link, message: delays.append(air.time - message.sequence / 50)
     for n in range(400):
-        air.call_at(n / 50, lambda n=n: a.links.send([link], event(n, bytes(2000))))
+        air.at(n / 50, lambda n=n: a.links.send([link], event(n, bytes(2000))))
     air.run(15.0)
     received = [message.sequence for message in b.received[link]]
     dropped = [int(r["event"].split(".")[2]) for r in a.recorded("event_dropped") if r["reason"] == "congestion"]

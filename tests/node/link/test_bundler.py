@@ -36,8 +36,8 @@ def test_everything_arrives_once_and_in_order_while_the_mode_changes(seed, count
     hub, leaves, links = busy_star(air, count, lambda now: now // period % 2 == 0, queue_delay=60, channel_give_up=60)
     sent = [event(n, bytes(air.random.choice([0, 900, 2500]))) for n in range(20)]
     for n, message in enumerate(sent):
-        air.call_at(n * 0.05, lambda message=message: hub.links.send(links, message))
-        air.call_at(n * 0.05, lambda message=message: leaves[0].links.send(links[:1], message))
+        air.at(n * 0.05, lambda message=message: hub.links.send(links, message))
+        air.at(n * 0.05, lambda message=message: leaves[0].links.send(links[:1], message))
     air.run(60.0)
     assert all(leaf.received[link] == sent for leaf, link in zip(leaves, links)) and hub.received[links[0]] == sent
 

@@ -108,7 +108,7 @@ def exchange(
     a, b, link = pair(air, queue_delay=3600.0)  # test_backlog.py covers the drops
     for n in range(COUNT):
         payload = b"x" * large if n % 17 == 3 else b"y" * (n % 50)
-        air.call_at(
+        air.at(
             n // burst * 0.1,
             lambda n=n, p=payload: (a.links.send([link], event(n, p)), b.links.send([link], event(n, p, source=2))),
         )
@@ -168,12 +168,12 @@ def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, sec
         late[host.local.node] = len(host.received.get(old, []))
 
     for n in range(60):
-        air.call_at(n * 0.04, lambda n=n: a.links.send([old, new] if n % 2 else [old], event(n, b"o")))
+        air.at(n * 0.04, lambda n=n: a.links.send([old, new] if n % 2 else [old], event(n, b"o")))
     for host, when in ((a, first), (b, second)):
         host.pending.add(new)
-        air.call_at(when, lambda host=host: change(host))
+        air.at(when, lambda host=host: change(host))
     for n in range(100, 140):
-        air.call_at(2.5 + n * 0.001, lambda n=n: a.links.send([new], event(n, b"n")))
+        air.at(2.5 + n * 0.001, lambda n=n: a.links.send([new], event(n, b"n")))
     air.run(60.0)
     came = numbers(b, new)
     after_change = [n for n in range(1, 60, 2) if n * 0.04 > first]
@@ -242,7 +242,7 @@ def test_resets_are_rate_limited_with_bounded_state():
     air = Air()
     a, b = Host(air, 1), Host(air, 2)
     for n in range(5000):
-        air.call_at(n * 0.001, lambda n=n: a.unicast(2, wire.Data(((2, 9, n),), event(n))))
+        air.at(n * 0.001, lambda n=n: a.unicast(2, wire.Data(((2, 9, n),), event(n))))
     air.run(6.0)
     assert 20 <= len(datagrams_with(b, wire.Reset)) <= 26
     for n in range(5000):
@@ -310,7 +310,7 @@ def test_timeout_adapts_to_the_delay():
     air = Air(delay=(0.002, 0.003))
     a, _, link = pair(air, rto_min=0.05, rto_max=2.0, ack_delay=0.02)
     for n in range(400):
-        air.call_at(n * 0.1, lambda n=n: a.links.send([link], event(n)))
+        air.at(n * 0.1, lambda n=n: a.links.send([link], event(n)))
     state = a.links._links[link]
     air.run(15.0)
     quick = state.rtt.timeout
@@ -333,7 +333,7 @@ def test_single_loss_is_repaired_before_the_timeout():
     times = []
     b.on_message = lambda link, message: times.append(air.time)
     for n in range(100):
-        air.call_at(n * 0.02, lambda n=n: a.links.send([link], event(n)))
+        air.at(n * 0.02, lambda n=n: a.links.send([link], event(n)))
     air.run(5.0)
     assert numbers(b, link) == list(range(100))
     assert len(datagrams_with(a, wire.Data)) == 101
@@ -344,7 +344,7 @@ def test_the_give_up_timeout_counts_from_the_last_progress():
     air = Air(loss=lambda f, to: 1.0 if air.time >= 2.0 else 0.0)
     a, b, link = pair(air)
     for n in range(100):
-        air.call_at(n * 0.1, lambda n=n: a.links.send([link], event(n)))
+        air.at(n * 0.1, lambda n=n: a.links.send([link], event(n)))
     air.run(30.0)
     ((when, failed, reason),) = a.failed
     assert failed == link and reason == "channel" and 0.9 + 2.0 <= when <= 1.7 + 2.0
@@ -442,7 +442,7 @@ def test_broadcast_is_retransmitted_by_unicast():
     links = linked(*hosts)
     bystander = Host(air, 9)
     for n in range(100):
-        air.call_at(n * 0.1, lambda n=n: a.links.send(links, event(n)))
+        air.at(n * 0.1, lambda n=n: a.links.send(links, event(n)))
     air.run(20.0)
     for link, other in zip(links, others):
         assert numbers(other, link) == list(range(100))

@@ -215,7 +215,7 @@ def test_missed_messages_cause_no_extra_datagrams():
     air.run(10.0)
     sent = len(a.sent)
     for n in range(500):
-        air.call_at(10.0 + n * 0.02, lambda: b.broadcast(wire.Missed((1,))))
+        air.at(10.0 + n * 0.02, lambda: b.broadcast(wire.Missed((1,))))
     air.run(20.0)
     assert 9 <= len(a.sent) - sent <= 11
     assert {type(m) for m in beacons(a)[sent + 1 :]} == {wire.Hello}

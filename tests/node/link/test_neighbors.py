@@ -140,7 +140,7 @@ def test_any_datagram_keeps_a_neighbor_alive():
     air.run(30.0)
     b.broadcast = lambda *messages: None
     for n in range(60):
-        air.call_at(30.0 + n, lambda n=n: b.links.send([link], event(n)))
+        air.at(30.0 + n, lambda n=n: b.links.send([link], event(n)))
     air.run(90.0)
     assert a.two_way() == {2: b.local}
     air.run(100.0)

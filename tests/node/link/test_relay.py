@@ -12,9 +12,16 @@ from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.relay import ACK_TIMEOUTS, MAX_IN_FLIGHT, MAX_PEERS, Relay
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
-from tests.node.support.lossy_air import Action
 
 LEAVE = wire.Leave(7)
+
+
+class ManualTimer:
+    def __init__(self, run):
+        self.run = run
+
+    def cancel(self):
+        self.run = None
 
 
 class StubEndpoint:
@@ -41,7 +48,7 @@ class StubEndpoint:
         return self.heard
 
     def call_later(self, delay, action):
-        timer = Action(action)
+        timer = ManualTimer(action)
         self.timers.append((delay, timer))
         return timer
 
@@ -79,7 +86,7 @@ def endpoint():
 def make_relay(endpoint):
     got = []
     relay = Relay(endpoint, endpoint, endpoint.monitor)
-    relay.start({wire.Leave: lambda sender, message: got.append((sender, message))})
+    relay.set_handlers({wire.Leave: lambda sender, message: got.append((sender, message))})
     return relay, got
 
 

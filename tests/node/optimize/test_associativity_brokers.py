@@ -8,7 +8,6 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node import optimize
 from roamcast.node.optimize.associativity import Associativity
 from tests.node.support.exchange_world import Core, ExchangeWorld
 from tests.node.support.optimize_world import is_tree, paths_from
@@ -22,9 +21,8 @@ SEEDS = [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3,
 class OptimizedCore(Core):
     def __init__(self, world, node):
         super().__init__(world, node)
-        ctx = optimize.Context(self, self, self.routing.links, self.exchange, self, self.table)
-        self.optimizer = Associativity(ctx)
-        self.handlers |= self.optimizer.link_handlers
+        self.optimizer = Associativity(self.optimizer_context(self))
+        self.add(self.optimizer)
 
     def link_cost(self, other):
         return 1.0

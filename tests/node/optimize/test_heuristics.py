@@ -189,12 +189,13 @@ BAD = [
 def after_receiving(heuristic, *messages, after=0.0):
     """Deliver these messages to broker 2. Return the world, and whether they had any effect."""
     world = World(heuristic, LINE, set(pairwise(range(4)))).run(2)
-    world.heap.clear()
+    world.clock.clear()
     world.wait(after)
     world.records.clear()
+    world.sent.clear()
     for message in messages:
         world.members[2].receive(LinkId(1, 2, 0), message)
-    return world, bool(world.heap or world.steps or world.records)
+    return world, bool(world.clock.due() is not None or world.steps or world.records)
 
 
 @pytest.mark.parametrize("heuristic", HEURISTICS)
@@ -220,5 +221,5 @@ def test_no_decision_is_based_on_stale_or_missing_filters_or_a_lost_link():
 
 def test_a_flood_of_broadcasts_is_bounded():
     world, _ = after_receiving("ci", *(BROADCAST._replace(path=(10 + n, 1)) for n in range(3 * MAX_BROKERS)), after=5.0)
-    assert len(world.heap) == 2 * MAX_BROKERS and world.dropped == {"many_broadcasts": MAX_BROKERS}
+    assert world.sent.total() == 2 * MAX_BROKERS and world.dropped == {"many_broadcasts": MAX_BROKERS}
     assert len(world.members[2].optimizer.interests) == MAX_BROKERS

@@ -11,10 +11,9 @@ import pytest
 
 from roamcast.emulation.reproduction.thesis.world import World
 from roamcast.node import wire
-from roamcast.node.broker import OPTIMIZERS
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import OPTIMIZERS
 from roamcast.node.filters import parse
-from roamcast.node.optimize import Context
 from roamcast.node.optimize.tap import Tap
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId
@@ -54,9 +53,9 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
     world = World(config, np.full((BROKERS, BROKERS), 0.01), sorted(tree), seed, SubscriptionTable)
     optimizers, trees, got, expected = [], [tree], Counter(), Counter()
     for node, broker in enumerate(world.brokers):
-        ctx = Context(broker, broker, broker.links, broker.exchange, FixedCosts(problem, node), broker.table)
+        ctx = broker.core.optimizer_context(FixedCosts(problem, node))
         optimizers.append(OPTIMIZERS[heuristic](ctx))
-        broker.handlers |= optimizers[node].link_handlers
+        broker.core.add(optimizers[node])
         optimizers[node].start()
 
     def delivered(node, event):

@@ -65,7 +65,7 @@ def figure_3_after_move(contacts, parent_selection="nearest"):
     world = converged(FIGURE_3, parent_selection=parent_selection)
     lost = world.nodes[B].tree.links[A]
     world.connect([pair for pair in FIGURE_3 if pair != (A, B)] + contacts)
-    world.run(world.now + 8)
+    world.run(world.time + 8)
     assert world.faults() == []
     return world, lost
 
@@ -100,7 +100,7 @@ def test_a_lossy_parent_is_replaced_unless_congestion_explains_the_loss(busy, pa
     world.connect([*FIGURE_3, (B, E)])
     world.nodes[B].etx = lambda node: 4.0 if node == A else 1.0
     world.nodes[B].relay.was_quiet = lambda: not busy
-    world.run(world.now + 8)
+    world.run(world.time + 8)
     assert world.nodes[B].tree.parent == parent and world.faults() == []
 
 
@@ -126,7 +126,7 @@ def test_a_new_link_below_the_orphan_reverses_pointers():
     world = converged([(0, 1), (1, 2), (2, 3), (0, 4)])
     lost = world.nodes[1].tree.links[0]
     world.connect([(1, 2), (2, 3), (0, 4), (3, 4)])
-    world.run(world.now + 8)
+    world.run(world.time + 8)
     assert world.faults() == []
     parents = {n: world.nodes[n].tree.parent for n in world.nodes}
     assert parents == {0: None, 4: 0, 3: 4, 2: 3, 1: 2}
@@ -153,7 +153,7 @@ def test_an_orphan_without_candidates_elects_itself():
     world = converged(LINE)
     lost = world.nodes[2].tree.links[1]
     world.connect([(0, 1), (2, 3), (3, 4)])
-    world.run(world.now + 7)
+    world.run(world.time + 7)
     assert world.faults() == []
     assert world.nodes[2].tree.state is TreeState.LEADER and world.nodes[4].tree.leader == 2
     assert reported(world, 2, "abandoned") == [(lost,)]
@@ -162,7 +162,7 @@ def test_an_orphan_without_candidates_elects_itself():
 def test_a_healed_partition_merges():
     world = converged(LINE)
     world.connect([(0, 1), (2, 3), (3, 4)])
-    world.run(world.now + 10)
+    world.run(world.time + 10)
     world.connect(LINE)
     assert world.settle(6) <= 5
     assert world.nodes[4].tree.leader == 0
@@ -301,7 +301,7 @@ def test_mutual_joins_are_refused_as_busy():
     outcomes = []
     for n in (0, 1):
         world.nodes[n].tree.join.start((n, 1 - n), None, None, 2, outcomes.append)
-    world.run(world.now + 1)
+    world.run(world.time + 1)
     assert outcomes == ["busy", "busy"] and not world.links()
 
 
@@ -316,8 +316,8 @@ def test_circular_joins_close_no_cycle():
                 if tree.parent is None:
                     tree.join.start(route, None, None, 2, lambda outcome: None)
 
-            world.after(world.random.uniform(0, 0.08), ask)
-        world.run(world.now + 2)
+            world.call_later(world.random.uniform(0, 0.08), ask)
+        world.run(world.time + 2)
         assert len(world.links()) <= 2
 
 
@@ -327,7 +327,7 @@ def test_a_late_grant_opens_no_link():
     world.run(4)
     outcomes = []
     world.nodes[1].tree.join.start((1, 0), None, None, 2, outcomes.append)
-    world.run(world.now + 2)
+    world.run(world.time + 2)
     assert outcomes == ["timeout"] and not world.links()
     assert drops(world)["late"] == 1
     assert world.nodes[1].tree.state is TreeState.LEADER
@@ -345,7 +345,7 @@ def granted(world):
 
     world.datagram = lossy
     world.nodes[1].tree.join.start((1, 0), None, None, 2, lambda outcome: None)
-    world.run(world.now + 0.1)
+    world.run(world.time + 0.1)
     return next(iter(world.nodes[1].open))
 
 
@@ -364,7 +364,7 @@ def test_the_first_message_of_a_pending_link_opens_it():
 def test_a_half_open_link_is_closed():
     world = World(2, 1, merge_wait=1e6, delay=(0.01, 0.01))
     link = granted(world)
-    world.run(world.now + 2.0)  # the peer's beacons still arrive, so the relay keeps retrying
+    world.run(world.time + 2.0)  # the peer's beacons still arrive, so the relay keeps retrying
     assert link not in world.nodes[1].open
     assert [(kind, f.get("reason")) for _, _, kind, f in world.records if f.get("link") == link] == [
         ("link_gained", None),
@@ -375,7 +375,7 @@ def test_a_half_open_link_is_closed():
 def send_probe(world, node, far):
     """Make `node` probe its link to `far`."""
     world.nodes[node].tree.suspected(world.nodes[far].local, 5)
-    world.run(world.now + 0.45 * world.nodes[node].relay.slowdown())
+    world.run(world.time + 0.45 * world.nodes[node].relay.slowdown())
 
 
 def test_an_answered_probe_changes_nothing():
@@ -412,7 +412,7 @@ def test_a_probe_opens_a_link_whose_activation_was_lost():
     world = World(2, 1, merge_wait=1e6, delay=(0.01, 0.01))
     link = granted(world)
     world.nodes[1].tree.suspected(world.nodes[0].local, 5)
-    world.run(world.now + 0.05)
+    world.run(world.time + 0.05)
     assert world.exists(link)
 
 
@@ -421,10 +421,10 @@ def test_a_probe_opens_a_link_whose_activation_was_lost():
 
 def test_a_restarted_leader_may_restart_its_sequence():
     world = converged([(0, 1), (1, 2), (2, 3), (3, 0)], leader_interval=1.0)
-    world.run(world.now + 20)
+    world.run(world.time + 20)
     assert world.nodes[2].tree.sequence > 20
     world.crash(0)
-    world.run(world.now + 0.5)
+    world.run(world.time + 0.5)
     world.boot(0)
     world.settle(12)
     assert world.nodes[2].tree.leader_epoch == 2 and world.nodes[2].tree.leader == 0
@@ -516,7 +516,7 @@ def test_the_tree_recovers_from_arbitrary_messages(messages, seed):
         handlers[wire.Relay](peer, wire.Relay(10**6 + i, message))
         if type(message) is wire.Rreq:
             handlers[wire.Rreq](peer, message)
-        world.run(world.now + 0.01)
+        world.run(world.time + 0.01)
     world.settle(30)
 
 
@@ -551,7 +551,7 @@ def test_the_children_of_a_lost_leader_elect_early(seed):
     square = [(0, n) for n in range(1, 5)] + [(1, 2), (2, 3), (3, 4), (4, 1)]
     world = converged(square, seed=seed)
     leader = world.nodes[0].tree.leader
-    lost = world.now
+    lost = world.time
     world.connect([pair for pair in square if leader not in pair])
     world.run(lost + 8)
     left = [core.tree for node, core in world.nodes.items() if node != leader]

@@ -18,7 +18,7 @@ LOSSES = [0.0, 0.05, 0.2, 0.4]
 def assert_converges(world):
     """Stop changing the radio topology, and assert that the tree converges."""
     world.loss, world.delay = 0.0, (0.001, 0.01)
-    world.run(world.now + 1)
+    world.run(world.time + 1)
     world.settle(40)
 
 
@@ -28,16 +28,16 @@ def walk(seed):
     world = World(rng.randint(3, 14), seed, loss=rng.choice(LOSSES), delay=rng.choice(DELAYS), encode=seed % 8 == 0)
     walkers = Walkers(world, rng.uniform(150, 400), 110, (1, rng.choice([2, 10, 30])), seed)
     for _ in range(8):
-        world.run(world.now + 5 * rng.random())
+        world.run(world.time + 5 * rng.random())
         if rng.random() < 0.5 and world.nodes:
             leaders = [n for n, core in world.nodes.items() if core.tree.state is TreeState.LEADER]
             host = rng.choice(sorted(leaders if leaders and rng.random() < 0.5 else world.nodes))
             world.crash(host)
-            world.after(rng.uniform(0.01, 6), lambda host=host: world.boot(host))
+            world.call_later(rng.uniform(0.01, 6), lambda host=host: world.boot(host))
         if rng.random() < 0.3:
             host = rng.choice(sorted(world.adjacent))
             world.cut = {(host, other) for other in world.adjacent if rng.random() < 0.5}
-    world.run(world.now + 7)  # all crashed hosts have restarted
+    world.run(world.time + 7)  # all crashed hosts have restarted
     walkers.moving, world.cut = False, set()
     assert_converges(world)
 
@@ -57,7 +57,7 @@ def fail(seed):
     world.connect([(a, b) for a in range(count) for b in range(a) if rng.random() < density])
     world.run(6)
     for _ in range(40):
-        world.run(world.now + rng.expovariate(1 / 0.15))
+        world.run(world.time + rng.expovariate(1 / 0.15))
         for _ in range(rng.choice([1, 1, 2, 4])):
             core = world.nodes[rng.randrange(count)]
             if core.open:
@@ -85,7 +85,7 @@ def meet(seed):
     world.connect([(a, b) for a in range(count) for b in range(a) if rng.random() < density])
     world.run(4)
     for _ in range(200):
-        world.run(world.now + rng.expovariate(1 / 0.03))
+        world.run(world.time + rng.expovariate(1 / 0.03))
         core = world.nodes[rng.randrange(count)]
         if rng.random() < 0.3 and core.open:
             core.tree.link_failed(rng.choice(sorted(core.open)), "channel")
@@ -94,7 +94,7 @@ def meet(seed):
         far = rng.choice([*sorted(world.adjacent[core.local.node]), path[-1]])
         if root.state is TreeState.LEADER and not root.join.pending and far not in path:
             root.join.start((*reversed(path), far), None, None, len(path) + 3, lambda outcome: None)
-    world.run(world.now + 3)
+    world.run(world.time + 3)
 
 
 HISTORIES = {"walk": walk, "fail": fail, "meet": meet}

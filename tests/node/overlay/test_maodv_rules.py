@@ -155,7 +155,7 @@ def seeking(**options):
     broadcast = core.broadcast
 
     def heard(*messages):
-        broadcasts.extend((world.now, message) for message in messages if type(message) is wire.Rreq)
+        broadcasts.extend((world.time, message) for message in messages if type(message) is wire.Rreq)
         if not any(type(message) is wire.Rreq for message in messages):
             broadcast(*messages)
 
@@ -166,7 +166,7 @@ def seeking(**options):
 
 def test_an_orphan_retries_with_backoff_and_then_elects_itself():
     world, core, broadcasts = seeking(request_attempts=3, request_wait=0.2, delay=(0.001, 0.002))
-    world.run(world.now + 3.0)
+    world.run(world.time + 3.0)
     assert [message.attempt for _, message in broadcasts] == [1, 2, 3]
     waits = [after - before for (before, _), (after, _) in zip(broadcasts, broadcasts[1:])]
     assert all(0.2 * 2**k <= wait <= 0.2 * 2**k * 1.2 for k, wait in enumerate(waits))
@@ -194,7 +194,7 @@ def test_requests_have_a_hop_limit():
     core.broadcast = lambda *messages: broadcasts.extend(messages)
     for hops in ((101, 0), (100, 101, 0)):
         core.tree.repair.on_broadcast_rreq(Peer(0, 1), request(hops))
-    world.run(world.now + 0.01)
+    world.run(world.time + 0.01)
     assert [message.route for message in broadcasts if type(message) is wire.Rreq] == [(101, 0, 1)]
 
 
@@ -215,7 +215,7 @@ def test_only_a_fresh_beacon_resets_the_leader_timeout():
         tree._leader_heard_at,
         wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0)),
     )
-    world.run(world.now + 0.1)
+    world.run(world.time + 0.1)
     for more, fresh in ((0, False), (1, True)):
         tree.link_handlers[wire.Leader](tree.links[1], leader._replace(sequence=leader.sequence + more))
         assert tree.root_path == (2, 1, 9, 0) and (tree._leader_heard_at > heard) == fresh
@@ -273,7 +273,7 @@ def test_offers_must_come_from_children_and_are_rate_limited():
     for far in range(10, 12 + OFFERS_PER_WINDOW):
         receives(core, 2, wire.Offer(7, 1, far, (2,), 1))
     assert len(found) == OFFERS_PER_WINDOW
-    world.run(world.now + OFFER_WINDOW + 0.01)
+    world.run(world.time + OFFER_WINDOW + 0.01)
     receives(core, 2, wire.Offer(7, 1, 9, (2,), 1))
     assert len(found) == OFFERS_PER_WINDOW + 1
 
@@ -285,9 +285,9 @@ def test_a_leader_limits_offers_selects_the_nearest_and_retries_if_busy():
     for number in range(MAX_OFFERS + 1):
         core.tree.merge._collect(Offer(False, 7, 50 - number, (0, 100 + number)))
     assert len(core.tree.merge._offers) == MAX_OFFERS and core.drops["many_offers"] == 1
-    world.run(world.now + 3.0)
+    world.run(world.time + 3.0)
     asked[0][1]("busy")
-    world.run(world.now + 3.0)
+    world.run(world.time + 3.0)
     assert [route for route, _ in asked] == [(0, 100 + MAX_OFFERS - 1)] * 2
 
 
@@ -300,16 +300,16 @@ def test_a_merge_ends_after_max_failures():
     )
     for number in range(MAX_FAILURES + 2):
         core.tree.merge._collect(Offer(False, 7, number, (0, 100 + number)))
-    world.run(world.now + 3.0)
+    world.run(world.time + 3.0)
     assert tried == [(0, 100 + number) for number in range(MAX_FAILURES)]
 
 
 @pytest.mark.parametrize(("hops", "factor"), [(3, 1), (4 * HOPS_PER_TIMEOUT, 4)])
 def test_the_timeout_of_a_join_grows_with_a_long_route(hops, factor):
     world = converged([(0, 1), (1, 2)])
-    core, started, ended = world.nodes[0], world.now, []
+    core, started, ended = world.nodes[0], world.time, []
     relayed(core)
-    core.tree.join.start((0, 1, 9), None, None, hops, lambda outcome: ended.append((outcome, world.now - started)))
+    core.tree.join.start((0, 1, 9), None, None, hops, lambda outcome: ended.append((outcome, world.time - started)))
     world.run(started + 5 * core.config.join_wait)
     assert ended == [("timeout", pytest.approx(factor * core.config.join_wait))]
 
@@ -319,7 +319,7 @@ def test_a_merge_ends_after_max_busy_retries():
     tree, tried = world.nodes[0].tree, []
     tree.join.start = lambda route, lost, path, hops, done: (tried.append(route), done("busy"))
     tree.merge._collect(Offer(False, 7, 1, (0, 100)))
-    world.run(world.now + 10)
+    world.run(world.time + 10)
     assert len(tried) == 1 + MAX_BUSY_RETRIES
 
 

@@ -11,7 +11,7 @@ from collections import defaultdict
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker import RECONCILERS
+from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.figures import FIGURES, Net
 from tests.node.support.timed_world import LINK, TimedWorld
@@ -69,9 +69,7 @@ class LockstepWorld(TimedWorld):
     def relay(self, route, message):
         assert type(message) is wire.InformedActivate
         self.activates += 1
-        self.at(
-            self.time + LINK, lambda: self.cores[route[-1]].reconciler.routed_handlers[type(message)](route, message)
-        )
+        self.at(self.time + LINK, lambda: self.cores[route[-1]].routed_message(route, message))
 
     def client(self, node, subscription, subscribe):
         self.net.run(self.time)

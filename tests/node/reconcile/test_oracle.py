@@ -9,7 +9,7 @@ import random
 import pytest
 from hypothesis import given, settings
 
-from roamcast.node.broker import RECONCILERS
+from roamcast.node.core import RECONCILERS
 from roamcast.node.reconcile.strawman import Strawman
 from tests.node.reconcile.test_mutations import MUTANTS
 from tests.node.support import histories
@@ -45,6 +45,18 @@ def test_tables_match_the_oracle(protocol, forwarding):
         histories.run(history, PROTOCOLS[protocol], forwarding)
 
     check_history()
+
+
+@pytest.mark.parametrize("protocol", RECONCILERS)
+def test_an_abandoned_repair_withdraws_the_filters_of_the_lost_link(protocol):
+    history = histories.History(3, [(0, 1), (1, 2)], RECONCILERS[protocol])
+    history.do("subscribe", 2, "one", 0)
+    history.settle()
+    link = history.world.script.neighbors[1][2]
+    history.do("cut", link)
+    history.do("abandon", link, 1)
+    history.settle()
+    history.check_tables()
 
 
 @pytest.mark.slow

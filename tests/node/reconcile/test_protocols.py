@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker import RECONCILERS
+from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS
 from roamcast.node.reconcile.informed import Informed
@@ -296,7 +296,7 @@ def test_activate_fragments_are_reassembled_in_any_order():
         len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in fragments
     )
     for route, message in reversed(fragments):
-        world.cores[2].reconciler.routed_handlers[type(message)](route, message)
+        world.cores[2].routed_message(route, message)
     assert [fields["held_filters"] for node, fields in world.records("link_activated") if node == 2] == [300]
     world.settle()
     world.check()

@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node.broker import RECONCILERS
+from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.histories import UNFINISHED
 from tests.node.support.radio_world import RadioWorld
@@ -61,7 +61,7 @@ class Walk:
     def check(self):
         assert len(self.world.leaders()) == 1
         for node, broker in self.world.brokers.items():
-            routing, reconciler = broker.routing, broker.reconciler
+            routing, reconciler = broker.routing, broker.core.reconciler
             for link in routing.links:
                 assert routing.table.filters_of(link) == self.expected_filters(link.other_end(node), node)
             assert not (routing.overrides.held or routing.overrides.deferred or routing.overrides.assumed)
@@ -147,7 +147,7 @@ def test_new_end_continues_if_the_old_end_has_crashed():
     assert set(causes(world)) & {"timeout", "no_path", "shared"}
     assert len(world.leaders()) == 1
     for broker in world.brokers.values():
-        assert len(broker.routing.table) == 5 and not broker.reconciler.new_end
+        assert len(broker.routing.table) == 5 and not broker.core.reconciler.new_end
 
 
 def test_relayed_messages_are_counted_by_inner_type():

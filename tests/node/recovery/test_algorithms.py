@@ -8,8 +8,9 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker import RECOVERIES, Broker
+from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import RECOVERIES
 from roamcast.node.filters import parse
 from roamcast.node.recovery.combined import Combined
 from roamcast.node.recovery.gossip import BACKOFF_FACTOR, JITTER, MAX_BACKOFF, GossipInterval

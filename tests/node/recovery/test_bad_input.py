@@ -8,7 +8,7 @@ import cbor2
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker import RECOVERIES
+from roamcast.node.core import RECOVERIES
 from roamcast.node.recovery.combined import Combined
 from roamcast.node.recovery.counters import MAX_COUNTERS
 from roamcast.node.recovery.digest import MAX_IDENTIFIERS

@@ -64,7 +64,7 @@ def test_events_outside_a_covered_filter_are_not_mistaken_for_losses():
         world.publish(0, kind)
     world.run(5)
     assert wire.TaggedEvent in types and not [one for one in types if one.family == "recovery"]
-    assert not world.of_kind("event_recovered") and not len(world.brokers[3].recovery.lost)
+    assert not world.of_kind("event_recovered") and not len(world.brokers[3].core.recovery.lost)
 
 
 def test_a_repair_compares_digests_and_repeats_no_pattern():
@@ -91,7 +91,7 @@ def test_a_pattern_is_renewed_while_subscribed_and_expires_afterwards():
     assert world.missing() == []
     world.unsubscribe(3, "a")
     world.run(covered.LEASE + 1)
-    assert all(broker.recovery._covered.get(NARROW.hash) is None for broker in world.brokers.values())
+    assert all(broker.core.recovery._covered.get(NARROW.hash) is None for broker in world.brokers.values())
 
 
 def test_the_set_of_patterns_is_bounded(monkeypatch):
@@ -100,7 +100,7 @@ def test_the_set_of_patterns_is_bounded(monkeypatch):
     broker = world.brokers[0]
     (link,) = broker.routing.links
     broker.link_message(link, wire.Patterns(tuple(parse(f"y > {n}") for n in range(20)), (65535,) * 20))
-    assert len(broker.recovery._covered.matching({"x": 0, "y": 99})) == 8
+    assert len(broker.core.recovery._covered.matching({"x": 0, "y": 99})) == 8
     assert [record["name"] for record in world.of_kind("limit_reached")] == ["covered_patterns"]
 
 

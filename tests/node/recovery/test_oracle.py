@@ -10,7 +10,8 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from roamcast.node.broker import RECOVERIES, Broker
+from roamcast.node.broker import Broker
+from roamcast.node.core import RECOVERIES
 from roamcast.node.recovery.combined import Combined
 from roamcast.node.recovery.push import Push
 from tests.node.support.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
@@ -113,7 +114,7 @@ def test_recovery_is_limited_by_the_cache(recovery):
     assert 5 < len(world.missing()) < 55
     recovered = [record for record in world.records if record["kind"] == "event_recovered"]
     assert all(record["received_from"] != record["node"] and record["rounds"] >= 1 for record in recovered)
-    assert all(broker.recovery.cache.store.bytes <= 4000 for broker in world.brokers.values())
+    assert all(broker.core.recovery.cache.store.bytes <= 4000 for broker in world.brokers.values())
 
 
 @pytest.mark.extended
@@ -237,10 +238,10 @@ def slow_path(mutant=None) -> RecoveryWorld:
     held = []
     strategy = world.brokers[1].routing
     strategy.link_handlers, received = dict(strategy.link_handlers), strategy._event_received
-    world.brokers[1].link_handlers = {**world.brokers[1].link_handlers}
+    world.brokers[1].core.link_handlers = {**world.brokers[1].core.link_handlers}
     for kind in list(strategy.link_handlers):
         if strategy.link_handlers[kind] == received:
-            world.brokers[1].link_handlers[kind] = lambda *what: held.append(what)
+            world.brokers[1].core.link_handlers[kind] = lambda *what: held.append(what)
     world.publish(0, "a")
     world.run(10.0)
     for link, event in held:

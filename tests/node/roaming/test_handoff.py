@@ -199,7 +199,7 @@ def test_recovery_sees_no_gaps_in_events_of_a_device(recovery):
     world.run(1.0)
     assert world.got(3) == others + mine and len(world.got(DEVICE)) == 15
     if recovery != "push":
-        assert not len(world.sim.brokers[3].recovery.lost)
+        assert not len(world.sim.brokers[3].core.recovery.lost)
 
 
 def test_buffers_are_bounded_in_bytes_oldest_first():

@@ -213,7 +213,7 @@ def test_a_repeated_advertisement_counts_once():
     core, everything = world.cores[0], parse("*")
     for _ in range(1000):
         clients.advertise("c", everything)
-    assert len(core.env.records) == 1
+    assert len(core.env.of_kind("advertised")) == 1
     for _ in range(1000):
         clients.advertise("c", everything)
         clients.unadvertise("c", everything)

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker import RECONCILERS
+from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.routing import backfill
 from roamcast.node.routing.backfill import RecentEvents

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 
 from roamcast.node import wire
-from roamcast.node.broker import RECONCILERS
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.event import EventForwarding
@@ -182,7 +182,7 @@ def test_source_routed_messages_work_without_a_tree():
     world.link(0, 1, 2)
     world.run(12.0)
     arrived = []
-    world.brokers[2].routed_handlers[wire.PathRefused] = lambda *what: arrived.append(what)
+    world.brokers[2].core.routed_handlers[wire.PathRefused] = lambda *what: arrived.append(what)
     world.brokers[0].source_router.send((0, 1, 2), wire.PathRefused((0, 1, 7)))
     world.run(1.0)
     assert arrived == [((0, 1, 2), wire.PathRefused((0, 1, 7)))]
@@ -248,4 +248,4 @@ def test_compatible_components_are_accepted():
     for reconcile in ("strawman", "timed"):
         assert not list(NodeConfig(strategy="flood", tree="none", reconcile=reconcile).conflicts())
         for strategy in ("event", "hierarchical"):
-            assert type(RadioWorld(1, strategy=strategy, reconcile=reconcile).brokers[0].reconciler) is Strawman
+            assert type(RadioWorld(1, strategy=strategy, reconcile=reconcile).brokers[0].core.reconciler) is Strawman

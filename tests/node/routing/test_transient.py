@@ -12,7 +12,7 @@ import random
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker import RECONCILERS
+from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.routing import tree_strategy
 from roamcast.node.routing.backfill import RecentEvents

@@ -90,13 +90,13 @@ def test_largest_sub_during_an_exchange():
     world = tree_of((0, 1), (1, 2), (2, 3), make_before_break="on")
     world.link(0, 3)
     world.run(4)
-    world.brokers[2]._link_hooks.insert(0, lambda link, message: type(message) is wire.Begin)  # discards BEGIN
-    world.brokers[0].exchange.exchange((0, 1, 2, 3), 1)
+    world.brokers[2].core.link_filters.insert(0, lambda link, message: type(message) is wire.Begin)  # discards BEGIN
+    world.brokers[0].core.exchange.exchange((0, 1, 2, 3), 1)
     world.run(0.1)
-    assert world.brokers[1].exchange.participant.phase is Phase.RELAYED
+    assert world.brokers[1].core.exchange.participant.phase is Phase.RELAYED
     send_on_link(world, 2, 1, largest_message(lambda filters: wire.Sub(filters, None)))
     world.run(10)
-    assert not world.brokers[1].exchange.busy and not world.of_kind("link_lost") and drops(world, "oversize") == 1
+    assert not world.brokers[1].core.exchange.busy and not world.of_kind("link_lost") and drops(world, "oversize") == 1
 
 
 def test_largest_discovery_request():

@@ -58,7 +58,7 @@ def test_refused_colored_joins_leave_no_links():
         root.links.send([link], wire.Recolored())
         world.at(world.time + 0.005, lambda: root.relay.send(1, wire.Pointer(message.link_token, 0)))
 
-    root.relay.start({**root.tree.relay_handlers, wire.AskPlace: tease})
+    root.relay.set_handlers({**root.tree.relay_handlers, wire.AskPlace: tease})
     world.link(0, 1)
     world.run(8)
     assert len(world.of_kind("link_gained", 1)) > 20 and len(seeker.routing.links) <= 1
@@ -213,13 +213,13 @@ def plant_events(recovery: str, **config: object) -> tuple[RadioWorld, Counter]:
         broker.subscribe("program", "t = 1")
     world.run(8.0)
     member = world.brokers[ATTACKER]
-    member.recovery.cache.store.max_bytes = 1 << 20
+    member.core.recovery.cache.store.max_bytes = 1 << 20
     for k in range(EVENTS):
         event = wire.Event(INVENTED_ID, 1, 1 + k * SPACING, 1.0, 0, {"t": 1}, b"")
         if recovery != "push":  # a low number resets the baseline, and a high one marks all events as lost again
             counters = (KEY, 1001 + k), (KEY, 5), (KEY, 1000), (KEY, 1001 + EVENTS)
             event = wire.TaggedEvent(*event[:7], counters, ())
-        member.recovery.cache.add(event, True)
+        member.core.recovery.cache.add(event, True)
     for number in (1000, 1000 + EVENTS) if recovery != "push" else ():
         member.links.send(list(member.routing.links), wire.Counters(((KEY, ((INVENTED_ID, 1, number),)),)))
         world.run(2.0)
@@ -270,7 +270,7 @@ def left_waiting(path_wait: float):
     world.link(1, 2)
     world.run(3)
     attacker, reconfiguration_id = world.brokers[0], LinkId.between(0, 2, 1)
-    attacker.reconciler.replaced = attacker.link_handlers[wire.Reserve] = lambda *_: None
+    attacker.core.reconciler.replaced = attacker.core.link_handlers[wire.Reserve] = lambda *_: None
     world.unlink(0, 2)
     while 2 not in world.brokers[1].tree.links:
         world.run(0.05)

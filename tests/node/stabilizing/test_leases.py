@@ -81,22 +81,22 @@ def test_equation_3_3_is_tight(margin):
     """Figure 3.1: the subscription has the minimum delay, and its renewal the maximum."""
     lease = REFRESH + 3 * (SLOW - FAST) + margin
     world = chain(4, lease=lease)
-    world.cores[3].routing.clock.set(1 - (3 * FAST + 0.001) / lease)
+    world.brokers[3].routing.clock.set(1 - (3 * FAST + 0.001) / lease)
     world.delay = lambda: FAST if world.time < REFRESH else SLOW
-    world.cores[0].subscribe("a", ONE, phase=0)
+    world.brokers[0].subscribe("a", ONE, phase=0)
     world.run(REFRESH + 3 * SLOW - EPSILON)
-    assert len(world.cores[3].routing.table) == (margin > 0)
+    assert len(world.brokers[3].routing.table) == (margin > 0)
 
 
 @each_algorithm
 def test_healing_can_take_two_leases_plus_one_network_traversal(forwarding, variant):
     world = chain(4, forwarding=forwarding, variant=variant)
     world.delay = lambda: SLOW
-    for core in world.cores:  # each clock wraps just before the wrong entry arrives
-        core.routing.clock.set(-(core.node * SLOW - EPSILON) / world.config.lease)
-    world.cores[0].routing.subscribe("crashed", ONE)
+    for broker in world.brokers:  # each clock wraps just before the wrong entry arrives
+        broker.routing.clock.set(-(broker.node * SLOW - EPSILON) / world.config.lease)
+    world.brokers[0].routing.subscribe("crashed", ONE)
     world.run(2 * world.config.lease + (0 if forwarding == "flooding" else 3 * SLOW) - 0.001)
-    assert any(len(core.routing.table) for core in world.cores)
+    assert any(len(broker.routing.table) for broker in world.brokers)
     world.run(world.bound - world.time)
     world.assert_correct_for(1)
 
@@ -104,9 +104,9 @@ def test_healing_can_take_two_leases_plus_one_network_traversal(forwarding, vari
 def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
     monkeypatch.setattr(capacity, "TABLE_ENTRIES", 20)
     world = chain(2)
-    near, far = world.cores
+    near, far = world.brokers
     far.receive(far.neighbors[0], wire.Sub(tuple(parse(f"y = {number}") for number in range(30)), None))
-    assert len(far.routing.table) == 20 + 1 and [kind for kind, _ in far.records] == ["limit_reached"]
+    assert len(far.routing.table) == 20 + 1 and [kind for kind, _ in far.records] == ["link_gained", "limit_reached"]
     near.subscribe("a", ONE, phase=0)
     assert not lost_events(world, 1, 2 * world.bound)  # the wrong entries expire, and then the wildcard
     world.assert_correct_for(3)
@@ -116,7 +116,7 @@ def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
 @pytest.mark.parametrize("value", [0, 0.999, -7.5, 1e12])
 def test_an_entry_lasts_one_to_two_leases_for_any_clock_value(value):
     world = chain(1)
-    routing = world.cores[0].routing
+    routing = world.brokers[0].routing
     routing.clock.set(value)
     routing.subscribe("crashed", ONE)
     world.run(world.config.lease)
@@ -127,7 +127,7 @@ def test_an_entry_lasts_one_to_two_leases_for_any_clock_value(value):
 
 def test_corruption_affects_flags_and_clocks():
     world = chain(1)
-    routing = world.cores[0].routing
+    routing = world.brokers[0].routing
     routing.clock.set(0)
     routing.subscribe("a", ONE)
     assert [routing.corrupt(Damage(what, random.Random(0), 1.0)) for what in ("flags", "clocks")] == [1, 2]
@@ -138,7 +138,7 @@ def test_corruption_affects_flags_and_clocks():
 def test_algorithm_1():
     """The first subscription goes to all other neighbors, the second to the first, the third nowhere."""
     world = World([0, 0, 0], random.Random(0))
-    hub = world.cores[0]
+    hub = world.brokers[0]
     for sender, receivers in ((1, [2, 3]), (2, [1]), (3, [])):
         world.sent.clear()
         hub.receive(hub.neighbors[sender], wire.Sub((ONE,), None))
@@ -149,7 +149,7 @@ def test_algorithm_1():
 def test_renewals_per_refresh_period(forwarding, per_period):
     world = chain(2, forwarding=forwarding)
     for client in "abcde":
-        world.cores[0].subscribe(client, ONE)
+        world.brokers[0].subscribe(client, ONE)
     world.run(2)
     world.sent.clear()
     world.run(20 * REFRESH)
@@ -164,11 +164,11 @@ def test_the_published_rule_loses_events_without_any_fault():
 
     def lost(rule, seed):
         world = chain(2, seed)
-        core = world.cores[0]
-        link, routing = core.neighbors[1], core.routing
-        routing.renewals[link] = rule(core, link, routing.links[link], routing.leases)
-        core.subscribe("a", ONE, phase=0)
-        core.subscribe("b", ONE, phase=0.5)
+        broker = world.brokers[0]
+        link, routing = broker.neighbors[1], broker.routing
+        routing.renewals[link] = rule(broker, link, routing.links[link], routing.leases)
+        broker.subscribe("a", ONE, phase=0)
+        broker.subscribe("b", ONE, phase=0.5)
         world.run(SLOW)
         return lost_events(world, 1, 25)
 
@@ -181,10 +181,10 @@ def test_backfill_passes_a_broker_that_has_just_subscribed(forwarding, recent):
     world = chain(3, forwarding=forwarding, variant=2, replay_window=10.0)
     world.run(1)
     world.cut(2)
-    world.cores[2].subscribe("a", ONE)
+    world.brokers[2].subscribe("a", ONE)
     (due,) = world.publish(0, 1)
     world.run(1)
-    world.cores[1].subscribe("a", recent)
+    world.brokers[1].subscribe("a", recent)
     world.join(1, 2)
     world.run(1)
     assert world.delivered[due] == 1
@@ -192,23 +192,23 @@ def test_backfill_passes_a_broker_that_has_just_subscribed(forwarding, recent):
 
 def test_a_former_parent_loses_its_entries_before_their_leases_end():
     world = chain(2, hierarchical=True)
-    parent, child = world.cores
+    parent, child = world.brokers
     child.subscribe("a", ONE)
     world.run(1)
     assert len(parent.routing.table) == 1
-    child.parent = None
-    child.routing.tree_changed()
+    child.tree.parent = None
+    child.core.tree_changed()
     world.run(SLOW + EPSILON)
     assert not len(parent.routing.table)
 
 
 def test_messages_of_a_lost_link_are_counted_and_change_nothing():
     world = chain(2)
-    core, link = world.cores[0], world.cores[0].neighbors[1]
+    broker, link = world.brokers[0], world.brokers[0].neighbors[1]
     world.cut(1)
-    core.receive(link, wire.Sub((ONE,), None))
-    core.receive(link, wire.Unsub((ONE.hash,)))
-    assert core.drops == ["dead_link"] * 2 and not len(core.routing.table)
+    broker.receive(link, wire.Sub((ONE,), None))
+    broker.receive(link, wire.Unsub((ONE.hash,)))
+    assert broker.drops == ["dead_link"] * 2 and not len(broker.routing.table)
 
 
 # ---- the variants
@@ -216,8 +216,8 @@ def test_messages_of_a_lost_link_are_counted_and_change_nothing():
 def test_variant_2_sends_fewer_renewals(forwarding):
     def sent(variant):
         world = chain(2, forwarding=forwarding, variant=variant)
-        world.cores[0].subscribe("a", WIDE if forwarding == "covering" else TWO, phase=0)
-        world.cores[0].subscribe("b", ONE, phase=0.5)
+        world.brokers[0].subscribe("a", WIDE if forwarding == "covering" else TWO, phase=0)
+        world.brokers[0].subscribe("b", ONE, phase=0.5)
         world.run(2)
         world.sent.clear()
         world.run(40 * REFRESH)
@@ -231,7 +231,7 @@ def test_variant_2_sends_fewer_renewals(forwarding):
 @pytest.mark.parametrize("variant", [1, 2])
 def test_a_wrong_cover_silences_an_intact_subscription_only_in_variant_2(forwarding, variant):
     world = chain(2, forwarding=forwarding, variant=variant)
-    near, far = world.cores
+    near, far = world.brokers
     near.subscribe("a", ONE, phase=0)
     world.run(SLOW)
     near.routing.clock.set(0)
@@ -246,23 +246,23 @@ def untouched_history(seed, faults, **config):
     """One subscription stays while others come and go. Faults spare only the entries that cover it, and clocks."""
     world = lease_oracle.drawn(seed, **config)
     rng = world.rng
-    rng.choice(world.cores).subscribe("steady", ONE)
+    rng.choice(world.brokers).subscribe("steady", ONE)
     world.run(world.crossing + EPSILON)
 
-    def damage_others(core):
-        for hop, filters in list(core.routing.snapshot().items()):
+    def damage_others(broker):
+        for hop, filters in list(broker.routing.snapshot().items()):
             others = [key for key, one in filters.items() if not covers(one, ONE)]
             for key in others:
                 if rng.random() < 0.5:
-                    core.routing.leases.flip(hop, key)
+                    broker.routing.leases.flip(hop, key)
             kept = {key: one for key, one in filters.items() if key not in others or rng.random() < 0.5}
-            core.routing.restore(hop, kept)
+            broker.routing.restore(hop, kept)
 
     due = []
     for _ in range(40):
         if rng.random() < 0.25:
             world.happen([world.toggle_subscription, *([world.add_entry, damage_others] if faults else [])])
-        due += [one for one in world.publish(rng.randrange(len(world.cores)), 1) if one[2] == "steady"]
+        due += [one for one in world.publish(rng.randrange(len(world.brokers)), 1) if one[2] == "steady"]
         world.run(0.15)
     world.run(world.crossing)
     assert [world.delivered[one] for one in due] == [1] * 40, seed
@@ -320,10 +320,10 @@ def test_a_merger_outlives_the_wrong_entries_that_stood_in_for_its_constituents(
     for seed in range(60):
         world = chain(2, seed, forwarding="merging")
         for x in (1, 2, 3, 4):
-            world.cores[1].subscribe("a", parse(f"x = {x}"))
+            world.brokers[1].subscribe("a", parse(f"x = {x}"))
         world.run(2 * REFRESH)
         for text in wrong:
-            world.cores[1].inject("ghost", parse(text))
+            world.brokers[1].inject("ghost", parse(text))
         world.run(world.bound + EPSILON)
         world.assert_correct_for(world.config.lease)
 

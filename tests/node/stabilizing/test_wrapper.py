@@ -62,7 +62,7 @@ def test_hierarchical_routing_with_advertisements_is_refused():
 
 def test_a_wrong_entry_can_last_until_the_bound_and_no_longer():
     world = chain()
-    far = world.cores[3]
+    far = world.brokers[3]
     far.inject("ghost", ONE)
     until(world, world.bound - MS)
     assert far.routing.snapshot()
@@ -75,7 +75,7 @@ def test_theorem_1_is_tight(shorter):
     """The farthest client renews just before SWITCH reaches it."""
     world = chain(lease=chain().config.lease - shorter)
     lease = world.config.lease
-    world.cores[3].subscribe("a", ONE, renewing_at(lease + world.crossing - MS))
+    world.brokers[3].subscribe("a", ONE, renewing_at(lease + world.crossing - MS))
     until(world, 2 * lease + MS)
     assert arrives(world, 0) != bool(shorter)
 
@@ -87,8 +87,8 @@ def test_advertisements_need_a_longer_lease_than_theorem_1(enough):
     keys = {} if enough else {"lease": chain(diameter=2).config.lease}
     world = World([0, 1, 1], random.Random(0), root=0, diameter=2, advertisements="on", **keys)
     lease = world.config.lease
-    world.cores[2].subscribe("a", ONE)
-    world.advertise(world.cores[3], ONE, renewing_at(lease + 2 * SLOW - MS))
+    world.brokers[2].subscribe("a", ONE)
+    world.advertise(world.brokers[3], ONE, renewing_at(lease + 2 * SLOW - MS))
     world.delay = lambda: FAST if world.time > 1.5 * lease and type(world.sent[-1][2]) is wire.Switch else SLOW
     until(world, 2 * lease + 2 * FAST + MS)
     assert arrives(world, 3) == enough
@@ -98,7 +98,7 @@ def test_advertisements_need_a_longer_lease_than_theorem_1(enough):
 def test_an_unsubscription_leaves_the_route_of_a_client_that_has_not_renewed_yet():
     """The thesis applies the newer table's UNSUB to both tables, which would cut off client b."""
     world = chain()
-    far, switched = world.cores[3], world.config.lease + world.crossing
+    far, switched = world.brokers[3], world.config.lease + world.crossing
     far.subscribe("a", ONE, renewing_at(switched + MS))
     far.subscribe("b", ONE, renewing_at(switched - MS))
     until(world, switched + 2 * MS)
@@ -107,12 +107,12 @@ def test_an_unsubscription_leaves_the_route_of_a_client_that_has_not_renewed_yet
     assert arrives(world, 0)
     far.unsubscribe("b", ONE)
     world.run(world.crossing + MS)
-    assert not any(core.routing.snapshot() for core in world.cores)
+    assert not any(broker.routing.snapshot() for broker in world.brokers)
 
 
 def test_a_subscription_crosses_each_link_once_per_lease_however_often_it_is_renewed():
     world = chain(lease=5.0)
-    world.cores[3].subscribe("a", ONE)
+    world.brokers[3].subscribe("a", ONE)
     until(world, 14.9)
     assert Counter(message.name for _, _, message in world.sent) == {"FOR_TABLE": 3 * 3, "SWITCH": 2 * 3}
 
@@ -120,7 +120,7 @@ def test_a_subscription_crosses_each_link_once_per_lease_however_often_it_is_ren
 def test_a_message_for_a_discarded_table_does_not_enter_its_successor():
     """Lemma 1, which holds here for any lease."""
     world = chain()
-    root = world.cores[0]
+    root = world.brokers[0]
     link = root.neighbors[1]
     until(world, world.config.lease + MS)
     old = wire.ForTable(root.routing.newer.tags[link], wire.Sub((ONE,), None))
@@ -133,7 +133,10 @@ def test_a_message_for_a_discarded_table_does_not_enter_its_successor():
 def test_a_new_subscription_or_advertisement_meets_one_that_is_not_renewed_yet(late):
     world = chain(advertisements="on")
     phase = renewing_at(world.config.lease - MS)
-    steps = [lambda: world.cores[0].subscribe("a", ONE, phase), lambda: world.advertise(world.cores[1], WIDE, phase)]
+    steps = [
+        lambda: world.brokers[0].subscribe("a", ONE, phase),
+        lambda: world.advertise(world.brokers[1], WIDE, phase),
+    ]
     steps[1 - late]()
     until(world, world.config.lease + world.crossing)
     steps[late]()
@@ -143,42 +146,42 @@ def test_a_new_subscription_or_advertisement_meets_one_that_is_not_renewed_yet(l
 
 def test_a_new_link_works_before_the_next_renewal():
     world = chain()
-    world.cores[3].subscribe("a", ONE, renewing_at(world.config.lease))
+    world.brokers[3].subscribe("a", ONE, renewing_at(world.config.lease))
     until(world, world.config.lease + world.crossing + MS)
     world.cut(3)
     world.join(0, 3)
     world.run(SLOW + MS)
-    assert arrives(world, 0) and len(world.cores[2].routing.newer.tags) == 1
+    assert arrives(world, 0) and len(world.brokers[2].routing.newer.tags) == 1
 
 
 def test_a_new_root_switches_one_lease_after_the_last_switch():
     world = chain()
     lease = world.config.lease
-    world.cores[1].routing.clock.set(0.5)
+    world.brokers[1].routing.clock.set(0.5)
     until(world, lease + world.crossing + MS)
     world.set_root(1)
     until(world, 2.9 * lease)
-    assert world.cores[1].routing.newer.created_at == pytest.approx(2 * lease + SLOW)
+    assert world.brokers[1].routing.newer.created_at == pytest.approx(2 * lease + SLOW)
 
 
 def test_an_orphan_that_is_looking_for_a_parent_does_not_switch():
     world = chain()
-    world.cores[0].status = lambda: TreeStatus(0, 0, None, repairing=True)
+    world.brokers[0].tree.status = lambda: TreeStatus(0, 0, None, repairing=True)
     world.run(2 * world.config.lease)
     assert not world.sent
 
 
 def test_early_switches_keep_current_subscriptions():
     world = chain(advertisements="on")
-    core = world.cores[3]
+    broker = world.brokers[3]
     for subscription in (ONE, WIDE):
-        core.subscribe("a", subscription)
-        core.routing.advertise(subscription)
-    core.unsubscribe("a", WIDE)
-    core.routing.unadvertise(WIDE.hash)
+        broker.subscribe("a", subscription)
+        broker.routing.advertise(subscription)
+    broker.unsubscribe("a", WIDE)
+    broker.routing.unadvertise(WIDE.hash)
     for number in range(4):
-        core.receive(core.neighbors[2], wire.Switch(10 + number))
-        inner = core.routing.older.inner
+        broker.receive(broker.neighbors[2], wire.Switch(10 + number))
+        inner = broker.routing.older.inner
         assert dict(inner.table) == dict(inner.advertisements.table) == {ONE.hash: ONE}
 
 
@@ -193,10 +196,10 @@ def test_early_switches_keep_current_subscriptions():
 )
 def test_bad_messages_are_counted_and_change_nothing(sender, message, reason):
     world = chain()
-    core = world.cores[1]
-    before = core.routing.tables
-    core.receive(core.neighbors[sender], message)
-    assert core.drops == [reason] and core.routing.tables == before and not world.sent
+    broker = world.brokers[1]
+    before = broker.routing.tables
+    broker.receive(broker.neighbors[sender], message)
+    assert broker.drops == [reason] and broker.routing.tables == before and not world.sent
 
 
 # ---- any broker as the root
@@ -212,21 +215,21 @@ TREES = [[0], [0, 1], [0, 1, 2], [0, 0, 0], [0, 1, 2, 3], [0, 0, 0, 0], [0, 0, 0
 def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
     for parents, root in ((parents, root) for parents in TREES for root in range(len(parents) + 1)):
         world = World(parents, random.Random(root), root=root, forwarding=forwarding, **shape)
-        for core in world.cores:
-            core.subscribe("a", parse(f"x = {core.node}"))
-            world.advertise(core, parse("x in [0, 1, 2, 3, 4]"))
+        for broker in world.brokers:
+            broker.subscribe("a", parse(f"x = {broker.node}"))
+            world.advertise(broker, parse("x in [0, 1, 2, 3, 4]"))
         world.run(world.config.lease + MS)
-        assert [core.node for core in world.cores if core.routing.newer.created_at > 0] == [root], (
+        assert [broker.node for broker in world.brokers if broker.routing.newer.created_at > 0] == [root], (
             "the root switches first"
         )
-        for core in world.cores:
-            core.inject("ghost", WIDE)
+        for broker in world.brokers:
+            broker.inject("ghost", WIDE)
             for what in ("tables", "clients", "flags", "clocks"):
-                core.routing.corrupt(Damage(what, world.rng, 1.0))
+                broker.routing.corrupt(Damage(what, world.rng, 1.0))
         world.run(world.bound + MS)
-        due = [one for core in world.cores for x in VALUES for one in world.publish(core.node, x)]
+        due = [one for broker in world.brokers for x in VALUES for one in world.publish(broker.node, x)]
         world.assert_correct_for(world.config.lease)
-        assert len(due) == len(world.cores) ** 2 and world.delivered == Counter(due), (parents, root)
+        assert len(due) == len(world.brokers) ** 2 and world.delivered == Counter(due), (parents, root)
 
 
 # ---- random histories
@@ -244,7 +247,7 @@ def test_an_untouched_subscription_gets_every_event_once_while_tables_switch(for
     for seed in range(count):
         world = lease_oracle.drawn(seed, World, forwarding=forwarding, **SHAPES[seed % len(SHAPES)])
         rng, due = world.rng, []
-        publisher, subscriber = rng.sample(world.cores, 2)
+        publisher, subscriber = rng.sample(world.brokers, 2)
         subscriber.subscribe("untouched", subscription := rng.choice(lease_oracle.FILTERS))
         world.advertise(publisher, parse("x in [0, 1, 2, 3, 4]"))
         world.run(2 * world.crossing + MS)

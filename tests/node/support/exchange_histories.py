@@ -68,7 +68,8 @@ class History:
             self._round()
         self.counts.update(outcome for (outcome,) in self.outcomes)
         self.counts["queued"] = sum(record["queued"] for record in self.world.of_kind("exchange_ended"))
-        self.counts.update(record["kind"] for record in self.world.records)
+        # "link_lost" counts the outcome of an exchange, not the record of the same name.
+        self.counts.update(record["kind"] for record in self.world.records if record["kind"] != "link_lost")
         return self.counts
 
     # ---- actions ------------------------------------------------------------------------------------

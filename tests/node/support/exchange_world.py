@@ -6,65 +6,49 @@ in flight, and its ends detect the cut at different times. To add a component, s
 
 from __future__ import annotations
 
-import heapq
 import random
 from collections import Counter, deque
-from functools import cached_property
-from itertools import count
+from functools import cached_property, partial
 
 from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
-from roamcast.node import exchange, reconcile, recovery
-from roamcast.node.broker import RECONCILERS, RECOVERIES
 from roamcast.node.config import NodeConfig
-from roamcast.node.exchange.coordinator import Exchange
-from roamcast.node.exchange.interceptor import Interceptor
+from roamcast.node.core import RoutingCore
 from roamcast.node.local_clients import LocalClients
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+from tests.node.support.clocked_world import ClockedWorld
 from tests.node.support.radio_world import Env
 from tests.node.support.tree_world import SourceRouter
 
 PACES = (0.001, 0.001, 0.003, 0.01, 0.03)  # s, the mean delay of one direction of a link
 DETECTION_DELAY = 0.05  # s until an end notices that a link is gone, at most
-MAX_ACTIONS = 1_000_000  # actions in one `run`
+MAX_MESSAGES = 1_000_000
 
 
-class Core:
-    """The components of one broker, wired as in node/broker.py."""
+class Core(RoutingCore):
+    """The node's routing core and local clients, with an endpoint and channels."""
 
     def __init__(self, world, node):
         self.world, self.local, self.config = world, Peer(node, 1), world.config
         self.env = Env(world, node, 1)
         self.channels = {}  # open link -> [sent, received]
         self.notifications = deque()  # undelivered notifications of the tree
-        self.tree = Scripted(node, world.script, self)
-        self.table, interceptor = SubscriptionTable(), Interceptor(self)
-        source_router, seen, self.recovery = SourceRouter(world.relay), SeenEvents(), None
-        if self.config.recovery != "none":
-            self.recovery = RECOVERIES[self.config.recovery](
-                recovery.Context(self, self, source_router, self.table, seen, self, lambda: self.routing.links)
-            )
-        self.routing = SubscriptionForwarding(
-            Context(self, interceptor, self.tree, self, self.table, seen, self.recovery)
+        super().__init__(
+            endpoint=self,
+            channels=self,
+            source_router=SourceRouter(world.relay),
+            delivery=self,
+            create_tree=partial(Scripted, node, world.script),
+            exchanges=True,
         )
-        self.reconciler = RECONCILERS[self.config.reconcile](
-            reconcile.Context(self, self, source_router, self.routing, self.table)
-        )
-        self.exchange = Exchange(exchange.Context(self, self, interceptor, self.tree, self.routing, self.table, self))
         self.clients = LocalClients(self, self.routing, None)
-        self.handlers = self.routing.link_handlers | self.reconciler.link_handlers
-        self.routed_handlers = dict(self.reconciler.routed_handlers)
-        if self.recovery is not None:
-            self.handlers |= self.recovery.link_handlers
-            self.routed_handlers |= self.recovery.routed_handlers
-            self.recovery.start()
+        self.start()
 
     # services
+    def accepts_control(self, link):
+        return True
+
     def open(self, link):
         self.channels.setdefault(link, [0, 0])
 
@@ -98,54 +82,34 @@ class Core:
         self.world.drops[reason] += 1
 
     def deliver(self, client, event, published_at=None):
-        if published_at is None or self.clients.was_subscribed(client, event.attributes, published_at):
-            self.clients.deliver(client, event, recovered=published_at is not None)
+        if published_at is not None and not self.clients.was_subscribed(client, event.attributes, published_at):
+            return False
+        self.clients.deliver(client, event, recovered=published_at is not None)
+        return True
 
-    def deliver_recovered(self, event, published_at):
-        for client in self.table.match(event.attributes)[1]:
-            self.deliver(client, event, published_at)
-
-    # listeners
-    def replaced(self, *arguments):
-        self.reconciler.replaced(*arguments)
-
-    def link_message(self, link, message):
-        if not self.exchange.received(link, message):
-            self.handlers[type(message)](link, message)
-
-    def link_failed(self, link):
-        if self.env.alive and link in self.channels and not self.exchange.link_failed(link):
-            self.tree.link_failed(link, "reset")
-
-    def gained(self, link):
-        self.open(link)
-        self.reconciler.gained(link)
-
-    def lost(self, link, reason):
-        self.close(link)
-        self.reconciler.lost(link)
-        self.exchange.lost(link)
-
-    def adopted(self, link):
-        pass
-
-    def retired(self, link):
-        pass
+    # inputs
+    def reset_received(self, link):
+        if self.env.alive and link in self.channels:
+            self.link_failed(link, "reset")
 
     def deliver_notifications(self):
         while self.notifications and self.env.alive:
-            self.tree.notice(*self.notifications.popleft())
+            name, arguments = self.notifications.popleft()
+            self.tree.notice(name, arguments)
+            if name == "lost" and (participant := self.exchange.participant):
+                cycle_links = participant.links.inward, participant.links.outward
+                assert arguments[0] not in cycle_links, f"{self.local.node} stays locked although its cycle broke"
 
 
-class ExchangeWorld:
+class ExchangeWorld(ClockedWorld):
     """`sent` lists (sender, receiver, message) of everything; `drops` counts what brokers rejected, by reason."""
 
     shift = 3600.0  # s between the clocks of two brokers
 
     def __init__(self, nodes, edges=(), seed=1, core=Core, paces=PACES, **config):
+        super().__init__()
         self.seed, self.rng, self.paces = seed, random.Random(f"{seed} links"), paces
         self.config = NodeConfig(**{"digest": False, "replay_window": 0, **config})
-        self.time, self.heap, self.order = 0.0, [], count()
         self.records, self.sent, self.drops = [], [], Counter()
         self.directions = {}  # (link, sender) -> [pace, when its last message arrives]
         self.severed = set()
@@ -155,9 +119,6 @@ class ExchangeWorld:
         for a, b in edges:
             self.script.join(a, b)
         self.settle()
-
-    def at(self, time, action):
-        heapq.heappush(self.heap, (time, next(self.order), action))
 
     def _notify(self, node, name, arguments):
         self.cores[node].notifications.append((name, arguments))
@@ -171,6 +132,7 @@ class ExchangeWorld:
     def transmit(self, sender, link, message):
         receiver = link.other_end(sender)
         self.sent.append((sender, receiver, message))
+        assert len(self.sent) < MAX_MESSAGES, "the messages never stop"
         if self.discards is not None and self.discards(sender, receiver, message):
             return
         direction = self.directions.get((link, sender)) or self.directions.setdefault(
@@ -183,24 +145,17 @@ class ExchangeWorld:
         """Deliver a source-routed message, which can overtake any channel."""
         core = self.cores[route[-1]]
         if all(self.cores[node].env.alive for node in route):
-            core.env.call_later(0.001 * len(route), lambda: core.routed_handlers[type(message)](tuple(route), message))
+            core.env.call_later(0.001 * len(route), lambda: core.routed_message(tuple(route), message))
 
     def _arrive(self, sender, core, link, message):
         if link in self.severed or not core.env.alive or link not in core.channels:
-            self.at(self.time + DETECTION_DELAY, lambda: self.cores[sender].link_failed(link))
+            self.at(self.time + DETECTION_DELAY, lambda: self.cores[sender].reset_received(link))
         else:
             core.channels[link][1] += 1
             core.link_message(link, message)
 
     def run(self, seconds):
-        until = self.time + seconds
-        for _ in range(MAX_ACTIONS):
-            if not self.heap or self.heap[0][0] > until:
-                self.time = until
-                return
-            self.time, _, action = heapq.heappop(self.heap)
-            action()
-        raise AssertionError("the messages never stop")
+        self.run_until(self.time + seconds)
 
     def settle(self):
         """Run until nothing is left to do, or for a fixed time if recovery gossips for ever."""
@@ -208,7 +163,7 @@ class ExchangeWorld:
             self.run(3 * self.config.exchange_wait)
             return
         self.run(0)
-        while self.heap:
+        while self.clock.due() is not None:
             self.run(100)
 
     # actions
@@ -222,7 +177,7 @@ class ExchangeWorld:
         self.script.cut(self.script.neighbors[a][b])
 
     def kill(self, node, noticed=True):
-        """Without `noticed`, its neighbors deliver_notifications nothing until they send it something."""
+        """Without `noticed`, its neighbors notice the crash only when they send to the node."""
         self.cores[node].env.alive = False
         for other in list(self.script.neighbors[node]) if noticed else ():
             self.cut(node, other)

@@ -7,6 +7,7 @@ from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.broker import Broker
+from roamcast.node.core import RoutingCore
 from roamcast.node.schema import seeds
 from tests.node.support.radio_world import RadioWorld
 
@@ -24,10 +25,14 @@ def components(nodes, edges) -> int:
     return len({min(members) for members in group.values()})
 
 
-class CheckedBroker(Broker):
+class CheckedCore(RoutingCore):
     def gained(self, link):
         super().gained(link)
-        self.env.world.check_safety()
+        self._endpoint.env.world.check_safety()
+
+
+class CheckedBroker(Broker):
+    core_class = CheckedCore
 
 
 class FixedWorld(RadioWorld):

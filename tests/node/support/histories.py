@@ -35,6 +35,7 @@ FILTERS = [
     )
 ]
 EVENTS = [{"kind": kind, "x": x} for kind in "abc" for x in (2, 4, 9)]
+REPAIR_WINDOW = 6.0  # s; a repair promises to backfill only so far
 CLIENTS = ("one", "two")
 UNFINISHED = ("pending", "new_end", "reservation")  # nouns of protocols that are empty once all is quiet
 
@@ -48,6 +49,8 @@ class History:
         self.lines = []
         self.broken = []  # links that were cut and may be replaced
         self.published = {}
+        self.published_at = {}
+        self.repaired = False  # since the last quiet moment
         self.had = set()
         self.settled = set()  # (node, client, hash): subscribed before the last quiet moment
         self.owed = {}  # event -> (node, client) -> hashes of the filters for which it is owed
@@ -165,6 +168,7 @@ class History:
         core = self.world.cores[node]
         following = EventId(node, core.local.epoch, core.clients._sequence + 1)
         self.published[following] = EVENTS[number]
+        self.published_at[following] = core.env.now()
         owed = self.owed[following] = {}
         for reader, client, key in self.settled:
             if self.own(reader, client)[key].matches(EVENTS[number]):
@@ -194,6 +198,11 @@ class History:
     def _step(self, choice):
         happened = self.world.step(choice)
         self.lines[-1] += f"  # {happened}"
+        match happened.split():
+            case [node, "hears", "abandoned", link]:
+                self.check_abandoned(self.world.cores[int(node)], _argument(link))
+            case [_, "hears", "replaced", *_]:
+                self.repaired = True
         return happened
 
     def run(self, choices):
@@ -244,9 +253,18 @@ class History:
                 )
             core.delivered.clear()
 
+    def check_abandoned(self, core, link):
+        """A protocol that waits for a replacement must stop waiting as soon as the tree gives up."""
+        if core.config.reconcile in ("notified", "informed", "path"):
+            assert not core.routing.deferred_filters(link), f"{core.local.node} still defers the filters of {link}"
+
     def check_owed(self):
         """Quiet: who wanted an event since before it was published, and is in one part with its publisher, has it. Here
         the clock is far within the replay window."""
+        if self.repaired:
+            oldest = self.world.cores[0].env.now() - REPAIR_WINDOW
+            self.owed = {name: clients for name, clients in self.owed.items() if self.published_at[name] > oldest}
+            self.repaired = False
         for name, clients in self.owed.items():
             part = self.world.script.component(name.source)
             for (node, client), keys in clients.items():

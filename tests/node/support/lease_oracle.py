@@ -11,27 +11,22 @@ from __future__ import annotations
 
 import random
 from collections import Counter, deque
-from functools import cache, cached_property, partial
-from heapq import heappop, heappush
+from functools import cache, partial
 from itertools import count
 
+from roamcast.emulation.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
+from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
-from roamcast.node.broker import STRATEGIES
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import RoutingCore
 from roamcast.node.filters import Filter, covers, mergers, parse
-from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.announcements.simple import OwnerAdapter, Subscription
 from roamcast.node.routing.damage import Damage
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema import config as schema
 from roamcast.node.schema import stabilization
-from roamcast.node.types import LinkId, Peer
-from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.util.workqueue import WorkQueue
-from tests.node.support.timed_world import Timer
+from tests.node.support.clocked_world import ClockedWorld
 
 ALGORITHMS = [
     ("flooding", 1),
@@ -49,60 +44,50 @@ REFRESH, FAST, SLOW = 1.0, 0.01, 0.06  # s
 EPSILON = 1e-6  # s
 
 
-class Core:
-    """One broker's strategy and its context. Each client renews on its own clock."""
+class Broker(OverlayEndpoint):
+    """A routing core with its environment, channels and clients. Each client renews on its own clock."""
 
     def __init__(self, world, node):
-        self.world, self.node, self.local = world, node, Peer(node, 1)
-        self.config, self.env, self.random = world.config, self, world.rng
-        self.parent, self.depth = None, 0
+        self.world = world
+        self.node = node
+        self.random = world.rng
+        super().__init__(node, world.config, self)
+        self.tree = StaticTree()
         self.neighbors = {}  # node -> link
         self.subscriptions = {}  # client -> hash -> filter
         self.drops, self.records = [], []
-        ctx = Context(self, self, self, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
-        self.routing = STRATEGIES[self.config.strategy](ctx)
+        self.core = RoutingCore(
+            endpoint=self,
+            channels=self,
+            source_router=NoSourceRouting(),
+            delivery=self,
+            create_tree=lambda listener: self.tree,
+            record_events=False,
+        )
+        self.routing = self.core.routing
 
     def now(self):
         return self.world.time
 
     def call_later(self, delay, action):
-        timer = Timer(action)
-        self.world.at(self.world.time + delay, self, timer.run)
-        return timer
+        return self.world.call_later(delay, partial(self.world.handle, self, action))
 
     def record(self, kind, **fields):
         self.records.append((kind, fields))
 
-    @cached_property
-    def limiter(self):
-        return RateLimiter(self.env)
-
-    @cached_property
-    def work(self) -> WorkQueue:
-        return WorkQueue(self.env, self.limiter)
-
     def dropped(self, reason):
         self.drops.append(reason)
-
-    def status(self):
-        return TreeStatus(0, self.depth, self.parent, False)
 
     def send(self, links, message):
         for link in links:
             self.world.transmit(link, link.other_end(self.node), message)
 
-    def sent_position(self, link):
-        return 0
-
-    received_position = acknowledged_position = sent_position
-
     def deliver(self, client, event, published_at=None):
         self.world.delivered[event.sequence, self.node, client] += 1
 
     def receive(self, link, message):
-        handler = self.routing.link_handlers.get(type(message))
-        if handler is not None:
-            handler(link, message)
+        if message is not None:  # None stands for a lost message
+            self.core.link_message(link, message)
 
     def subscribe(self, client, subscription, phase=None):
         if client not in self.subscriptions:
@@ -129,13 +114,16 @@ class Core:
         self.routing.restore(hop, {**self.routing.snapshot().get(hop, {}), subscription.hash: subscription})
 
 
-class World:
+class World(ClockedWorld):
     """Brokers on a tree that is rooted at node 0; `parents[i]` is the parent of node i + 1."""
 
     strategy = "leased"
 
     def __init__(self, parents, rng, **config):
-        self.rng, self.time, self.heap, self.order = rng, 0.0, [], count(1)
+        super().__init__()
+        self.rng = rng
+        self.order = count(1)  # of events and links
+        self._check = None
         brokers = len(parents) + 1
         timing = {"refresh": REFRESH, "hop_delay_min": FAST, "hop_delay_max": SLOW}
         values = schema.defaults() | {"strategy": self.strategy, "replay_window": 0.0, **timing, **config}
@@ -146,9 +134,9 @@ class World:
         self.queues, self.last = {}, {}  # by (link, receiver): the messages in transit; when the last one arrives
         self.delivered = Counter()  # (event, node, client)
         self.sent, self.log = [], []  # (time, receiver, message); (time, words)
-        self.cores = [Core(self, node) for node in range(brokers)]
-        for core in self.cores:
-            core.routing.start()
+        self.brokers = [Broker(self, node) for node in range(brokers)]
+        for broker in self.brokers:
+            broker.core.start()
         for node, parent in enumerate(parents, 1):
             self.join(parent, node)
 
@@ -159,18 +147,15 @@ class World:
         return stabilization.renewal_gap(stabilization.timing(values, brokers)).seconds + EPSILON
 
     # ---- time and messages
-    def at(self, when, core, action):
-        heappush(self.heap, (when, next(self.order), core, action))
-
     def run(self, seconds, check=None):
-        """`check(core)` is called whenever a broker has handled anything."""
-        until = self.time + seconds
-        while self.heap and self.heap[0][0] <= until:
-            self.time, _, core, action = heappop(self.heap)
-            action()
-            if check is not None:
-                check(core)
-        self.time = until
+        """`check(broker)` is called whenever a broker has handled anything."""
+        self._check = check
+        self.run_until(self.time + seconds)
+
+    def handle(self, broker, action):
+        action()
+        if self._check is not None:
+            self._check(broker)
 
     def delay(self):
         return min(max(self.rng.uniform(2 * FAST - SLOW, 2 * SLOW - FAST), FAST), SLOW)
@@ -180,20 +165,20 @@ class World:
         self.sent.append((self.time, receiver, message))
         self.queues[end].append(message)
         self.last[end] = max(self.last.get(end, 0.0), self.time + self.delay())
-        self.at(self.last[end], self.cores[receiver], partial(self._arrive, end))
+        self.at(self.last[end], partial(self.handle, self.brokers[receiver], partial(self._arrive, end)))
 
     def _arrive(self, end):
         if end in self.queues:
-            self.cores[end[1]].receive(end[0], self.queues[end].popleft())
+            self.brokers[end[1]].receive(end[0], self.queues[end].popleft())
 
     def publish(self, node, x):
         """Returns the deliveries that are due, as keys of `delivered`."""
         event = wire.Event(node, 1, next(self.order), self.time, 0, {"x": x}, b"")
-        self.cores[node].routing.publish(event)
+        self.brokers[node].routing.publish(event)
         return {
-            (event.sequence, core.node, client)
-            for core in self.cores
-            for client, own in core.subscriptions.items()
+            (event.sequence, broker.node, client)
+            for broker in self.brokers
+            for client, own in broker.subscriptions.items()
             if any(subscription.matches(event.attributes) for subscription in own.values())
         }
 
@@ -207,75 +192,75 @@ class World:
         link = LinkId.between(parent, child, next(self.order))
         for node in (parent, child):
             self.queues[link, node] = deque()
-            self.cores[node].neighbors[link.other_end(node)] = link
+            self.brokers[node].neighbors[link.other_end(node)] = link
         for node in (parent, child):
-            self.cores[node].routing.add_link(link)
+            self.brokers[node].core.gained(link)
         for above, node in self.walk(parent, child):
-            self.cores[node].parent, self.cores[node].depth = above, self.cores[above].depth + 1
-            self.cores[node].routing.tree_changed()
+            self.brokers[node].tree.parent, self.brokers[node].tree.depth = above, self.brokers[above].tree.depth + 1
+            self.brokers[node].core.tree_changed()
 
     def cut(self, child):
-        parent = self.cores[child].parent
+        parent = self.brokers[child].tree.parent
         self.note("cut", parent, child)
         for node, other in ((parent, child), (child, parent)):
-            link = self.cores[node].neighbors.pop(other)
-            self.cores[node].routing.remove_link(link)
+            link = self.brokers[node].neighbors.pop(other)
+            self.brokers[node].core.lost(link, "scripted")
         del self.queues[link, parent], self.queues[link, child]
 
     def walk(self, above, node):
         """(predecessor, node) for `node` and everything behind it, seen from `above`."""
         yield above, node
-        for other in self.cores[node].neighbors:
+        for other in self.brokers[node].neighbors:
             if other != above:
                 yield from self.walk(node, other)
 
     # ---- the operations of a history, each at a broker
-    def toggle_subscription(self, core):
+    def toggle_subscription(self, broker):
         client, subscription = self.rng.choice(CLIENTS), self.rng.choice(FILTERS)
-        if core.subscriptions.get(client) and self.rng.random() < 0.4:
-            subscription = self.rng.choice(list(core.subscriptions[client].values()))
-        action = core.unsubscribe if subscription.hash in core.subscriptions.get(client, ()) else core.subscribe
+        if broker.subscriptions.get(client) and self.rng.random() < 0.4:
+            subscription = self.rng.choice(list(broker.subscriptions[client].values()))
+        action = broker.unsubscribe if subscription.hash in broker.subscriptions.get(client, ()) else broker.subscribe
         self.note(action.__name__, client, subscription)
         action(client, subscription)
 
-    def exchange_link(self, core):
-        if core.parent is not None:
-            fragment = [node for _, node in self.walk(core.parent, core.node)]
-            self.cut(core.node)
+    def exchange_link(self, broker):
+        if broker.tree.parent is not None:
+            fragment = [node for _, node in self.walk(broker.tree.parent, broker.node)]
+            self.cut(broker.node)
             self.join(self.rng.choice([node for _, node in self.walk(None, 0)]), self.rng.choice(fragment))
 
-    def corrupt(self, core):
+    def corrupt(self, broker):
         """Add, delete, move and copy entries, toggle flags, set clocks."""
         for what in self.rng.sample(("tables", "clients", "flags", "clocks"), self.rng.randint(1, 4)):
-            self.note(what, core.routing.corrupt(Damage(what, self.rng, self.rng.choice((0.3, 1.0)))))
+            self.note(what, broker.routing.corrupt(Damage(what, self.rng, self.rng.choice((0.3, 1.0)))))
 
-    def add_entry(self, core):
+    def add_entry(self, broker):
         """One that may equal, cover or merge with real ones."""
-        hop, subscription = self.rng.choice([*core.neighbors.values(), "ghost"]), self.any_filter()
+        hop, subscription = self.rng.choice([*broker.neighbors.values(), "ghost"]), self.any_filter()
         self.note(hop, subscription)
-        core.inject(hop, subscription)
+        broker.inject(hop, subscription)
 
-    def garble(self, core):
+    def garble(self, broker):
         """The broker's memory of what it has sent."""
-        for link, renewals in core.routing.renewals.items():
-            announced = core.routing.links[link]
+        for link, renewals in broker.routing.renewals.items():
+            announced = broker.routing.links[link]
             filters = [*announced.filters.values(), self.any_filter()]
             announced.filters = {one.hash: one for one in filters if self.rng.random() < 0.6}
             renewals.sent = {one.hash: self.rng.random() < 0.5 for one in filters if self.rng.random() < 0.6}
 
-    def tamper(self, core):
+    def tamper(self, broker):
         """Lose, replace and reorder the messages on their way to the broker, and add a forged or an old one."""
-        for link in core.neighbors.values():
-            queue = self.queues[link, core.node]
+        for link in broker.neighbors.values():
+            queue = self.queues[link, broker.node]
             for place in range(len(queue)):
                 queue[place] = self.rng.choice((queue[place], None, self.forged()))
             old = self.rng.choice(self.sent)[2] if self.sent else None
-            self.transmit(link, core.node, self.rng.choice((old, self.forged())))
+            self.transmit(link, broker.node, self.rng.choice((old, self.forged())))
             self.rng.shuffle(queue)
 
     def any_filter(self):
         """In simple routing its id is garbled: that of any client anywhere."""
-        return self.rng.choice(self.cores).entry(self.rng.choice(CLIENTS), self.rng.choice(FILTERS))
+        return self.rng.choice(self.brokers).entry(self.rng.choice(CLIENTS), self.rng.choice(FILTERS))
 
     def forged(self):
         subscription = self.any_filter()
@@ -286,52 +271,54 @@ class World:
         return wire.Sub((subscription,), None)
 
     def happen(self, operations):
-        operation, core = self.rng.choice(operations), self.rng.choice(self.cores)
-        self.note(operation.__name__, "at", core.node)
-        operation(core)
+        operation, broker = self.rng.choice(operations), self.rng.choice(self.brokers)
+        self.note(operation.__name__, "at", broker.node)
+        operation(broker)
 
     # ---- tables from scratch
-    def forwarded(self, core, to):
+    def forwarded(self, broker, to):
         """Return the filters that this neighbor must hold, by hash, and the hashes of all that they represent."""
         forwarding = self.config.forwarding
-        if forwarding == "flooding" or self.config.hierarchical and to != core.parent:
+        if forwarding == "flooding" or self.config.hierarchical and to != broker.tree.parent:
             return {}, set()
-        own = [core.entry(client, one) for client, filters in core.subscriptions.items() for one in filters.values()]
+        own = [
+            broker.entry(client, one) for client, filters in broker.subscriptions.items() for one in filters.values()
+        ]
         filters = {one.hash: one for one in own}
         behind = set(filters)
-        for other in core.neighbors.keys() - {to}:
-            theirs, further = self.forwarded(self.cores[other], core.node)
+        for other in broker.neighbors.keys() - {to}:
+            theirs, further = self.forwarded(self.brokers[other], broker.node)
             filters |= theirs
             behind |= further
         if forwarding in ("covering", "merging"):
             filters = summarized(frozenset(filters.values()), forwarding)
         return filters, behind | filters.keys()
 
-    def from_scratch(self, core):
+    def from_scratch(self, broker):
         """hop -> (the hashes that it must have, those that it may have). They differ only in variant 1 of leased
         covering and merging, which also forwards covered subscriptions from time to time."""
         table = {}
-        for client, filters in core.subscriptions.items():
-            keys = {core.entry(client, one).hash for one in filters.values()}
+        for client, filters in broker.subscriptions.items():
+            keys = {broker.entry(client, one).hash for one in filters.values()}
             table[client] = keys, keys
-        for other, link in core.neighbors.items():
-            filters, behind = self.forwarded(self.cores[other], core.node)
+        for other, link in broker.neighbors.items():
+            filters, behind = self.forwarded(self.brokers[other], broker.node)
             redundant = self.strategy == "leased" and self.config.variant == 1
             table[link] = set(filters), behind if redundant else set(filters)
         return {hop: limits for hop, limits in table.items() if limits[1]}
 
     def assert_correct_for(self, seconds):
         """Assert that every table is right now, and at every moment of the next `seconds`."""
-        tables = [self.from_scratch(core) for core in self.cores]
+        tables = [self.from_scratch(broker) for broker in self.brokers]
 
-        def check(core):
-            table, found = tables[core.node], core.routing.snapshot()
+        def check(broker):
+            table, found = tables[broker.node], broker.routing.snapshot()
             assert found.keys() == table.keys() and all(
                 least <= found[hop].keys() <= most for hop, (least, most) in table.items()
-            ), f"at {self.time:.3f} s, {core.node} has {[(hop, *found[hop].values()) for hop in found]}"
+            ), f"at {self.time:.3f} s, {broker.node} has {[(hop, *found[hop].values()) for hop in found]}"
 
-        for core in self.cores:
-            check(core)
+        for broker in self.brokers:
+            check(broker)
         self.run(seconds, check)
 
 
@@ -364,7 +351,7 @@ def history(seed, make=World, **config):
             world.run(world.rng.choice((0, SLOW, REFRESH)) * world.rng.random())
             world.happen([*faults, world.toggle_subscription, world.exchange_link])
         world.run(world.bound + EPSILON)
-        due = [one for x in VALUES for one in world.publish(world.rng.randrange(len(world.cores)), x)]
+        due = [one for x in VALUES for one in world.publish(world.rng.randrange(len(world.brokers)), x)]
         world.assert_correct_for(2 * world.config.lease)
         assert world.delivered == Counter(due)
     except Exception as error:

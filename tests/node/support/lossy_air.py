@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import heapq
 import random
 from collections import Counter
 from collections.abc import Callable
@@ -10,6 +9,7 @@ from functools import cached_property, lru_cache
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Timer
 from roamcast.node.interfaces import TreeStatus
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
@@ -17,19 +17,12 @@ from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+from tests.node.support.clocked_world import ClockedWorld
 
 decode = lru_cache(maxsize=1024)(wire.decode)
 
 
-class Action:
-    def __init__(self, run: Callable[[], None]) -> None:
-        self.run: Callable[[], None] | None = run
-
-    def cancel(self) -> None:
-        self.run = None
-
-
-class Air:
+class Air(ClockedWorld):
     """All hosts hear all others, but for what `loss`, `duplication` and `delay` do to each datagram.
 
     `loss` is a probability or a function (from, to) -> probability; `delay` is drawn for each datagram and
@@ -43,30 +36,19 @@ class Air:
         delay: tuple[float, float] = (0.001, 0.002),
         duplication: float = 0.0,
     ) -> None:
-        self.time = 0.0
+        super().__init__()
         self.random = random.Random(seed)
         self.loss = loss if callable(loss) else (lambda _from, _to: loss)
         self.delay = delay
         self.duplication = duplication
         self.hosts: dict[NodeId, Host] = {}
-        self._heap: list[tuple[float, int, Action]] = []
-        self._pushed = 0
-
-    def call_at(self, when: float, run: Callable[[], None]) -> Action:
-        action = Action(run)
-        self._pushed += 1
-        heapq.heappush(self._heap, (when, self._pushed, action))
-        return action
 
     def run(self, until: float, stop: Callable[[], bool] = lambda: False) -> None:
         """Run until that time, or until `stop` says so."""
-        while self._heap and self._heap[0][0] <= until:
-            if stop():
+        while not stop():
+            if not self.advance(until):
+                self.run_until(until)
                 return
-            self.time, _, action = heapq.heappop(self._heap)
-            if action.run is not None:
-                action.run()
-        self.time = until
 
     def carry(self, sender: Host, receivers: list[NodeId], datagram: bytes) -> None:
         assert len(datagram) <= wire.MAX_DATAGRAM
@@ -75,7 +57,7 @@ class Air:
             for _ in range(copies):
                 if self.random.random() >= self.loss(sender.local.node, node):
                     when = self.time + self.random.uniform(*self.delay)
-                    self.call_at(when, lambda n=node: self._arrive(n, datagram))
+                    self.at(when, lambda n=node: self._arrive(n, datagram))
 
     def _arrive(self, node: NodeId, datagram: bytes) -> None:
         host = self.hosts.get(node)
@@ -116,9 +98,9 @@ class Host:
     def now(self) -> float:
         return self.air.time
 
-    def call_later(self, delay: float, action: Callable[[], None]) -> Action:
+    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         assert delay >= 0
-        return self.air.call_at(self.air.time + delay, lambda: action() if self.running else None)
+        return self.air.call_later(delay, lambda: action() if self.running else None)
 
     def record(self, kind: str, **fields: object) -> None:
         self.records.append({"t": self.air.time, "kind": kind, **fields})

@@ -10,7 +10,6 @@ At every `gained` the world checks that the links which both ends hold open have
 
 from __future__ import annotations
 
-import heapq
 import itertools
 import math
 import random
@@ -26,20 +25,13 @@ from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+from tests.node.support.clocked_world import ClockedWorld
 
 STEP = 0.2  # s between two looks at where the hosts are
 
 
 class Cycle(AssertionError):
     """A link opened that closes a cycle."""
-
-
-class Timer:
-    def __init__(self, action):
-        self.action = action
-
-    def cancel(self):
-        self.action = None
 
 
 class Core:
@@ -59,8 +51,8 @@ class Core:
         self.drops = {}
         self.listener = []
         self.relay = Relay(self, self, CongestionMonitor(self.config.data_rate))
-        self.tree = Maodv(Context(self, self, self.relay, self, self))
-        self.relay.start(self.tree.relay_handlers)
+        self.tree = Maodv(Context(endpoint=self, neighbors=self, relay=self.relay, channels=self, listener=self))
+        self.relay.set_handlers(self.tree.relay_handlers)
         self.handlers = {**self.relay.hop_handlers, **self.tree.hop_handlers}
 
     def tree_changed(self):
@@ -68,14 +60,14 @@ class Core:
 
     # environment
     def now(self):
-        return self.world.now
+        return self.world.time
 
     def call_later(self, delay, action):
         assert delay >= 0
-        return self.world.after(delay, lambda: self.alive and action())
+        return self.world.call_later(delay, lambda: self.alive and action())
 
     def record(self, kind, **fields):
-        self.world.records.append((self.world.now, self.local.node, kind, fields))
+        self.world.records.append((self.world.time, self.local.node, kind, fields))
 
     # services
     def heard_at(self, node):
@@ -197,11 +189,11 @@ class Core:
                 self.handlers[type(message)](sender, message)
 
 
-class World:
+class World(ClockedWorld):
     def __init__(self, count, seed, loss=0.0, delay=(0.001, 0.02), encode=False, **config):
+        super().__init__()
         self.seed = seed
         self.random = random.Random(f"world {seed}")
-        self.now = 0.0
         self.loss = loss
         self.delay = delay
         self.encode = encode  # put every datagram into bytes and back
@@ -211,26 +203,12 @@ class World:
         self.cut = set()  # pairs whose radio is off
         self.nodes = {}
         self.epochs = dict.fromkeys(range(count), 0)
-        self._heap = []
-        self._order = itertools.count()
         self._free_at = {}  # (node, link) -> when the channel has delivered what went before
         for n in range(count):
             self.boot(n)
 
-    # ---- time
-    def after(self, delay, action):
-        timer = Timer(action)
-        heapq.heappush(self._heap, (self.now + delay, next(self._order), timer))
-        return timer
-
-    def run(self, until, each=None):
-        while self._heap and self._heap[0][0] <= until:
-            self.now, _, timer = heapq.heappop(self._heap)
-            if timer.action is not None:
-                timer.action()
-                if each is not None:
-                    each()
-        self.now = until
+    def run(self, until):
+        self.run_until(until)
 
     # ---- hosts
     def boot(self, n):
@@ -263,16 +241,16 @@ class World:
             if node is not None:
                 node.received(sender, messages)
 
-        self.after(self.random.uniform(*self.delay), arrive)
+        self.call_later(self.random.uniform(*self.delay), arrive)
 
     def channel(self, core, link, message):
         key = (core.local, link)
         lost = 0.0
         while self.random.random() < self.loss:
             lost += 0.1  # a retransmission
-        at = max(self.now + self.random.uniform(*self.delay) + lost, self._free_at.get(key, 0.0) + 1e-6)
+        at = max(self.time + self.random.uniform(*self.delay) + lost, self._free_at.get(key, 0.0) + 1e-6)
         self._free_at[key] = at
-        self.after(at - self.now, lambda: self._arrive(core, link, message, self.now))
+        self.call_later(at - self.time, lambda: self._arrive(core, link, message, self.time))
 
     def _arrive(self, core, link, message, since):
         local, far = core.local.node, link.other_end(core.local.node)
@@ -280,11 +258,11 @@ class World:
         if not core.alive or link not in core.open:
             return
         if node is None or far not in self.adjacent[local]:
-            if self.now - since > core.config.channel_give_up:
+            if self.time - since > core.config.channel_give_up:
                 core.tree.link_failed(link, "channel")
             else:
-                self._free_at[core.local, link] = self.now + 0.1
-                self.after(0.1, lambda: self._arrive(core, link, message, since))
+                self._free_at[core.local, link] = self.time + 0.1
+                self.call_later(0.1, lambda: self._arrive(core, link, message, since))
             return
         if link not in node.open and node.tree.link_pending(link):
             node.tree.confirm_pending_link(link)
@@ -311,7 +289,7 @@ class World:
                 far = link.other_end(at)
                 if link != new and far not in seen and self.exists(link):
                     if far == new.high:
-                        raise Cycle(f"t={self.now:.3f}: {new} closes a cycle")
+                        raise Cycle(f"t={self.time:.3f}: {new} closes a cycle")
                     seen.add(far)
                     todo.append(far)
 
@@ -358,14 +336,14 @@ class World:
 
     def settle(self, within):
         """Run until there are no faults for a second, and return the convergence time (s)."""
-        start, good = self.now, None
-        while self.now < start + within:
-            self.run(self.now + 0.1)
+        start, good = self.time, None
+        while self.time < start + within:
+            self.run(self.time + 0.1)
             if self.faults():
                 good = None
             elif good is None:
-                good = self.now
-            elif self.now - good > 1.0:
+                good = self.time
+            elif self.time - good > 1.0:
                 return good - start
         raise AssertionError(f"seed {self.seed}: after {within} s still: {self.faults()}")
 
@@ -392,7 +370,7 @@ class Walkers:
                     host[:] = (u, v), self.point(), self.random.uniform(*self.speed)
                 else:
                     host[0] = (x + (u - x) * step / left, y + (v - y) * step / left)
-            self.world.after(STEP, self.look)
+            self.world.call_later(STEP, self.look)
         at = [host[0] for host in self.hosts]
         self.world.connect(
             (a, b) for a, b in itertools.combinations(range(len(at)), 2) if math.dist(at[a], at[b]) <= self.reach

@@ -6,7 +6,6 @@ knowledge and exact sets.
 
 from __future__ import annotations
 
-import heapq
 import random
 from collections import Counter, defaultdict
 from functools import cached_property
@@ -19,6 +18,7 @@ from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+from tests.node.support.clocked_world import ClockedWorld
 from tests.node.support.radio_world import Env
 
 HOP = 0.001  # s; a period is 1 s
@@ -109,7 +109,7 @@ class Member:
         self.world, self.local, self.config, self.env = world, Peer(node, 1), world.config, Env(world, node, 1)
         self.links = {}
         self.table = SubscriptionTable()
-        ctx = Context(self, self, self.links, self, self, self.table)
+        ctx = Context(endpoint=self, channels=self, links=self.links, exchanger=self, costs=self, table=self.table)
         self.optimizer = implementations("optimize")[world.config.optimize](ctx)
 
     @cached_property
@@ -147,21 +147,19 @@ class Member:
         return self.world.problem.processing[self.local.node]
 
 
-class World:
+class World(ClockedWorld):
     shift = 3600.0  # s between the clocks of two brokers
 
     def __init__(self, heuristic, problem, tree, seed=1, **settings):
+        super().__init__()
         self.problem, self.seed = problem, seed
         self.config = NodeConfig(optimize=heuristic, **SETTINGS | settings)
-        self.time, self.heap, self.order = 0.0, [], count()
+        self.order = count(1)  # of events and links
         self.records, self.steps, self.dropped, self.sent = [], [], Counter(), Counter()
         self.members = [Member(self, node) for node in range(len(problem.processing))]
         self.change(tree)
         for member in self.members:
             member.optimizer.start()
-
-    def at(self, time, action):
-        heapq.heappush(self.heap, (time, next(self.order), action))
 
     def change(self, tree):
         self.tree = frozenset(tree)
@@ -182,8 +180,4 @@ class World:
         return self
 
     def wait(self, seconds):
-        until = self.time + seconds
-        while self.heap and self.heap[0][0] <= until:
-            self.time, _, action = heapq.heappop(self.heap)
-            action()
-        self.time = until
+        self.run_until(self.time + seconds)

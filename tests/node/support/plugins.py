@@ -6,7 +6,7 @@ import os
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from roamcast.node import broker
+from roamcast.node import core
 from roamcast.node.config import implementations
 from roamcast.node.schema import config
 from tests.support.checkout import ROOT
@@ -20,7 +20,7 @@ def loaded(path):
     try:
         with patch.dict(os.environ, ROAMCAST_ROUTING_PLUGINS=str(path)):
             config.keys.cache_clear()
-            with patch.object(broker, "STRATEGIES", implementations("strategy")):
+            with patch.object(core, "STRATEGIES", implementations("strategy")):
                 yield
     finally:
         config.keys.cache_clear()

@@ -1,4 +1,4 @@
-"""Whole brokers in a small deterministic world: a heap of timed actions, and who hears whom.
+"""Whole brokers in a small deterministic world: virtual time, and who hears whom.
 
 Much simpler than the emulation's medium, so that a failing test of the node points at the node: a
 datagram takes 1 to 3 ms, is lost with a fixed probability, and frames never queue or collide.
@@ -6,22 +6,14 @@ datagram takes 1 to 3 ms, is lost with a fixed probability, and frames never que
 
 from __future__ import annotations
 
-import heapq
 import random
 from functools import lru_cache
-from itertools import count, pairwise
+from itertools import pairwise
 
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-
-
-class Timer:
-    def __init__(self, action):
-        self.action = action
-
-    def cancel(self):
-        self.action = None
+from tests.node.support.clocked_world import ClockedWorld
 
 
 class Env:
@@ -32,7 +24,7 @@ class Env:
 
     def now(self):
         """Each host's clock is its own: an hour from the next one's."""
-        return self.world.time + self.world.shift * self.node
+        return self.world.clock.time + self.world.shift * self.node
 
     def broadcast(self, datagram):
         for other in sorted(self.world.hears[self.node]):
@@ -48,28 +40,19 @@ class Env:
         return self.world.source(self.node)
 
     def call_later(self, delay, action):
-        timer = Timer(action)
-
-        def fire():
-            if self.alive and timer.action is not None:
-                action, timer.action = timer.action, None
-                action()
-
-        self.world.at(self.world.time + delay, fire)
-        return timer
+        return self.world.clock.timer(self, delay, action)
 
     def record(self, kind, **fields):
-        self.world.records.append({"t": round(self.world.time, 6), "node": self.node, "kind": kind, **fields})
+        self.world.records.append({"t": round(self.world.clock.time, 6), "node": self.node, "kind": kind, **fields})
 
 
-class RadioWorld:
+class RadioWorld(ClockedWorld):
     def __init__(self, nodes, seed=1, loss=0.0, make=Broker, tries=4, shift=3600.0, **config):
+        super().__init__()
         self.seed, self.loss, self.make = seed, loss, make
         self.shift = shift  # s between the clocks of two hosts
         self.tries = tries  # of a unicast, by the MAC
         self.config = NodeConfig(**{"max_links": 256, "max_devices": 256} | config)  # attacks get the largest crowd
-        self.time = 0.0
-        self.heap, self.order = [], count()
         self.radio = random.Random(f"{seed} radio")
         self.hears = {node: set() for node in range(nodes)}
         self.envs, self.brokers, self.epochs = {}, {}, {}
@@ -81,9 +64,6 @@ class RadioWorld:
 
     def now(self):
         return self.time
-
-    def at(self, time, action):
-        heapq.heappush(self.heap, (time, next(self.order), action))
 
     def boot(self, node):
         epoch = self.epochs[node] = self.epochs.get(node, 0) + 1
@@ -126,11 +106,7 @@ class RadioWorld:
             self.brokers[receiver].datagram_received(datagram, *more)
 
     def run(self, seconds):
-        until = self.time + seconds
-        while self.heap and self.heap[0][0] <= until:
-            self.time, _, action = heapq.heappop(self.heap)
-            action()
-        self.time = until
+        self.run_until(self.time + seconds)
 
     def of_kind(self, kind, node=None):
         return [record for record in self.records if record["kind"] == kind and node in (None, record["node"])]

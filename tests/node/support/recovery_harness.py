@@ -11,6 +11,7 @@ from roamcast.node.filters import parse
 from roamcast.node.recovery import Context
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.store import EventStore
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -60,7 +61,17 @@ class RecoveryHarness:
         self.time, self.timers = 0.0, []
         self.table, self.links, self.seen = SubscriptionTable(), {}, SeenEvents()
         self.sent, self.relayed, self.drops, self.records, self.delivered = [], [], [], [], []
-        self.recovery = recovery(Context(self, self, SourceRouter(self.relay), self.table, self.seen, self))
+        ctx = Context(
+            endpoint=self,
+            channels=self,
+            source_router=SourceRouter(self.relay),
+            table=self.table,
+            seen=self.seen,
+            delivery=self,
+            tree_links=tuple,
+            store=EventStore(self),
+        )
+        self.recovery = recovery(ctx)
 
     # the services
     def now(self):

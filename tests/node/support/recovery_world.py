@@ -148,7 +148,7 @@ def random_steps(seed):
 
 
 def has_route(world, node, publisher):
-    route = world.brokers[node].recovery._routes.get(publisher)
+    route = world.brokers[node].core.recovery._routes.get(publisher)
     return route is not None and all(b in world.hears[a] for a, b in pairwise(route))
 
 

@@ -61,7 +61,7 @@ class World(RadioWorld):
             partition |= dict.fromkeys(both, both)
 
     def exchange(self, cycle, old):
-        self.brokers[cycle[0]].exchange.exchange(cycle, old, lambda outcome: self.outcomes.update([outcome]))
+        self.brokers[cycle[0]].core.exchange.exchange(cycle, old, lambda outcome: self.outcomes.update([outcome]))
 
     def exchange_any(self):
         """Start a random exchange, based on two neighbors' possibly stale root paths."""
@@ -99,7 +99,7 @@ class World(RadioWorld):
                 assert self.tree(far).links[node] == link and (far == tree.parent) != (node == self.tree(far).parent)
                 assert broker.routing.table.filters_of(link) == self.filters_behind(far, node)
                 assert not broker.links._links[link].queue
-            assert not broker.exchange.busy and not tree.join._blocked and tree._reroot._plan is None
+            assert not broker.core.exchange.busy and not tree.join._blocked and tree._reroot._plan is None
         assert max(self.deliveries().values(), default=1) == 1
 
     def deliveries(self):

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import heapq
 from collections import Counter
-from itertools import count
 
+from tests.node.support.clocked_world import ClockedWorld
 from tests.node.support.tree_world import TreeWorld
 
 LINK = 0.001  # s that a message takes over a link
@@ -13,25 +12,12 @@ RELAY = 0.001  # s that one off the tree takes
 T_REP = 0.1  # s between the loss of a link and its replacement
 
 
-class Timer:
-    def __init__(self, action):
-        self.action = action
-
-    def cancel(self):
-        self.action = None
-
-    def run(self):
-        action, self.action = self.action, None
-        if action is not None:
-            action()
-
-
-class TimedWorld(TreeWorld):
+class TimedWorld(TreeWorld, ClockedWorld):
     """`client` "c" is attached everywhere; `messages` counts what was sent over links and off the tree, by
     type; `involved` holds who handled anything but FLUSH and events since `clear`."""
 
     def __init__(self, nodes, edges, reconciler, **config):
-        self.time, self.heap, self.order = 0.0, [], count()
+        ClockedWorld.__init__(self)
         self.messages, self.involved = Counter(), set()
         config = {"unsubscription_timer": 0.15, "subscription_timer": 0.15, **config}
         super().__init__(nodes, reconciler=reconciler, edges=[], **config)
@@ -42,14 +28,6 @@ class TimedWorld(TreeWorld):
         for a, b in edges:
             self.join(a, b)
         self.settle()
-
-    def at(self, time, action):
-        heapq.heappush(self.heap, (time, next(self.order), action))
-
-    def call_later(self, delay, action):
-        timer = Timer(action)
-        self.at(self.time + delay, timer.run)
-        return timer
 
     def _notify(self, node, name, arguments):
         if name == "lost":
@@ -71,19 +49,14 @@ class TimedWorld(TreeWorld):
 
     def relay(self, route, message):
         self.messages[message.name] += 1
-        self.at(
-            self.time + RELAY, lambda: self.cores[route[-1]].reconciler.routed_handlers[type(message)](route, message)
-        )
+        self.at(self.time + RELAY, lambda: self.cores[route[-1]].routed_message(route, message))
 
     def run(self, until):
-        while self.heap and self.heap[0][0] <= until:
-            self.time, _, action = heapq.heappop(self.heap)
-            action()
-        self.time = until
+        self.run_until(until)
 
     def settle(self):
-        while self.heap:
-            self.run(self.heap[0][0])
+        while self.advance():
+            pass
 
     def clear(self):
         self.messages.clear()

@@ -9,18 +9,15 @@ delay of messages against timers can happen.
 from __future__ import annotations
 
 from collections import deque
-from functools import cached_property
+from functools import cached_property, partial
 
 from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
-from roamcast.node import reconcile
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import RECONCILERS, RoutingCore
 from roamcast.node.local_clients import LocalClients
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
-from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -69,8 +66,8 @@ class SourceRouter:
         self.send = send  # send(route, message)
 
 
-class Core:
-    """Endpoint and channels of routing, reconciler, tree and clients, and the core that connects them."""
+class Core(RoutingCore):
+    """The node's routing core and local clients, with an endpoint and channels that log their use."""
 
     def __init__(self, world, node, config, reconciler, strategy):
         self.world, self.local, self.config = world, Peer(node, 1), config
@@ -80,13 +77,27 @@ class Core:
         self.counts = {}  # link -> [sent, received]
         self.drops = []
         self.delivered = []  # (client, event)
-        self.tree = Scripted(node, world.script, self)
-        table = SubscriptionTable()
-        self.routing = strategy(Context(self, self, self.tree, self, table, SeenEvents(), None))
-        self.reconciler = reconciler(reconcile.Context(self, self, SourceRouter(self.relay), self.routing, table))
+        super().__init__(
+            endpoint=self,
+            channels=self,
+            source_router=SourceRouter(self.relay),
+            delivery=self,
+            create_tree=partial(Scripted, node, world.script),
+            strategy=strategy,
+            reconciler=reconciler,
+        )
         self.clients = LocalClients(self, self.routing, self.routing if config.advertisements == "on" else None)
 
     # services
+    def open(self, link):
+        self.world.open.add((link, self.local.node))
+
+    def close(self, link):
+        self.world.open.discard((link, self.local.node))
+
+    def accepts_control(self, link):
+        return True
+
     def send(self, links, message):
         self.sent.append((tuple(links), message))
         for link in links:
@@ -127,26 +138,11 @@ class Core:
         elif self.clients.was_subscribed(client, event.attributes, published_at):
             self.clients.deliver(client, event, recovered=True)
 
-    # notices of the tree
-    def lost(self, link, reason):
-        self.reconciler.lost(link)
-
-    def gained(self, link):
-        self.reconciler.gained(link)
-
-    def replaced(self, *arguments):
-        self.reconciler.replaced(*arguments)
-
-    def tree_changed(self):
-        self.routing.tree_changed()
-
-    def abandoned(self, reconfiguration_id):
-        self.reconciler.abandoned(reconfiguration_id)
-
     # inputs
     def receive(self, link, message):
         self.counts.setdefault(link, [0, 0])[1] += 1
-        (self.routing.link_handlers | self.reconciler.link_handlers)[type(message)](link, message)
+        assert type(message) in self.link_handlers
+        self.link_message(link, message)
 
     def attach(self, client):
         self.clients.attach(client, lambda event: self.delivered.append((client, event)))
@@ -165,6 +161,7 @@ class TreeWorld:
     def __init__(
         self, nodes, forwarding="identity", reconciler=Strawman, edges=(), strategy=SubscriptionForwarding, **config
     ):
+        config.setdefault("reconcile", next((name for name in RECONCILERS if RECONCILERS[name] is reconciler), "timed"))
         config = NodeConfig(forwarding=forwarding, digest=False, **{"replay_window": 0, **config})
         self.script = Script(nodes, self._notify, rooted=strategy is HierarchicalForwarding)
         self.queues = {}  # (link, receiver) -> deque of messages
@@ -238,8 +235,6 @@ class TreeWorld:
     def happen(self, what, where):
         if what == "notice":
             name, arguments = self.listener[where].popleft()
-            if name in ("gained", "lost"):
-                (self.open.add if name == "gained" else self.open.discard)((arguments[0], where))
             self.cores[where].tree.notice(name, arguments)
             return f"{where} hears {name} {' '.join(map(in_words, arguments))}"
         if what == "message":
@@ -249,7 +244,7 @@ class TreeWorld:
             return f"{in_words(message)} over {link} reaches {node}"
         if what == "relayed":
             route, message = self.relayed.pop(where)
-            self.cores[route[-1]].reconciler.routed_handlers[type(message)](route, message)
+            self.cores[route[-1]].routed_message(route, message)
             return f"{in_words(message)} relayed from {route[0]} reaches {route[-1]}"
         node, number = where
         self.cores[node].timers[number].run()

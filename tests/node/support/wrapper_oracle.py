@@ -37,7 +37,7 @@ class World(lease_oracle.World):
         self.advertisements = {}  # node -> hash -> filter
         # Both layers are rebuilt together, so advertisements are held to (3.10) as well, which is half of (3.11).
         self.bound /= 2 if self.advertised else 1
-        self.set_root(rng.randrange(len(self.cores)) if root is None else root)
+        self.set_root(rng.randrange(len(self.brokers)) if root is None else root)
 
     def lease(self, values, brokers):
         times = stabilization.timing(values, brokers)
@@ -46,16 +46,16 @@ class World(lease_oracle.World):
     def set_root(self, root):
         self.note("root", root)
         for above, node in self.walk(None, root):
-            self.cores[node].parent = above
-            self.cores[node].routing.tree_changed()
+            self.brokers[node].tree.parent = above
+            self.brokers[node].core.tree_changed()
 
-    def advertise(self, core, advertisement, phase=None):
-        if core.node not in self.advertisements:
-            own = self.advertisements[core.node] = {}
-            renew = PeriodicTimer(core, REFRESH, lambda: [core.routing.advertise(one) for one in own.values()])
+    def advertise(self, broker, advertisement, phase=None):
+        if broker.node not in self.advertisements:
+            own = self.advertisements[broker.node] = {}
+            renew = PeriodicTimer(broker, REFRESH, lambda: [broker.routing.advertise(one) for one in own.values()])
             renew.set(self.rng.random() if phase is None else phase)
-        self.advertisements[core.node][advertisement.hash] = advertisement
-        core.routing.advertise(advertisement)
+        self.advertisements[broker.node][advertisement.hash] = advertisement
+        broker.routing.advertise(advertisement)
 
     def publishable(self, nodes):
         """The values that these brokers may publish."""
@@ -68,24 +68,24 @@ class World(lease_oracle.World):
         return super().publish(allowed[0], x) if allowed else set()
 
     # ---- operations
-    def toggle_subscription(self, core):
-        super().toggle_subscription(core)
+    def toggle_subscription(self, broker):
+        super().toggle_subscription(broker)
         if self.advertised:
-            publisher, advertisement = self.rng.choice(self.cores), self.rng.choice(ADVERTISEMENTS)
+            publisher, advertisement = self.rng.choice(self.brokers), self.rng.choice(ADVERTISEMENTS)
             self.note("toggle the advertisement", advertisement, "at", publisher.node)
             if self.advertisements.get(publisher.node, {}).pop(advertisement.hash, None):
                 publisher.routing.unadvertise(advertisement.hash)
             else:
                 self.advertise(publisher, advertisement)
 
-    def exchange_link(self, core):
+    def exchange_link(self, broker):
         self.set_root(0)
-        super().exchange_link(core)
-        self.set_root(self.rng.randrange(len(self.cores)))
+        super().exchange_link(broker)
+        self.set_root(self.rng.randrange(len(self.brokers)))
 
-    def garble(self, core):
+    def garble(self, broker):
         """The broker's memory of what it has sent, and of what its clients asked for."""
-        for table in core.routing.tables:
+        for table in broker.routing.tables:
             subscription = self.rng.choice(lease_oracle.FILTERS)
             table.subscriptions = {("ghost", subscription.hash): subscription}
             table.advertisements = {subscription.hash: subscription}
@@ -94,7 +94,7 @@ class World(lease_oracle.World):
                 announced.filters = {one.hash: one for one in filters if self.rng.random() < 0.6}
 
     def forged(self):
-        tags = [tag for table in self.rng.choice(self.cores).routing.tables for tag in table.tags.values()]
+        tags = [tag for table in self.rng.choice(self.brokers).routing.tables for tag in table.tags.values()]
         tag, advertisement = self.rng.choice([*tags, 7]), self.rng.choice(ADVERTISEMENTS)
         if self.rng.random() < 0.3:
             return wire.Switch(tag)
@@ -104,48 +104,48 @@ class World(lease_oracle.World):
         return wire.ForTable(tag, self.rng.choice([super().forged(), *advertisement_messages]))
 
     # ---- tables from scratch
-    def announced(self, core, to):
+    def announced(self, broker, to):
         """Return the filters that this neighbor must hold, by hash."""
         if not self.advertised:
-            return self.forwarded(core, to)[0]
-        filters = [core.entry(client, one) for client, own in core.subscriptions.items() for one in own.values()]
-        for other in core.neighbors.keys() - {to}:
-            filters += self.announced(self.cores[other], core.node).values()
-        publishable = self.publishable(node for _, node in self.walk(core.node, to))
+            return self.forwarded(broker, to)[0]
+        filters = [broker.entry(client, one) for client, own in broker.subscriptions.items() for one in own.values()]
+        for other in broker.neighbors.keys() - {to}:
+            filters += self.announced(self.brokers[other], broker.node).values()
+        publishable = self.publishable(node for _, node in self.walk(broker.node, to))
         filters = [one for one in filters if matched(one) & publishable]
         if self.config.forwarding in ("covering", "merging"):
             return lease_oracle.summarized(frozenset(filters), self.config.forwarding)
         return {one.hash: one for one in filters}
 
-    def from_scratch(self, core):
-        table = {link: self.announced(self.cores[other], core.node) for other, link in core.neighbors.items()}
-        for client, own in core.subscriptions.items():
-            table[client] = {core.entry(client, one).hash: one for one in own.values()}
+    def from_scratch(self, broker):
+        table = {link: self.announced(self.brokers[other], broker.node) for other, link in broker.neighbors.items()}
+        for client, own in broker.subscriptions.items():
+            table[client] = {broker.entry(client, one).hash: one for one in own.values()}
         return {hop: filters for hop, filters in table.items() if filters}
 
     def assert_correct_for(self, seconds):
         """At every moment, the older table is the one from scratch, and the newer one routes no additional event."""
-        tables = [self.from_scratch(core) for core in self.cores]
+        tables = [self.from_scratch(broker) for broker in self.brokers]
         # the values that can arrive at each broker, for each of its hops
         passing = [
             {
-                link: self.publishable(node for _, node in self.walk(other, core.node))
-                for other, link in core.neighbors.items()
+                link: self.publishable(node for _, node in self.walk(other, broker.node))
+                for other, link in broker.neighbors.items()
             }
-            for core in self.cores
+            for broker in self.brokers
         ]
 
-        def check(core):
-            expected = tables[core.node]
-            older, newer = (table.inner.snapshot() for table in core.routing.tables)
-            assert older == expected, f"at {self.time:.3f} s, {core.node} has {older} instead of {expected}"
+        def check(broker):
+            expected = tables[broker.node]
+            older, newer = (table.inner.snapshot() for table in broker.routing.tables)
+            assert older == expected, f"at {self.time:.3f} s, {broker.node} has {older} instead of {expected}"
             for hop, filters in newer.items():
                 if not filters.keys() <= expected[hop].keys():  # covered or merged later in the rebuild
                     extra = values(filters.values()) - values(expected[hop].values())
-                    assert not extra & passing[core.node][hop], f"at {self.time:.3f} s, {core.node} has {newer}"
+                    assert not extra & passing[broker.node][hop], f"at {self.time:.3f} s, {broker.node} has {newer}"
 
-        for core in self.cores:
-            check(core)
+        for broker in self.brokers:
+            check(broker)
         self.run(seconds, check)
 
 

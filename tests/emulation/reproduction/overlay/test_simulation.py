@@ -18,7 +18,7 @@ from roamcast.emulation.reproduction.overlay.schedule import write
 from roamcast.emulation.reproduction.overlay.simulation import Run
 from roamcast.emulation.reproduction.overlay.sizes import COUNTED, numbers
 from roamcast.node import wire
-from roamcast.node.broker import RECOVERIES
+from roamcast.node.core import RECOVERIES
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.wire import Event, Sub
@@ -315,11 +315,12 @@ def test_a_recovered_event_goes_only_to_subscriptions_older_than_the_event():
     parameters = Parameters.of(LOSSY | {"recovery": "push"})
     dispatcher = Run(parameters, write(parameters)).dispatchers[0]
     event = Event(9, 1, 1, 0.5, 3, Text(0.5, 9, [3]), b"")
-    assert dispatcher.deliver_recovered(event, 0.5) == 0
+    assert dispatcher.core.deliver_recovered(event, 0.5) == 0
+    dispatcher.routing.subscribe("c", pattern(3))
     dispatcher.since[pattern(3).hash] = 0.6  # too late
-    assert dispatcher.deliver_recovered(event, 0.5) == 0 and event[5].got == event[5].recovered == 0
+    assert dispatcher.core.deliver_recovered(event, 0.5) == 0 and event[5].got == event[5].recovered == 0
     dispatcher.since[pattern(3).hash] = 0.4
-    assert dispatcher.deliver_recovered(event, 0.5) == 1 and event[5].got == event[5].recovered == 1
+    assert dispatcher.core.deliver_recovered(event, 0.5) == 1 and event[5].got == event[5].recovered == 1
 
 
 def test_every_message_of_recovery_has_a_size():

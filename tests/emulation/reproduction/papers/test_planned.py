@@ -68,7 +68,7 @@ def test_an_exchange_that_falls_back_fails_the_run(monkeypatch):
 
 def test_missing_and_stray_entries_are_counted():
     experiment = Experiment(Parameters("fifo", "none", 1, **SMALL))
-    table, link = experiment.world.brokers[0].table, next(iter(experiment.world.brokers[0].links))
+    table, link = experiment.world.brokers[0].table, next(iter(experiment.world.brokers[0].routing.links))
     table.remove(link, next(iter(table.filters_of(link))))
     table.add(link, pattern(99))
     table.add(link._replace(link_token=0), pattern(0))

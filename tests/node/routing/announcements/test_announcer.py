@@ -8,7 +8,8 @@ from random import Random
 import pytest
 
 from roamcast.node import capacity, wire
-from roamcast.node.broker import RECONCILERS, Broker
+from roamcast.node.broker import Broker
+from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import dominates, mergers, overlaps, parse
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.announcements.announced import WILDCARD
@@ -24,11 +25,12 @@ TEXTS = ["*", "x exists", "x > 2", "x > 5", "x < 4", "y = 1", "x > 2 and y = 1",
 EVENTS = [{"x": x, "y": y} for x in range(9) for y in (0, 1)] + [{"z": 1}]
 
 
-def history(seed, forwarding, ads, limit, snapshots=False):
+def history(seed, forwarding, ads, limit, snapshots=False, may_wait=False):
     """Drive one broker with three links. After each message, each link must attract the other links' events."""
     rng = Random(seed)
     strategy = AdvertisedForwarding if ads else SubscriptionForwarding
-    world = TreeWorld(4, forwarding, edges=[(0, 1), (0, 2), (0, 3)], strategy=strategy)
+    reconcile = "timed" if may_wait else "path"  # which needs subscriptions to leave at once
+    world = TreeWorld(4, forwarding, edges=[(0, 1), (0, 2), (0, 3)], strategy=strategy, reconcile=reconcile)
     core, links, pool = world.cores[0], sorted(world.links.values()), [parse(text) for text in TEXTS]
     routing, held = core.routing, {link: {} for link in links}
 
@@ -49,6 +51,8 @@ def history(seed, forwarding, ads, limit, snapshots=False):
         sent, core.sent = core.sent, []
         for link in links:
             needed = attracted(link, needed_on(link))
+            if may_wait and core.timers:  # new filters may wait, but needed ones must not be withdrawn
+                needed &= attracted(link, held[link].values())
             for message in (message for to, message in sent if link in to):
                 if type(message) is wire.Sub:
                     held[link] |= {one.hash: one for one in message.filters}
@@ -123,6 +127,7 @@ def test_deferred_work_loses_no_event_and_converges_to_the_oracle(forwarding, ad
         restrict(monkeypatch, (15, 60, 300, None)[seed % 4], LINK_FILTERS=limit)
         monkeypatch.setattr(capacity, "PENDING_CHANGES", (2, 256, 256)[seed % 3])
         history(seed, forwarding, ads, limit, snapshots=seed >= 8)
+        history(seed, forwarding, ads, limit, snapshots=seed >= 8, may_wait=True)
 
 
 @pytest.mark.parametrize("reconcile", ["timed", "informed", "path"])
@@ -184,9 +189,9 @@ def test_the_wildcard_is_recorded_and_lasts_until_the_filters_fit(limit, record,
 def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wildcard(count, wildcard):
     world, _ = chain(budget=100, forwarding="covering", reconcile="informed")
     near, far, held = world.brokers[0], world.brokers[2], set()
-    far.link_handlers[wire.Flush] = lambda *_: held.update(far.routing.table.distinct())
+    far.core.link_handlers[wire.Flush] = lambda *_: held.update(far.routing.table.distinct())
     filters = {near.subscribe("c", f"x = {x}") for x in range(count)}
-    near.reconciler.flush.forward(next(iter(near.routing.links)), (), None)
+    near.core.reconciler.flush.forward(next(iter(near.routing.links)), (), None)
     world.run(20)
     assert WILDCARD in held if wildcard else held == filters
     assert ("wildcard_announcement_delay" in limits_reached(world)) == wildcard

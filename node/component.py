@@ -1,0 +1,46 @@
+"""The base class through which a part of a node declares its message handlers and receives notifications."""
+
+from __future__ import annotations
+
+from roamcast.node.interfaces import HopHandlers, LinkHandlers, RoutedHandlers
+from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.types import LinkId, Peer
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Component:
+    """A protocol or service of a node. A subclass fills the tables in its constructor, and overrides the hooks.
+
+    Attributes:
+        hop_handlers: For messages that are sent once to radio neighbors.
+        relay_handlers: For messages that are sent to one neighbor, with retries.
+        routed_handlers: For messages that are relayed along a source route.
+        link_handlers: For messages that are sent over a tree link's channel, reliably and in order.
+    """
+
+    def __init__(self) -> None:
+        self.hop_handlers: HopHandlers = {}
+        self.relay_handlers: HopHandlers = {}
+        self.routed_handlers: RoutedHandlers = {}
+        self.link_handlers: LinkHandlers = {}
+
+    def start(self) -> None:
+        """Called once, when the node starts."""
+
+    def neighbor_up(self, peer: Peer) -> None:
+        """Called when a two-way radio link has come up."""
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        """Called when a two-way neighbor is lost. `reason` is silent, one_way, restarted or channel."""
+
+    def link_opened(self, link: LinkId) -> None:
+        """Called when a repair or merge has opened a link's channel, before any subscription is sent over the link."""
+
+    def link_gained(self, link: LinkId) -> None:
+        """Called when the routing has a new tree link, from a repair, a merge or a planned exchange."""
+
+    def tree_changed(self) -> None:
+        """Called when this node's parent, depth or leader has changed."""
+
+    def unhandled_link_message(self, link: LinkId) -> None:
+        """Called when a tree link has delivered a message for which no component has a handler."""
