@@ -61,7 +61,7 @@ class AdvertisedHistory(History):
         self.world.cores[node].clients.advertise(client, ADVERTISEMENTS[number])
 
     def _unadvertise(self, node, client, number):
-        """Timers may run out at any step here, so lingering guarantees nothing for events that are still owed."""
+        """Timers may expire at any step here, so lingering guarantees nothing for events that are still undelivered."""
         self.lines[-1] += f"  # {ADVERTISEMENTS[number]}"
         assert self.world.cores[node].clients.unadvertise(client, ADVERTISEMENTS[number])
         self.owed = {name: to for name, to in self.owed.items() if self.may_publish(name.source, self.published[name])}
@@ -74,7 +74,7 @@ class AdvertisedHistory(History):
         return any(one.matches(event) for one in self.advertisements(node, PUBLISHER))
 
     def advertised(self, node, to, forwarding):
-        """What `node` should have advertised to its tree neighbor `to`, by hash."""
+        """Return the filters that `node` should have advertised to its tree neighbor `to`, by hash."""
         own = {one.hash: one for client in CLIENTS for one in self.advertisements(node, client)}
         beyond = [self.advertised(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
         return forwarded(reduce(dict.__or__, beyond, own), forwarding)

@@ -1,4 +1,4 @@
-"""Random histories of planned exchanges with events and (un)subscriptions in flight, and the oracle that judges them.
+"""Random histories of planned exchanges with events and (un)subscriptions in flight, and the oracle that checks them.
 
 A history has rounds, and the network is quiet between them. Each broker has three clients. `steady` keeps its
 subscriptions through a round, publishes, and sometimes answers an event with another. `churning` subscribes and
@@ -24,8 +24,11 @@ EVENTS = 40  # in a round, without the answers
 
 
 class History:
-    """`faults`: "" for none; "links" break; "brokers" die too; with "repairs", any link breaks and is replaced
-    at once, so that reconcilers and exchanges overlap. A violation raises an AssertionError."""
+    """Runs one history, and raises AssertionError on a violation.
+
+    `faults` is "" (none), "links" (links break), "brokers" (brokers crash too) or "repairs" (any link breaks and is
+    replaced at once, so that reconcilers and exchanges overlap).
+    """
 
     def __init__(self, seed, faults="", **config):
         self.rng = rng = random.Random(f"history {seed}")
@@ -49,7 +52,9 @@ class History:
                 core.clients.attach(client, self._receiver(node, client), self._receiver(node, client))
 
     def _teach_routes(self):
-        """Send every broker one event of every other, because publisher pull follows the route of an earlier event."""
+        """Send every broker one event from every other, because publisher pull follows the route of an earlier
+        event.
+        """
         clients = [core.clients for core in self.world.cores]
         for one in clients:
             one.attach("routes", lambda event: None)
@@ -98,7 +103,7 @@ class History:
             self._check_messages(churn)
 
     def _settle(self):
-        """The tree's repair: a fallback, too, can leave it in two parts."""
+        """Let the network settle and repair the tree, which even a fallback can split in two."""
         world = self.world
         for _ in range(12 if self.faults else 0):
             world.run(0.4)
@@ -153,7 +158,7 @@ class History:
             self.outcomes.append(self.world.exchange(cycle, self.rng.randrange(len(cycle) - 1)))
 
     def _fault(self):
-        """Where an exchange is under way, if there is one."""
+        """Inject a fault, at an exchange in progress if there is one."""
         world, rng = self.world, self.rng
         if self.faults == "repairs":
             if world.script.links:
@@ -170,7 +175,7 @@ class History:
             link = rng.choice((participant.links.inward, participant.links.outward))
             if link in world.script.links:
                 world.script.cut(link)
-            else:  # no tree link: only its channel can tell
+            else:  # not a tree link, so only its channel detects the failure
                 world.severed.add(link)
         elif world.script.neighbors[node]:
             world.cut(node, rng.choice(sorted(world.script.neighbors[node])))
@@ -196,7 +201,8 @@ class History:
         for who, got in self.got.items() if order != "none" else ():
             if self.world.config.recovery != "none" and who[1] != "steady":
                 continue  # recovery later supplies the events that a subscription missed while it spread
-            known = [0] * self.nodes  # of each publisher, the latest event that came, or that one which came follows
+            # Per publisher, the latest event that was delivered or causally precedes a delivered one.
+            known = [0] * self.nodes
             for number in got:
                 source, _, clock = self.published[number]
                 assert clock[source] > known[source], f"{who} received {number} out of {order} order"
@@ -218,7 +224,7 @@ class History:
         assert all(len(outcome) == 1 for outcome in self.outcomes), "an exchange has no outcome, or two"
 
     def _expected_filters(self, far, node):
-        """The table of a link from scratch."""
+        """Compute a link's expected table from scratch."""
         script = self.world.script
         side = {other for other in script.component(far) if node not in script.path(far, other)}
         every = [one for (other, _), own in self.subscriptions.items() if other in side for one in own]
@@ -228,7 +234,7 @@ class History:
         return every if forwarding == "simple" else distinct
 
     def _check_messages(self, churn):
-        """Without clients that (un)subscribe, every message but an event is the exchange's doing."""
+        """Without subscription changes, the exchange causes every message other than an event."""
         world = self.world
         for sender, receiver, message in world.sent:
             if message.family == "recovery":

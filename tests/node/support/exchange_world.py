@@ -189,7 +189,7 @@ class ExchangeWorld(ClockedWorld):
             self.script.replace(lost, *[(side[0], self.rng.choice(side)) for side in sides])
 
     def reconnect(self):
-        """Join the living brokers into one tree again, by random links."""
+        """Join the running brokers into one tree again, by random links."""
         living = self.living()
         while apart := sorted(set(living) - set(part := self.script.component(living[0]))):
             self.script.join(self.rng.choice([node for node in part if node in living]), self.rng.choice(apart))

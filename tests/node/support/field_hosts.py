@@ -1,4 +1,4 @@
-"""Hosts that are network namespaces behind one bridge, with the real daemon on each, and how to wait for things.
+"""Hosts that are network namespaces behind one bridge, with the real daemon on each, and polling helpers.
 
 The namespaces need root and are taken down at the end; nothing leaves them.
 """
@@ -28,20 +28,22 @@ as_root = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need 
 
 
 def inside(namespace: str) -> list[str]:
-    """What runs a program in a network namespace. `ip -n` and `ip netns exec` change mounts, which fails in a
-    chroot."""
+    """Return the command prefix that enters a network namespace.
+
+    `ip -n` and `ip netns exec` change mounts, which fails in a chroot.
+    """
     return ["nsenter", f"--net=/run/netns/{namespace}"]
 
 
 def ip(*words: str, at: str | None = None) -> str:
-    """`ip` at a network namespace, or here; what it says."""
+    """Run `ip` in the given or the current network namespace, and return its output."""
     return subprocess.run(
         [*(inside(at) if at else ()), "ip", *words], check=True, capture_output=True, text=True
     ).stdout
 
 
 def until(condition, what: str):
-    """Wait for a condition to hold, and hand its value out."""
+    """Wait for a condition to hold, and return its value."""
     end = time.monotonic() + PATIENCE
     while time.monotonic() < end:
         if value := condition():
@@ -51,7 +53,7 @@ def until(condition, what: str):
 
 
 def serves(path: Path) -> bool:
-    """Whether a node answers at this control socket. The file is there a moment before that, and after a kill."""
+    """Return whether a node answers on this control socket. The file also exists during startup and after a kill."""
     try:
         Client(path, timeout=1).close()
     except ClientError:
@@ -60,8 +62,10 @@ def serves(path: Path) -> bool:
 
 
 def own_port() -> int:
-    """A port for a node on the loopback. The kernel gives it to no other socket, as it might one that was just free:
-    it is below the ephemeral ones, and each process of the suite has its own."""
+    """Return a port for a node on the loopback interface.
+
+    It is unique to this test process and below the ephemeral range, so the kernel never assigns it to another socket.
+    """
     return 20_000 + os.getpid() % 1000 * 10 + next(_PORTS) % 10
 
 
@@ -100,7 +104,7 @@ def bridged(count: int):
 
 
 class Host:
-    """One host of the test: where its node's files are, and its daemon while that runs."""
+    """One test host, with its node's files and its daemon process."""
 
     def __init__(self, namespace: str, node: int, folder: Path) -> None:
         self.namespace, self.node, self.folder = namespace, node, folder
@@ -110,7 +114,7 @@ class Host:
         folder.joinpath("quick.toml").chmod(0o600)
 
     def command(self, *more: str) -> list[str]:
-        """`more` are options with their values; they take the place of the usual ones."""
+        """Return the node's command line. The options and values in `more` override the defaults."""
         usual = {
             "--id": str(self.node),
             "--interface": "radio",
@@ -134,7 +138,7 @@ class Host:
         self.process = subprocess.Popen(self.command(*more), env=environment(), stderr=subprocess.PIPE, text=True)
 
     def fails(self, *more: str) -> str:
-        """What a start that cannot be says."""
+        """Start the node, expect it to fail, and return its error message."""
         done = subprocess.run(self.command(*more), env=environment(), capture_output=True, text=True, timeout=PATIENCE)
         assert done.returncode == 2 and done.stderr.count("\n") == 1, done.stderr
         return done.stderr
@@ -167,7 +171,7 @@ def three(hosts, tmp_path):
 
 
 def joined(three: list[Host]) -> None:
-    """Wait until the three are one tree."""
+    """Wait until the three nodes form one tree."""
 
     def leaders() -> set:
         return {(host.kinds("tree_state") or [{"leader": host.node}])[-1]["leader"] for host in three}
@@ -176,7 +180,7 @@ def joined(three: list[Host]) -> None:
 
 
 def received(publisher: Client, subscriber: Client, attributes: dict) -> tuple:
-    """Publish until the subscription has spread and the event arrives: (its id, what was received)."""
+    """Publish until the subscription has propagated. Return the event's id and the received event."""
     end = time.monotonic() + PATIENCE
     while time.monotonic() < end:
         name = publisher.publish(attributes, b"\x00payload")

@@ -1,4 +1,4 @@
-"""Hypothesis strategies for events and filters over few names and values, so that they meet."""
+"""Hypothesis strategies for events and filters over few names and values, so that they often match."""
 
 from __future__ import annotations
 

@@ -84,7 +84,7 @@ class FixedWorld(RadioWorld):
     def is_one_tree(self):
         ends, trees = self.link_ends(), [broker.tree for broker in self.brokers.values()]
         return (
-            list(ends.values()) == [2] * (len(trees) - 1)  # without a cycle, so many links connect all brokers
+            list(ends.values()) == [2] * (len(trees) - 1)  # without a cycle, this many links connect all brokers
             and len({tree.leader for tree in trees}) == 1
             and all(tree.has_leader for tree in trees)
         )

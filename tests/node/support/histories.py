@@ -1,7 +1,7 @@
-"""Random histories of a tree of brokers, and the model that they are held against.
+"""Random histories of a tree of brokers, and the model that they are checked against.
 
-A history is a list of lines: what clients and links do, and which of the possible next things happens. It is
-made from the integers that hypothesis draws, can be printed, and replayed from the print.
+A history is a list of lines: client actions, link changes, and choices of the next step. It is built from integers that
+Hypothesis draws, and can be printed and replayed from its printed form.
 """
 
 from __future__ import annotations
@@ -37,14 +37,14 @@ FILTERS = [
 EVENTS = [{"kind": kind, "x": x} for kind in "abc" for x in (2, 4, 9)]
 REPAIR_WINDOW = 6.0  # s; a repair promises to backfill only so far
 CLIENTS = ("one", "two")
-UNFINISHED = ("pending", "new_end", "reservation")  # nouns of protocols that are empty once all is quiet
+UNFINISHED = ("pending", "new_end", "reservation")  # protocol state that must be empty at quiescence
 
 
 class History:
     """Runs one history and checks safety (jaeger-self-managing-thesis, definition 5) at every step."""
 
     def __init__(self, nodes, edges, reconciler, filters=len(FILTERS), **config):
-        self.filters = filters  # the first so many are used: few of them meet each other more often
+        self.filters = filters  # how many filters to use; fewer filters interact more often
         self.world = TreeWorld(nodes, reconciler=reconciler, edges=edges, replay_window=60, **config)
         self.lines = []
         self.broken = []  # links that were cut and may be replaced
@@ -52,7 +52,7 @@ class History:
         self.published_at = {}
         self.repaired = False  # since the last quiet moment
         self.had = set()
-        self.settled = set()  # (node, client, hash): subscribed before the last quiet moment
+        self.settled = set()  # (node, client, hash): subscribed before the last quiescent state
         self.owed = {}  # event -> (node, client) -> hashes of the filters for which it is owed
         for core in self.world.cores:
             for client in CLIENTS:
@@ -76,7 +76,7 @@ class History:
             own = [one for one in own if one[2] in contested] or own
             if own:
                 self.do("unsubscribe", *own[(a + b) % len(own)])
-        elif what == "race":  # wait for a protocol's own message, then touch what it is about
+        elif what == "race":  # wait for a protocol message, then change a filter that it concerns
             for _ in range(a):
                 if not world.steps() or self.under_way():
                     break
@@ -109,7 +109,7 @@ class History:
         )
 
     def contested(self):
-        """Filters that a protocol is just holding back, keeping or moving: where races happen."""
+        """Return the filters that a protocol is holding back, deferring or moving, which are prone to races."""
         moving = {
             one.hash
             for queue in self.world.queues.values()
@@ -126,10 +126,10 @@ class History:
         return [number for number, one in enumerate(FILTERS) if one.hash in (moving or waiting)]
 
     def repair(self, link, b, c):
-        """Replace the lost link by one between any two of its sides."""
+        """Replace the lost link by a link between any two nodes on opposite sides."""
         near_end, other_end = link[:2] if b % 2 else link[1::-1]
         near, far = (self.world.script.component(end) for end in (near_end, other_end))
-        if other_end in near:  # others have connected them: the seeker finds itself connected
+        if other_end in near:  # another repair has already reconnected the two ends
             self.do("abandon", link, near_end)
         else:
             named = "unnamed" if c % 8 == 7 else "named"
@@ -236,7 +236,7 @@ class History:
         return {key: wanted for client in CLIENTS for key, wanted in self.own(node, client).items()}
 
     def announced_to(self, node, to, forwarding):
-        """What `node` should have told its tree neighbor `to`, by hash."""
+        """Return the filters that `node` should have announced to its tree neighbor `to`, by hash."""
         beyond = [other for other in self.world.neighbors(node) if other != to]
         wanted = reduce(dict.__or__, [self.announced_to(other, node, forwarding) for other in beyond], self.local(node))
         return forwarded(wanted, forwarding)
@@ -259,8 +259,10 @@ class History:
             assert not core.routing.deferred_filters(link), f"{core.local.node} still defers the filters of {link}"
 
     def check_owed(self):
-        """Quiet: who wanted an event since before it was published, and is in one part with its publisher, has it. Here
-        the clock is far within the replay window."""
+        """Check at quiescence that each event has reached all earlier subscribers in its publisher's partition.
+
+        Histories are much shorter than the backfill window.
+        """
         if self.repaired:
             oldest = self.world.cores[0].env.now() - REPAIR_WINDOW
             self.owed = {name: clients for name, clients in self.owed.items() if self.published_at[name] > oldest}
@@ -273,7 +275,7 @@ class History:
                 )
 
     def check_tables(self):
-        """Once quiet: every table is the one from scratch, and no protocol holds anything back any more."""
+        """Check at quiescence that every table matches the model, and that no protocol holds anything back."""
         for core in self.world.cores:
             node, forwarding = core.local.node, core.config.forwarding
             links = self.world.script.neighbors[node]
@@ -293,7 +295,7 @@ class History:
                 assert not getattr(core.reconciler, name, None), f"{name} left over at {node}"
 
     def check_events(self):
-        """Every event reaches exactly whom it should."""
+        """Check that every event reaches exactly its subscribers."""
         for core in self.world.cores:
             reachable = self.world.script.component(core.local.node)
             for number, attributes in enumerate(EVENTS):
@@ -331,14 +333,14 @@ def in_words(filters):
 
 
 def forwarded(wanted, forwarding):
-    """What is sent for these filters, by hash."""
+    """Return the filters that are announced for these subscriptions, by hash."""
     if forwarding == "merging":
         return {one.hash: one for one in mergers(minimal_cover(wanted).values())}
     return minimal_cover(wanted) if forwarding == "covering" else wanted
 
 
 def minimal_cover(wanted):
-    """Without those that another covers; of several that cover each other only the lowest hash stays."""
+    """Return the uncovered filters. Of several that cover each other, only the one with the lowest hash stays."""
     return {
         key: f
         for key, f in wanted.items()
@@ -346,7 +348,7 @@ def minimal_cover(wanted):
     }
 
 
-small = st.sampled_from(range(41))  # of equal chance, unlike integers()
+small = st.sampled_from(range(41))  # uniform, unlike integers()
 starts = st.lists(st.tuples(small, small, small), max_size=14)
 steps = st.tuples(st.lists(small, max_size=8), st.sampled_from(range(13)))  # chosen ones, then some in order
 WORDS = (
@@ -370,7 +372,7 @@ wide = st.tuples(
     starts,
     st.lists(operations, max_size=25),
 )
-# few filters, wanted on both sides of a link that is exchanged, and touched just then
+# few filters, subscribed on both sides of an exchanged link and changed during the exchange
 races = st.tuples(
     st.sampled_from(range(4, 7)),
     shapes,
@@ -391,7 +393,7 @@ histories = wide | races
 
 
 def drawn(chance):
-    """A history as `histories` has them, drawn by a random.Random: much faster, and without favourites."""
+    """Draw a history like those of `histories` from a random.Random, which is much faster and unbiased."""
 
     def several(most, least=0):
         return [chance.randrange(41) for _ in range(chance.randint(least, most))]
@@ -421,7 +423,7 @@ def drawn(chance):
 
 
 def smaller(history, fails):
-    """The history without whatever it can do without and still `fails(history)`."""
+    """Shrink a history as far as possible while `fails(history)` holds."""
     *shape, start, operations = history
     for part in (operations, start):
         number = len(part)
@@ -434,7 +436,7 @@ def smaller(history, fails):
 
 
 def run(history, reconciler, forwarding="identity", events=True, make=History, **config):
-    """Run what was drawn to its quiet end and check it; returns the History. A failure carries its text."""
+    """Run a drawn history to quiescence, check it, and return the History. A failure includes its printed form."""
     nodes, parents, flush, filters, start, operations = history
     edges = [(node, node - 1 - parents[node - 1] % min(node, 3)) for node in range(1, nodes)]
     one = make(nodes, edges, reconciler, filters, forwarding=forwarding, flush=flush, **config)

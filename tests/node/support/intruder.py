@@ -1,4 +1,4 @@
-"""A host in range of one broker that makes up neighbors, and tree links for them. It has no key."""
+"""An attacker without a key, in range of one broker, that fakes neighbors and their tree links."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.node.support.radio_world import RadioWorld
 
 
 class Intruder:
-    """It reads from the broker only what is on the air, too: link_tokens, and how far a channel has come."""
+    """Reads only broker state that is also visible on the air: link tokens and channel positions."""
 
     def __init__(self, world: RadioWorld, node: int) -> None:
         self.world, self.node, self.broker = world, node, world.brokers[node]
@@ -21,7 +21,7 @@ class Intruder:
         self._beacons: Counter[int] = Counter()
 
     def say(self, name: int, *messages: wire.Message) -> None:
-        """A neighbor that the broker knows keeps its counter, so that its own datagrams do not look old."""
+        """Send a datagram as neighbor `name`, with the next packet counter that the broker expects."""
         known = self.broker.neighbors._table.get(name)
         self.datagrams += 1
         self.broker.datagram_received(wire.encode(Peer(name, 1), known.counter + 1 if known else 1, messages))
@@ -36,7 +36,7 @@ class Intruder:
             self.beacon(name)
 
     def part(self, name: int) -> None:
-        """The broker takes the link for one-way."""
+        """Stop listing the broker in beacons until it considers the link one-way."""
         while name in self.broker.neighbors.two_way:
             self.world.run(0.31)
             self.beacon(name, listing=False)
@@ -45,7 +45,7 @@ class Intruder:
         self.say(name, wire.Relay(next(self._numbers), message))
 
     def ask(self, name: int) -> LinkId:
-        """The link that the broker grants."""
+        """Request a link, and return the one that the broker grants."""
         request = next(self._numbers)
         self.relay(name, wire.Join(request, None, (), (name, self.node), ()))
         if self.broker.tree.parent is not None:
@@ -53,7 +53,7 @@ class Intruder:
         return LinkId.between(name, self.node, self.broker.tree.join._incoming[name][name, request].link_token)
 
     def join(self, name: int) -> LinkId:
-        """A neighbor becomes the broker's child."""
+        """Make a neighbor the broker's child."""
         if self.broker.config.tree == "colored":
             self.relay(name, wire.AskPlace(link_token := next(self._numbers)))
             return LinkId.between(name, self.node, link_token)
@@ -66,12 +66,12 @@ class Intruder:
         self.relay(name, wire.Activate(None, (), (name, self.node), link.link_token, link.link_token))
 
     def attach(self, name: int, link_token: int) -> LinkId:
-        """As a device."""
+        """Attach as a device."""
         self.say(name, wire.Attach(link_token, 1, bytes(16), (), ()))
         return LinkId.between(name, self.node, link_token)
 
     def tell(self, link: LinkId, *messages: wire.Message) -> None:
-        """In the link's channel."""
+        """Send messages over the link's channel."""
         first, self._sequences[link] = self._sequences[link], self._sequences[link] + len(messages)
         data = (wire.Data(((self.node, link.link_token, at),), one) for at, one in enumerate(messages, first))
         self.say(link.other_end(self.node), *data)

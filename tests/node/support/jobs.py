@@ -1,4 +1,4 @@
-"""Jobs that a node runs in slices (node/util/workqueue.py), run at once."""
+"""Runs the node's incremental jobs (node/util/workqueue.py) to completion."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from roamcast.node.filters.zones import measure_overlap
 
 
 def finished(job):
-    """The job's answer."""
+    """Run a job to completion, and return its result."""
     while True:
         try:
             next(job)

@@ -1,8 +1,8 @@
 """The oracle with corruption: from the stabilization time on, every table equals the one computed from scratch.
 
-Unlike histories.py, this world has a clock, because the promise is a time. Each message takes between the least and
-the greatest hop delay, usually one of the two extremes, and the lease is barely long enough. A history is a function of
-its seed, and one that fails prints what happened in it.
+Unlike histories.py, this world has a clock, because the guarantee is a time bound. Each message takes between the
+minimum and the maximum hop delay, usually one of the two extremes, and the lease is barely long enough. A history is a
+function of its seed, and one that fails prints what happened in it.
 
 For another strategy, subclass `World` and override `lease`, `garble` and `forged`.
 """
@@ -110,7 +110,7 @@ class Broker(OverlayEndpoint):
         )
 
     def inject(self, hop, subscription):
-        """Add an entry behind the strategy's back."""
+        """Add an entry without notifying the strategy."""
         self.routing.restore(hop, {**self.routing.snapshot().get(hop, {}), subscription.hash: subscription})
 
 
@@ -141,7 +141,7 @@ class World(ClockedWorld):
             self.join(parent, node)
 
     def lease(self, values, brokers):
-        """The shortest that the thesis allows."""
+        """Return the shortest lease that the thesis allows."""
         if values["forwarding"] == "flooding":
             return REFRESH
         return stabilization.renewal_gap(stabilization.timing(values, brokers)).seconds + EPSILON
@@ -187,7 +187,7 @@ class World(ClockedWorld):
 
     # ---- the tree
     def join(self, parent, child):
-        """Hang the fragment that contains `child` below `parent`."""
+        """Attach the fragment that contains `child` below `parent`."""
         self.note("link", parent, child)
         link = LinkId.between(parent, child, next(self.order))
         for node in (parent, child):
@@ -235,13 +235,13 @@ class World(ClockedWorld):
             self.note(what, broker.routing.corrupt(Damage(what, self.rng, self.rng.choice((0.3, 1.0)))))
 
     def add_entry(self, broker):
-        """One that may equal, cover or merge with real ones."""
+        """Add an entry that may equal, cover or merge with real ones."""
         hop, subscription = self.rng.choice([*broker.neighbors.values(), "ghost"]), self.any_filter()
         self.note(hop, subscription)
         broker.inject(hop, subscription)
 
     def garble(self, broker):
-        """The broker's memory of what it has sent."""
+        """Corrupt the broker's record of the filters that it has sent."""
         for link, renewals in broker.routing.renewals.items():
             announced = broker.routing.links[link]
             filters = [*announced.filters.values(), self.any_filter()]
@@ -259,7 +259,7 @@ class World(ClockedWorld):
             self.rng.shuffle(queue)
 
     def any_filter(self):
-        """In simple routing its id is garbled: that of any client anywhere."""
+        """Return a random filter. In simple routing, it gets the id of a random client."""
         return self.rng.choice(self.brokers).entry(self.rng.choice(CLIENTS), self.rng.choice(FILTERS))
 
     def forged(self):

@@ -23,7 +23,7 @@ decode = lru_cache(maxsize=1024)(wire.decode)
 
 
 class Air(ClockedWorld):
-    """All hosts hear all others, but for what `loss`, `duplication` and `delay` do to each datagram.
+    """A fully connected network, in which `loss`, `duplication` and `delay` apply to each datagram.
 
     `loss` is a probability or a function (from, to) -> probability; `delay` is drawn for each datagram and
     receiver from (low, high) seconds, so a wide range reorders.
@@ -44,7 +44,7 @@ class Air(ClockedWorld):
         self.hosts: dict[NodeId, Host] = {}
 
     def run(self, until: float, stop: Callable[[], bool] = lambda: False) -> None:
-        """Run until that time, or until `stop` says so."""
+        """Run until that time, or until `stop` returns true."""
         while not stop():
             if not self.advance(until):
                 self.run_until(until)
@@ -76,7 +76,7 @@ class Host:
         self.random = random.Random(f"{node}.{epoch}.{air.random.random()}")
         self.counter = 0
         self.running = True
-        self.guarded = guarded  # datagrams pass `heard`; without, duplicates reach the channels
+        self.guarded = guarded  # datagrams pass through `heard`; otherwise duplicates reach the channels
         self.records: list[dict] = []
         self.drops: Counter = Counter()
         self.sent: list[tuple[float, NodeId | None, tuple[wire.Message, ...]]] = []
@@ -131,7 +131,7 @@ class Host:
         self.air.carry(self, [to], self._datagram(messages))
 
     def reply(self, to: NodeId, message: wire.Message) -> bool:
-        """The endpoint's rate is tested with whole brokers."""
+        """Reply without a rate limit. The endpoint's limit is tested with complete brokers."""
         self.unicast(to, message)
         return True
 

@@ -1,9 +1,8 @@
 """A small world for the tree alone: real Maodv on a minimal core, deterministic, with loss and delays.
 
-Radio: whoever is adjacent hears, datagrams get lost at random and take a random while, so they overtake
-each other. Neighbors: beacons with the list of those heard, as node/link/neighbors.py does it but shorter.
-Channels: FIFO, reliable, give up after 3 s, RESET for a link that is not open at the far end, as
-node/link/channels.py does it.
+Radio: adjacent hosts hear each other, with random loss, delay and reordering. Neighbors: beacons list the hosts heard,
+in a simplified form of node/link/neighbors.py. Channels: FIFO, reliable, give up after 3 s, RESET for a link that is
+not open at the far end, as in node/link/channels.py.
 
 At every `gained` the world checks that the links which both ends hold open have no cycle.
 """
@@ -27,11 +26,11 @@ from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from tests.node.support.clocked_world import ClockedWorld
 
-STEP = 0.2  # s between two looks at where the hosts are
+STEP = 0.2  # s between position updates
 
 
 class Cycle(AssertionError):
-    """A link opened that closes a cycle."""
+    """Raised when a new link closes a cycle."""
 
 
 class Core:
@@ -196,14 +195,14 @@ class World(ClockedWorld):
         self.random = random.Random(f"world {seed}")
         self.loss = loss
         self.delay = delay
-        self.encode = encode  # put every datagram into bytes and back
+        self.encode = encode  # encode and decode every datagram
         self.config = NodeConfig(**config)
         self.records = []
         self.adjacent = {n: set() for n in range(count)}
         self.cut = set()  # pairs whose radio is off
         self.nodes = {}
         self.epochs = dict.fromkeys(range(count), 0)
-        self._free_at = {}  # (node, link) -> when the channel has delivered what went before
+        self._free_at = {}  # (node, link) -> when the channel has delivered all earlier messages
         for n in range(count):
             self.boot(n)
 
@@ -271,7 +270,7 @@ class World(ClockedWorld):
         else:
             core.tree.link_failed(link, "reset")
 
-    # ---- truth
+    # ---- ground truth
     def links(self):
         """The links that both ends hold open."""
         return {link for core in self.nodes.values() for link in core.open if self.exists(link)}

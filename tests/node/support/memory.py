@@ -1,5 +1,7 @@
-"""How much memory this process has in use: exact to the byte, and asked in a millisecond, where tracing allocations
-slows all that is traced by three to five times."""
+"""Measures this process's memory use to the byte, in about a millisecond.
+
+Tracing allocations instead would slow the code down three to five times.
+"""
 
 from __future__ import annotations
 
@@ -32,11 +34,11 @@ class _Mallinfo2(ctypes.Structure):
 
 
 def in_use() -> int:
-    """Bytes in use once garbage is collected: Python's small objects by its own count, all else by the C library's."""
+    """Return the bytes in use after garbage collection, as counted by Python's allocator and the C library."""
     gc.collect()
     with tempfile.TemporaryFile() as file:
         sys.stderr.flush()
-        kept = os.dup(2)  # Python writes its count there and nowhere else
+        kept = os.dup(2)  # Python writes its allocator statistics only to stderr
         try:
             os.dup2(file.fileno(), 2)
             sys._debugmallocstats()

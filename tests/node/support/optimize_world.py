@@ -1,4 +1,4 @@
-"""Optimizers alone, on a tree that changes in one step, under a load that is the same in every period.
+"""Optimizers in isolation, on a tree that changes in one step, under a constant load.
 
 This world has no routing and no planned exchange, so a failing test points at a decision. The oracles use global
 knowledge and exact sets.
@@ -51,7 +51,7 @@ def is_tree(tree, brokers):
 class Problem(NamedTuple):
     processing: list[float]
     links: dict[tuple[int, int], float]  # of the links that can exist
-    jobs: list[tuple[int, tuple[int, ...]]]  # events a period, and the brokers that consume them, the publisher first
+    jobs: list[tuple[int, tuple[int, ...]]]  # events per period, and the brokers that consume them, publisher first
 
     def shared(self, *brokers):
         return sum(events for events, group in self.jobs if set(brokers) <= set(group))
@@ -76,7 +76,7 @@ class Problem(NamedTuple):
         return share * (self.indirect(path[:-1]) + self.processing[k]) + self.links[edge(k, j)]
 
     def own_cost(self, heuristic, tree, cycle):
-        """What each heuristic minimizes; for ci, equation 5.13 on the brokers of the cycle."""
+        """Return the cost that the heuristic minimizes. For ci, that is equation 5.13 on the brokers of the cycle."""
         if heuristic == "mst":
             return sum(map(self.links.get, tree))
         if heuristic == "mit":

@@ -23,7 +23,7 @@ class Env:
         self.alive = True
 
     def now(self):
-        """Each host's clock is its own: an hour from the next one's."""
+        """Return the host's local time. The clocks of consecutive hosts are an hour apart."""
         return self.world.clock.time + self.world.shift * self.node
 
     def broadcast(self, datagram):
@@ -97,7 +97,7 @@ class RadioWorld(ClockedWorld):
         return True
 
     def source(self, node):
-        """A host's address. Without a key it has none, unless a test gives it one."""
+        """Return a host's address. Without a key there is none, unless a test sets one."""
         return self.addresses.get(node, b"host %d" % node if self.config.secret else b"")
 
     def arrive(self, sender, receiver, datagram):

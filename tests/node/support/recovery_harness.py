@@ -142,7 +142,7 @@ class RecoveryHarness:
         self.recovery.routed_handlers[type(message)](tuple(route), message)
 
     def take_sent(self):
-        """(neighbors or route, message) of all that was sent since the last call."""
+        """Return (neighbors or route, message) for each message sent since the last call."""
         found, self.sent, self.relayed = self.sent + self.relayed, [], []
         return found
 

@@ -12,7 +12,7 @@ from roamcast.node.filters import parse
 from tests.node.support.radio_world import RadioWorld
 
 KINDS = ("a", "b", "c")
-SETTLED = 12.0  # s in which a tree is made and subscriptions spread
+SETTLED = 12.0  # s for the tree to form and subscriptions to propagate
 PROPAGATION = 1.0  # s in which a subscription crosses the tree and the counters return
 
 
@@ -117,7 +117,7 @@ STEPS = st.one_of(
 
 
 def run_history(world: RecoveryWorld, steps: list[tuple], quiet: float) -> None:
-    """Run a history, then make the network whole, publish once more of each kind, and let it recover."""
+    """Run a history, then reconnect the network, publish one more event of each kind, and let it recover."""
     nodes = len(world.hears)
     pairs = list(combinations(range(nodes), 2))
     world.link(*range(nodes))

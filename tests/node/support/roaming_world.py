@@ -86,7 +86,7 @@ class World:
             self._watch(host, node)
 
     def _watch(self, host: int, broker: Broker) -> None:
-        """Note every event that a session takes into its care."""
+        """Log every event that enters a session's buffer."""
         sessions, deliver = broker.sessions, Session.deliver
         world = self
 
@@ -108,7 +108,7 @@ class World:
         self.clock.run(self.clock.time + seconds)
 
     def hear(self, device: int, brokers: Iterable[int]) -> None:
-        """From now on the device is in reach of these brokers only."""
+        """Put the device in range of only these brokers."""
         now = set(brokers)
         for broker in self.hearing[device] - now:
             self.sim.medium.neighborhood.cut(broker, device)
@@ -170,7 +170,7 @@ class World:
         return [event for _, event in self.delivered[host]]
 
     def drops(self) -> Counter:
-        """Datagrams and messages that nodes turned away, by reason."""
+        """Return the counts of dropped datagrams and messages, by reason."""
         for node in self.sim.brokers:
             if node is not None:
                 node.flush_records()
@@ -188,7 +188,7 @@ class World:
 
 
 def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:
-    """(device, event) of all that a broker holds for devices."""
+    """Return (device, event) for each event that a broker buffers for a device."""
     for device, session in broker.sessions.by_device.items():
         yield from ((device, EventId(*held.event[:3])) for held in session.buffer._entries)
     for device, stopped in broker.sessions.handoffs._stopped.items():

@@ -1,4 +1,4 @@
-"""The tree world with a clock: all links take as long, ends hear of their link at once, timers keep time."""
+"""The tree world with a clock: equal link delays, immediate link notifications and punctual timers."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.node.support.clocked_world import ClockedWorld
 from tests.node.support.tree_world import TreeWorld
 
 LINK = 0.001  # s that a message takes over a link
-RELAY = 0.001  # s that one off the tree takes
+RELAY = 0.001  # s that a source-routed message takes
 T_REP = 0.1  # s between the loss of a link and its replacement
 
 
@@ -32,7 +32,7 @@ class TimedWorld(TreeWorld, ClockedWorld):
     def _notify(self, node, name, arguments):
         if name == "lost":
             self.cores[node].tree.notice(name, arguments)
-        else:  # once the other end is told too, which is when a message can come
+        else:  # deferred until the other end is notified too, so that it can receive messages
             self.at(self.time, lambda: self.cores[node].tree.notice(name, arguments))
 
     def sent(self, node, link, message):
@@ -69,7 +69,7 @@ class TimedWorld(TreeWorld, ClockedWorld):
             self.cores[node].clients.subscribe("c", wanted)
 
     def exchange(self, lost, near, far, **options):
-        """Cut a link, given as (near end, far end), now; t_rep later comes one between `near` and `far`."""
+        """Cut a link, given as (near end, far end), and add one between `near` and `far` after t_rep."""
         link = self.cut(*lost)
         self.at(self.time + T_REP, lambda: self.replace(link, (lost[0], near), (lost[1], far), **options))
         return link
@@ -78,7 +78,7 @@ class TimedWorld(TreeWorld, ClockedWorld):
         return [(core.local.node, fields) for core in self.cores for fields in core.env.of_kind(kind)]
 
     def tables(self):
-        """node -> far end -> filters, in words."""
+        """Return node -> far end -> filters, as strings."""
         return {
             core.local.node: {
                 link.other_end(core.local.node): sorted(map(str, core.routing.table.filters_of(link).values()))
@@ -88,7 +88,7 @@ class TimedWorld(TreeWorld, ClockedWorld):
         }
 
     def check(self):
-        """Every table is the one from scratch, with identity."""
+        """Check every table against one computed from scratch for identity forwarding."""
         for core in self.cores:
             node = core.local.node
             for far, link in self.script.neighbors[node].items():

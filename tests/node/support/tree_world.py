@@ -1,9 +1,8 @@
 """Routing, reconciliation and clients of several nodes over the scripted tree: no radio, and a clock that counts steps.
 
-A link is a pair of FIFO queues. Its two ends learn what happened to it one at a time, whenever the history
-lets them; a message waits until its receiver has opened the link, and dies with the link. Messages off the
-tree are delivered in any order, or get lost. Timers run out whenever the history says so, so that every
-delay of messages against timers can happen.
+A link is a pair of FIFO queues. Its two ends are notified of changes separately, when the history decides; a message
+waits until its receiver has opened the link, and is lost with the link. Messages off the tree are delivered in any
+order, or get lost. The history also decides when timers expire, so messages and timers can interleave in any order.
 """
 
 from __future__ import annotations
@@ -166,7 +165,7 @@ class TreeWorld:
         self.script = Script(nodes, self._notify, rooted=strategy is HierarchicalForwarding)
         self.queues = {}  # (link, receiver) -> deque of messages
         self.open = set()  # (link, node): this end knows the link and has not heard of its loss
-        self.listener = [deque() for _ in range(nodes)]  # (notice, arguments) a node is yet to hear
+        self.listener = [deque() for _ in range(nodes)]  # pending (notification, arguments) of each node
         self.relayed = []  # (route, message)
         self.cores = [Core(self, node, config, reconciler, strategy) for node in range(nodes)]
         for a, b in edges:
@@ -178,7 +177,7 @@ class TreeWorld:
 
     @property
     def links(self):
-        """The living ones: frozenset of the two nodes -> LinkId."""
+        """Return the existing links, by the frozenset of their two nodes."""
         return {frozenset(link[:2]): link for link in self.script.links}
 
     def join(self, a, b):
@@ -211,7 +210,7 @@ class TreeWorld:
         self.relayed.append((route, message))
 
     def steps(self):
-        """What could happen next, in a fixed order; timers last."""
+        """Return the possible next steps in a fixed order, timers last."""
         return [
             *(("notice", node) for node, listener in enumerate(self.listener) if listener),
             *(("message", end) for end, queue in self.queues.items() if queue and end in self.open),
@@ -220,9 +219,10 @@ class TreeWorld:
         ]
 
     def step(self, choice=0):
-        """Let one of the possible things happen; what it was in words, or "" if all is quiet.
+        """Run one of the possible steps, and return its description, or "" if there is none.
 
-        A timer runs out only where nothing else can happen, or at each eighth choice."""
+        A timer expires only if nothing else can happen, or at every eighth choice.
+        """
         steps = self.steps()
         if not steps:
             return ""
@@ -258,7 +258,7 @@ class TreeWorld:
         return sorted(self.script.neighbors[node])
 
     def side(self, node, without):
-        """The nodes that `node` reaches on the tree when its neighbor `without` is taken away."""
+        """The nodes that `node` reaches on the tree when its neighbor `without` is removed."""
         seen, todo = {node, without}, [node]
         while todo:
             for other in self.neighbors(todo.pop()):

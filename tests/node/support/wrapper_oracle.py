@@ -84,7 +84,7 @@ class World(lease_oracle.World):
         self.set_root(self.rng.randrange(len(self.brokers)))
 
     def garble(self, broker):
-        """The broker's memory of what it has sent, and of what its clients asked for."""
+        """Corrupt the broker's record of the filters that it has sent, and of its clients' requests."""
         for table in broker.routing.tables:
             subscription = self.rng.choice(lease_oracle.FILTERS)
             table.subscriptions = {("ghost", subscription.hash): subscription}
