@@ -114,6 +114,20 @@ class Cost(NamedTuple):
     seconds: float  # over which all this was counted
 
 
+class AfterWarmUp(NamedTuple):
+    """The overhead without the warm-up, in which the first subscriptions flood the tree."""
+
+    sent: Sent
+    cost: Cost
+
+
+class LatencyParts(NamedTuple):
+    """The latencies (s) of the deliveries in time, each split at its physical bound."""
+
+    unavoidable: pd.Series  # from the publication to the bound
+    added: pd.Series  # from the bound to the delivery
+
+
 class Signals(NamedTuple):
     """Received signal strengths."""
 

@@ -15,6 +15,7 @@ import numpy as np
 
 from roamcast.analysis.delivery.reasons import REASONS
 from roamcast.analysis.metrics.facts import (
+    AfterWarmUp,
     AllPairs,
     Churn,
     Cost,
@@ -24,6 +25,7 @@ from roamcast.analysis.metrics.facts import (
     Fades,
     Families,
     Healing,
+    LatencyParts,
     Lost,
     Ordered,
     Outages,
@@ -407,8 +409,36 @@ METRICS: list[Metric] = [
            "sent in the whole run", shown="never"),
     Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent in the whole run",
            shown="never"),
+    Metric("links_lost", "Totals", "tree links lost", "count", NEITHER, of(Cost, lambda f: f.lost_links),
+           "tree links that broke, in the whole run", shown="never"),
 ]  # fmt: skip
 BUILTIN_METRICS = tuple(METRICS)  # without plugins
+_STREAMING_SECTION = "Only with run --measure --json"
+
+
+def _after_warm_up(metric: Metric) -> Metric:
+    """Return the variant of a metric of `Sent` or `Cost` that leaves out the warm-up."""
+    group, function = metric.formula
+    return replace(
+        metric,
+        key=f"{metric.key}_after_warm_up",
+        section=_STREAMING_SECTION,
+        label=f"{metric.label} after the warm-up",
+        formula=of(AfterWarmUp, lambda f: function(f.sent if group is Sent else f.cost)),
+        description=f"as {metric.key}, but without the warm-up",
+    )
+
+
+# Only streaming.py has the facts for these, so they are not columns of the tables.
+STREAMING_METRICS = (
+    Metric("latency_unavoidable_p95", _STREAMING_SECTION, "unavoidable latency", "seconds", NEITHER,
+           of(LatencyParts, lambda f: float(f.unavoidable.quantile(0.95))),
+           "95th percentile of the time from publication to the physical bound"),
+    Metric("latency_added_p95", _STREAMING_SECTION, "added latency", "seconds", LOWER,
+           of(LatencyParts, lambda f: float(f.added.quantile(0.95))),
+           "95th percentile of the time from the physical bound to delivery"),
+    *(_after_warm_up(metric) for metric in BUILTIN_METRICS if metric.formula.facts in (Sent, Cost)),
+)  # fmt: skip
 
 
 def _plugin_metrics() -> list[Metric]:
@@ -455,7 +485,7 @@ def compute_metrics(*facts: object, unknown: Collection[type] = ()) -> dict[str,
     """Return the metrics of these groups of facts by key, in the order of METRICS. Those of `unknown` types are NaN."""
     groups = {type(group): group for group in facts}
     values = {}
-    for metric in METRICS:
+    for metric in (*METRICS, *STREAMING_METRICS):
         group_type, function = metric.formula
         if group_type in groups:
             values[metric.key] = function(groups[group_type])

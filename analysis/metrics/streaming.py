@@ -22,7 +22,7 @@ from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
 from roamcast.analysis.metrics import aggregate, overhead
-from roamcast.analysis.metrics.facts import Cost, Repairs, Safety, Sent
+from roamcast.analysis.metrics.facts import AfterWarmUp, Cost, LatencyParts, Repairs, Safety, Sent
 from roamcast.analysis.metrics.registry import compute_metrics
 from roamcast.analysis.network import roaming, tree
 from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals, iter_rows
@@ -74,14 +74,7 @@ class MetricsCollector:
                 self._reduce(*key)
 
     def metrics(self) -> dict[str, float]:
-        """Return the metrics by key, with NaN for undefined ratios. These keys are not in the registry:
-
-        losses            tree links that broke
-        healed            tables that a digest repaired
-        paid_*            overhead metrics and losses after the warm-up
-        unavoidable_p95   95th percentile of the time (s) from publication to the physical bound
-        added_p95         95th percentile of the time (s) from the physical bound to the delivery
-        """
+        """Return the metrics by key, including registry.STREAMING_METRICS. An undefined ratio is NaN."""
         return dict(self._metrics)
 
     def sent(self) -> dict[str, int]:
@@ -145,7 +138,6 @@ class MetricsCollector:
         totals = EventTotals.merge(results.totals for results in self._results)
         classes = aggregate.by_class(outcomes, self._window)
         sent, cost = self._overhead(totals, skip_warm_up=False)
-        paid_sent, paid_cost = self._overhead(self._results[1].totals, skip_warm_up=True)
         facts: list[object] = [
             aggregate.delivery_facts(aggregate.class_totals(classes, "counted"), radio_known=True),
             aggregate.all_pairs(classes),
@@ -153,21 +145,15 @@ class MetricsCollector:
             Safety(**{name: totals.safety.counts[name] for name in PROPERTIES}),
             sent,
             cost,
+            AfterWarmUp(*self._overhead(self._results[1].totals, skip_warm_up=True)),
             overhead.protocol_facts(self.counts, overhead.by_type(self._sums())),
         ]
         if not self.treeless and self._scenario.node.tree != "colored":
             facts.append(Repairs(tree.count_joins(tree.repairs(self._tables), "repair")))
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
-        return {
-            **compute_metrics(*facts, unknown=(Repairs,)),
-            "unavoidable_p95": float((timely["bound"] - timely["published"]).quantile(0.95)),
-            "added_p95": float((timely["delivered"] - timely["bound"]).quantile(0.95)),
-            "losses": cost.lost_links,
-            "healed": self.counts["table_resynced"],
-            "paid_losses": paid_cost.lost_links,
-            **{f"paid_{key}": value for key, value in compute_metrics(paid_sent, paid_cost).items()},
-        }
+        facts.append(LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"]))
+        return compute_metrics(*facts, unknown=(Repairs,))
 
     def _overhead(self, totals: EventTotals, skip_warm_up: bool) -> tuple[Sent, Cost]:
         """Return the overhead of the whole run, or of the time after the warm-up. `totals` covers the same time."""

@@ -129,8 +129,9 @@ def _commands() -> Iterator[str]:
 
 
 def _metrics() -> Iterator[str]:
-    for section in dict.fromkeys(metric.section for metric in registry.BUILTIN_METRICS):
-        members = (metric for metric in registry.BUILTIN_METRICS if metric.section == section)
+    metrics = (*registry.BUILTIN_METRICS, *registry.STREAMING_METRICS)
+    for section in dict.fromkeys(metric.section for metric in metrics):
+        members = (metric for metric in metrics if metric.section == section)
         rows = ((one.key, one.label, registry.UNITS[one.form], one.better, one.description) for one in members)
         yield f"## {section}"
         yield _table("Key | Label | Unit | Better | Meaning", rows)

@@ -103,11 +103,11 @@ def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
     numbers = collector.metrics()
-    assert numbers["delivered"] == 1 and numbers["unavoidable_p95"] == pytest.approx(3)
-    assert 0 < numbers["added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
+    assert numbers["delivered"] == 1 and numbers["latency_unavoidable_p95"] == pytest.approx(3)
+    assert 0 < numbers["latency_added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
 
 
-def test_paid_metrics_exclude_the_warm_up():
+def test_overhead_is_also_counted_without_the_warm_up():
     collector = MetricsCollector(topologies.build(deepcopy(WALK)))
     for number, t in enumerate((8.0, 9.0, 10.0), 1):
         event, link = f"0.1.{number}", f"0-1.{number:08x}"
@@ -118,7 +118,7 @@ def test_paid_metrics_exclude_the_warm_up():
         collector.record(t, 0, "link_lost", {"link": link, "neighbor": 1, "reason": "silent"})
         if number < 3:
             collector.record(t, 1, "delivered", {"event": event, "client": "app", "hops": 1, "recovered": False})
-    metrics, keys = collector.metrics(), ("bytes", "losses", "deliveries", "misrouted_share")
+    metrics, keys = collector.metrics(), ("bytes", "links_lost", "deliveries", "misrouted_share")
     assert [metrics[key] for key in keys] == [1110, 3, 2, 1 / 3]
-    assert [metrics[f"paid_{key}"] for key in keys] == [1100, 2, 1, 1 / 2]
+    assert [metrics[f"{key}_after_warm_up"] for key in keys] == [1100, 2, 1, 1 / 2]
     assert "safety-violation" in [diagnostic.code for diagnostic in collector.diagnostics()]  # nobody subscribed

@@ -113,8 +113,8 @@ def line(row: Row, setting: str, found: list[dict[str, float]]) -> str:
         f"{100 * mean('ratio_to_bound'):.1f} % ({100 * min(one['ratio_to_bound'] for one in found):.1f} %)",
         f"{mean('bytes_per_delivery'):.0f}",
         f"{1000 * mean('latency_p95'):,.0f} ms ({1000 * max(one['latency_p95'] for one in found):,.0f})",
-        f"{1000 * mean('unavoidable_p95'):,.0f} ms",
-        f"{1000 * mean('added_p95'):,.0f} ms",
+        f"{1000 * mean('latency_unavoidable_p95'):,.0f} ms",
+        f"{1000 * mean('latency_added_p95'):,.0f} ms",
         int(sum(one[key] for one in found for key in ("twice", "unpublished", "unsubscribed"))),
     )
     return f"| {' | '.join(map(str, cells))} |"

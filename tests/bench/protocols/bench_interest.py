@@ -99,7 +99,7 @@ def measure(given: topologies.Scenario) -> Numbers:
         100 * found["ratio_to_bound"],
         found["hops_mean"],
         counts["crossed"] / counts["delivered"],
-        found["paid_bytes_per_delivery"],
+        found["bytes_per_delivery_after_warm_up"],
     )
     plain = counts["control"] / HOSTS / (DURATION - WARM_UP), counts["early"], counts["late"]
     breaches = sum(found[key] for key in ("twice", "unpublished", "unsubscribed"))

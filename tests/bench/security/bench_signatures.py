@@ -22,7 +22,7 @@ ROOT = Path(__file__).resolve().parents[3]
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/security/bench_signatures.py --write"
 PAYLOADS, EVENTS = (0, 1000, 32768), 1000
 SEEDS = (1, 2)
-BYTES = "paid_bytes_per_host_second"
+BYTES = "bytes_per_host_second_after_warm_up"
 ROWS: dict[str, dict[str, object]] = {
     "park-30, 90 s": {"run.duration": 90},
     "the same with flooding": {"run.duration": 90, "node.tree": "none", "node.strategy": "flood"},

@@ -25,12 +25,12 @@ def _of(key: str, factor: float = 1.0) -> Callable[[Result], float | None]:
 
 def _airtime(result: Result) -> float:
     """Return a host's airtime in ms per second."""
-    share: float = result["numbers"]["paid_airtime_share"]
+    share: float = result["numbers"]["airtime_share_after_warm_up"]
     return 1000 * share / parameter(result, "hosts.count")
 
 
 def _cost(result: Result) -> float | None:
-    found: float | None = result["numbers"]["paid_normalized_cost"]
+    found: float | None = result["numbers"]["normalized_cost_after_warm_up"]
     return None if found is None else found / parameter(result, "hosts.count") / _minutes(result)
 
 
@@ -43,14 +43,14 @@ def _involved(result: Result) -> float | None:
 SCALAR: dict[str, Callable[[Result], float | None]] = {
     "delivered": _of("ratio", 100),
     "bound": _of("bound", 100),
-    "bytes": _of("paid_bytes_per_host_second"),
-    "price": _of("paid_bytes_per_delivery"),
+    "bytes": _of("bytes_per_host_second_after_warm_up"),
+    "price": _of("bytes_per_delivery_after_warm_up"),
     "airtime": _airtime,
     "cost": _cost,
-    "misrouted": _of("paid_misrouted_share", 100),
+    "misrouted": _of("misrouted_share_after_warm_up", 100),
     "involved": _involved,
-    "losses": lambda result: result["numbers"]["paid_losses"] / _minutes(result),
-    "healed": _of("healed"),
+    "losses": lambda result: result["numbers"]["links_lost_after_warm_up"] / _minutes(result),
+    "healed": _of("tables_repaired"),
     "wrong": lambda result: sum(result["numbers"][key] for key in ("twice", "unpublished", "unsubscribed")),
 }
 
