@@ -193,12 +193,7 @@ class Broker:
         return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
 
     def _create_overhearing(self, seen: SeenEvents) -> Overhearing | None:
-        config = self.config
-        if not config.overhearing or (config.strategy, config.recovery, config.order) != (
-            "subscription",
-            "none",
-            "none",
-        ):
+        if not self.config.is_active("overhearing"):
             return None
         overhearing = Overhearing(self.endpoint, seen, self._deliver_overheard)
         self.links.on_overheard = partial(self._overheard, overhearing)

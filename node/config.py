@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections import UserDict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, dataclass, field
+from functools import lru_cache
 from importlib import import_module
 from typing import Any
 
 from roamcast.node.schema import config, config_warnings, stabilization
-from roamcast.node.schema.config import Finding
 from roamcast.node.schema.config_types import Keys
+from roamcast.node.schema.key import Finding
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,11 +34,12 @@ class NodeConfig(Keys):
         """Return the features that the selected choices supply (schema/config.toml)."""
         return config.enabled_features({name: getattr(self, name) for name in config.keys()})
 
+    def is_active(self, mechanism: str) -> bool:
+        """Return whether a mechanism runs, by its table in [rules] of config.toml."""
+        return mechanism in _active_mechanisms(self)
+
     def errors(self) -> Iterator[Finding]:
         """Yield (key, found, expected) for each invalid value."""
-        for name, key in config.keys().items():  # values from a Python caller are unchecked
-            if (kind := type(getattr(self, name))) is not key.python and (kind, key.python) != (int, float):
-                return iter([(name, kind.__name__, key.python.__name__)])
         return config.value_errors(asdict(self))
 
     def conflicts(self) -> Iterator[Finding]:
@@ -68,6 +70,12 @@ class NodeConfig(Keys):
         yield from stabilization.lease_warnings(values, max(self.diameter + 1, 2))
         if not self.diameter and stabilization.bound(values, 2) is not None:
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
+
+
+@lru_cache(maxsize=64)  # a simulation builds thousands of nodes with the same settings
+def _active_mechanisms(settings: NodeConfig) -> frozenset[str]:
+    values = asdict(settings)
+    return frozenset(name for name in config.rules() if config.is_active(name, values))
 
 
 class _Implementations(UserDict[str, Any]):

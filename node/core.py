@@ -38,7 +38,6 @@ from roamcast.node.routing.strategy import Context, EventObserver, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.routing.tree_strategy import TreeStrategy
-from roamcast.node.schema.config import location_tables_need
 from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId, Route
 from roamcast.node.wire.events import AnyEvent, id_of, key_of
@@ -108,8 +107,6 @@ class RoutingCore:
         self.recovery = self._create_recovery()
 
         interceptor = Interceptor(channels) if exchanges or "exchanges" in self.features else None
-        # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
-        may_wait = config.strategy == "subscription" and config.reconcile != "path" and interceptor is None
         ctx = Context(
             endpoint=endpoint,
             channels=interceptor or channels,
@@ -123,7 +120,7 @@ class RoutingCore:
             neighbors=neighbors,
             transport=transport,
             has_room=channels.accepts_control,
-            announcements_may_wait=may_wait,
+            announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
             measures_outages=measures_outages,
             observe=observe,
         )
@@ -163,7 +160,7 @@ class RoutingCore:
         config = self._endpoint.config
         if config.strategy == "subscription" and config.advertisements == "on":
             return AdvertisedForwarding
-        if config.location_tables and not location_tables_need(config.settings()):
+        if config.is_active("location_tables"):
             return LocationForwarding
         return STRATEGIES[config.strategy]
 

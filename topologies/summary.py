@@ -4,21 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcast.node.schema import stabilization
+from roamcast.node.schema import config, stabilization
 from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.radio import LogDistanceRadio
 
 
 def derived_values(scenario: Scenario) -> Iterator[str]:
-    """Yield a line each for the radio's range, unexpected host ids and the stabilization time, where they apply."""
+    """Yield lines on the radio's range, unexpected host ids, overridden defaults and the stabilization time."""
     if isinstance(radio := scenario.radio, LogDistanceRadio):
         broadcast = half_range(radio, radio.broadcast_sensitivity)
         unicast = half_range(radio, radio.unicast_sensitivity)
         yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"
     if scenario.naming.is_ambiguous:
         yield f"records and captures use ids, not names: {scenario.naming.example()}"
+    yield from overridden_defaults(scenario)
     yield from _stabilization_time(scenario)
+
+
+def overridden_defaults(scenario: Scenario) -> Iterator[str]:
+    """Yield a line for each key of [node] that is on by default, but that another setting switches off."""
+    return config.overridden_defaults(scenario.node.model_dump(), scenario.node.model_fields_set)
 
 
 def _stabilization_time(scenario: Scenario) -> Iterator[str]:

@@ -190,8 +190,6 @@ def _run_overlay(args: Arguments) -> int:
         for warning in parameters.warnings():
             warn(warning)
         result = overlay.run(parameters)
-    except overlay.OverlayError as error:
-        raise UserError(str(error)) from None
     except Storm as error:
         raise UserError(f"{error}; use a shorter duration, fewer dispatchers or a lower publish") from None
     print(json.dumps(result) if args.json else _format_result(result))
@@ -199,14 +197,19 @@ def _run_overlay(args: Arguments) -> int:
 
 
 def _parse_assignments(parameters: list[str]) -> dict[str, object]:
+    from roamcast.topologies.keys import parse_value
+
     values: dict[str, object] = {}
     for assignment in parameters:
         key, equals, value = assignment.partition("=")
         if not key or not equals:
             raise UserError(f"{assignment}: not a parameter; write KEY=VALUE, such as protocol=informed")
         if key in values:
-            raise UserError(f"{key}: found twice, as {values[key]!r} and {value!r}; give it once")
-        values[key] = value
+            raise UserError(f"{key}: found twice, as {values[key]} and {value}; give it once")
+        try:
+            values[key] = parse_value(value)
+        except ValueError:
+            raise UserError(f"{key}: found {value!r}; give a value such as 30, 0.5, true or informed") from None
     return values
 
 

@@ -155,6 +155,7 @@ def _refuse_with(mode: str, args: Arguments, *names: str) -> None:
 def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
     from roamcast.emulation import runner
+    from roamcast.topologies.summary import overridden_defaults
 
     options = {
         "run.world": args.world,
@@ -181,6 +182,8 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
         extras.require(extra)
     if not is_quiet() and (trace := scenario.trace()) is not None:
         print(f"Trace: {trace.summary()}", file=sys.stderr if args.json else sys.stdout, flush=True)
+    for note in overridden_defaults(scenario):
+        info(note)
     for warning in runner.warnings(scenario):
         warn(warning)
     return scenario

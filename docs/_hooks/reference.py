@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from pydantic import BaseModel
@@ -18,7 +18,9 @@ from roamcast.cli import arguments, main
 from roamcast.emulation.middleware import mqtt, zenoh
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
+from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
 from roamcast.node.schema import config, record_values
+from roamcast.node.schema.key import Key
 from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
 from roamcast.topologies.schema.middleware import Middleware
 from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
@@ -95,14 +97,17 @@ def _scenario() -> Iterator[str]:
         yield _keys(model)
 
 
-def _node_keys() -> Iterator[str]:
-    def values(key: config.Key) -> str:
+def _node_keys(keys: Mapping[str, Key]) -> Iterator[str]:
+    def values(key: Key) -> str:
         if key.range is None:
             return ", ".join(map(_literal, key.choices))
         others = (f", {sign} `{other}`" for sign, other in (("≥", key.at_least), ("≤", key.at_most)) if other)
         return f"{key.range[0]:g} to {key.range[1]:,.15g}{''.join(others)}"
 
-    rows = ((key.name, _literal(key.default), values(key), key.unit or "", key.doc) for key in config.keys().values())
+    rows = (
+        (key.name, "required" if key.required else _literal(key.default), values(key), key.unit, key.doc)
+        for key in keys.values()
+    )
     yield _table("Key | Default | Values | Unit | Meaning", rows)
 
 
@@ -126,6 +131,14 @@ def _commands() -> Iterator[str]:
         for parser in (parser for name in names for parser in arguments.walk(main.build_parser(name))):
             parser.formatter_class = lambda prog, base=parser.formatter_class: base(prog, width=100)
             yield f"### {parser.prog}\n\n```text\n{parser.format_help()}```"
+
+
+def _node_rules() -> Iterator[str]:
+    def requirements(rule: config.Rule) -> str:
+        return "; ".join(f"`{key}`: {' or '.join(map(_literal, names))}" for key, names in rule.allowed().items())
+
+    rows = ((rule.name, requirements(rule), rule.doc) for rule in config.rules().values())
+    yield _table("Mechanism | Works only with | Reason", rows)
 
 
 def _metrics() -> Iterator[str]:
@@ -175,7 +188,10 @@ GENERATORS = {
     "scenario": _scenario,
     "mqtt-settings": lambda: [_keys(mqtt.MqttSettings)],
     "zenoh-settings": lambda: [_keys(zenoh.ZenohSettings)],
-    "node-keys": _node_keys,
+    "node-keys": lambda: _node_keys(config.keys()),
+    "node-file": lambda: _node_keys(TOP_LEVEL_KEYS),
+    "node-file-radio": lambda: _node_keys(RADIO_KEYS),
+    "node-rules": _node_rules,
     "node-choices": _node_choices,
     "commands": _commands,
     "metrics": _metrics,

@@ -10,7 +10,6 @@ import os
 import tomllib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
@@ -25,28 +24,22 @@ from roamcast.node.location.geometry import coordinates
 from roamcast.node.schema import seeds
 from roamcast.node.schema.config import keys as known_keys
 from roamcast.node.schema.ieee80211 import default_rates
+from roamcast.node.schema.key import Finding, Key, parse_key, table_errors
 from roamcast.node.types import NodeId
 
-MEGABYTE = 10**6
-DEFAULT_DISK = 1000  # MB; fits beside Raspberry Pi OS on an 8 GB card
-DISK_RANGE = (1, 10**7)  # MB
-FAMILIES = ("ipv4", "ipv6")
-OUTPUT_PATHS = ("control", "records", "journal", "state")
-PATHS = (*OUTPUT_PATHS, "keys", "signing_key", "roster", "schedule")
-TEXTS = ("interface", "address", "family", "broadcast", "gpsd", *PATHS)
-PAIRS = {"position": "x and y in meters", "origin": "latitude and longitude in degrees"}
-TOP_LEVEL_KEYS: dict[str, type] = {"id": int, "port": int, "disk": int, **dict.fromkeys(TEXTS, str)}
-TOP_LEVEL_KEYS |= dict.fromkeys(PAIRS, list)
-RADIO_KEYS = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
-RATES = ("base_rate", "data_rate")  # of a scenario's [radio]
-_TYPE_NAMES = {
-    str: "a string",
-    bool: "true or false",
-    int: "a whole number",
-    float: "a number",
-    list: "a list of strings",
-    dict: "a table",
+_SCHEMA = {
+    section: {name: parse_key("node_file.toml", name, table) for name, table in tables.items()}
+    for section, tables in schema.read("node_file.toml").items()
 }
+TOP_LEVEL_KEYS = _SCHEMA["top"]
+RADIO_KEYS = _SCHEMA["radio"]
+_SECTIONS = {name: Key(name, "table") for name in ("node", "radio")}
+MEGABYTE = 10**6
+DEFAULT_DISK: int = TOP_LEVEL_KEYS["disk"].default  # MB
+OUTPUT_PATHS = ("control", "records", "journal", "state")
+PATHS = tuple(name for name, key in TOP_LEVEL_KEYS.items() if key.kind == "path")
+PAIRS = {"position": "x and y in meters", "origin": "latitude and longitude in degrees"}
+RATES = ("base_rate", "data_rate")  # of a scenario's [radio]
 
 
 class SettingsError(RoamcastError):
@@ -113,11 +106,11 @@ def parse(path: Path, document: Mapping[str, Any]) -> NodeFile:
     config = _config(path, _table(path, document, "node"))
     if isinstance(document.get("run"), dict) or isinstance(document.get("hosts"), dict):
         return _from_scenario(path, document, config)
-    keys = {key: value for key, value in document.items() if key not in ("node", "radio")}
+    keys = {key: value for key, value in document.items() if key not in _SECTIONS}
     interfaces = (
         split_interfaces(keys.pop("interface"), f"{path}: interface") if type(keys.get("interface")) is list else {}
     )
-    _check_types(path, "", keys, TOP_LEVEL_KEYS, ("node", "radio"))
+    _check_table(path, "", keys, TOP_LEVEL_KEYS | _SECTIONS)
     keys |= interfaces
     if (problem := value_error(keys)) is not None:
         raise SettingsError(f"{path}: {problem[0]}: found {problem[1]}; expected {problem[2]}")
@@ -158,12 +151,11 @@ def _from_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) 
     return NodeFile({}, None, _config(path, node | rates), tuple(node), scenario=True)
 
 
-def value_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
+def value_error(keys: Mapping[str, Any]) -> Finding | None:
     """Return (key, found, expected) for the first invalid value, or None."""
-    ranges = {"id": (0, 2**32 - 1), "port": (1, 65535), "disk": DISK_RANGE}
-    for key, (low, high) in ranges.items():
-        if keys.get(key) is not None and not low <= keys[key] <= high:
-            return key, f"{keys[key]}", f"a number from {low} to {high}" + (" (MB)" if key == "disk" else "")
+    for key, definition in TOP_LEVEL_KEYS.items():
+        if key not in PATHS and keys.get(key) is not None and (error := definition.error(keys[key])):
+            return error
     for key in ("address", "broadcast"):
         try:
             if keys.get(key) is not None:
@@ -179,8 +171,6 @@ def value_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
         return "gpsd", repr(keys["gpsd"]), 'gpsd\'s HOST or HOST:PORT, such as "localhost"'
     if keys.get("more_interfaces") and keys.get("broadcast") not in (None, "255.255.255.255"):
         return "broadcast", repr(keys["broadcast"]), "255.255.255.255 or no value with several interfaces"
-    if keys.get("family", "ipv4") not in FAMILIES:
-        return "family", repr(keys["family"]), "ipv4 or ipv6"
     if keys.get("family") == "ipv6":
         for key in ("address", "broadcast"):
             if keys.get(key) is not None:
@@ -194,7 +184,7 @@ def value_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
     return None
 
 
-def path_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
+def path_error(keys: Mapping[str, Any]) -> Finding | None:
     """Return (key, found, expected) if the paths from the file and the flags conflict, or None."""
     paths: dict[Path, str] = {}
     for key in PATHS:
@@ -217,31 +207,17 @@ def _table(path: Path, document: Mapping[str, Any], name: str) -> dict[str, Any]
     return table
 
 
-def _check_types(
-    path: Path, section: str, found: Mapping[str, Any], keys: Mapping[str, Any], tables: tuple[str, ...] = ()
-) -> None:
-    for key, value in found.items():
-        if key not in keys:
-            near = get_close_matches(key, [*keys, *tables], 1)
-            raise SettingsError(f"{path}: {section}{key}: no such key{f'; did you mean {near[0]}?' if near else ''}")
-        if key in PAIRS:  # checked by `value_error`
-            continue
-        expected = keys[key]
-        if type(value) is not expected or expected is list and any(type(item) is not str for item in value):
-            shown = "another type" if key == "secret" else repr(value)
-            raise SettingsError(f"{path}: {section}{key}: found {shown}; expected {_TYPE_NAMES[expected]}")
+def _check_table(path: Path, prefix: str, table: Mapping[str, Any], keys: Mapping[str, Key]) -> None:
+    for problem in table_errors(keys, table):
+        raise SettingsError(f"{path}: {prefix}{problem}")
 
 
 def _network(path: Path, table: Mapping[str, Any]) -> wifi_setup.Network:
-    _check_types(path, "radio.", table, RADIO_KEYS)
     modes = [mode for mode in wifi_setup.MODES if mode in table]
     if len(modes) != 1:
         found = "both ibss and mesh" if modes else "neither ibss nor mesh"
         raise SettingsError(f"{path}: radio: found {found}; give exactly one, to name the network")
-    if "channel" not in table:
-        raise SettingsError(
-            f"{path}: radio.channel: not found; every node in the network must use the same one, such as 1"
-        )
+    _check_table(path, "radio.", table, RADIO_KEYS)
     options = tuple(table.get("addresses", ())), table.get("bssid"), table.get("country")
     network = wifi_setup.Network(modes[0], table[modes[0]], table["channel"], *options)
     try:
@@ -253,16 +229,12 @@ def _network(path: Path, table: Mapping[str, Any]) -> wifi_setup.Network:
 
 def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> NodeConfig:
     """Build a NodeConfig from a [node] table. Omitted keys keep their defaults."""
-    types = {name: key.python for name, key in known_keys().items()} | {"parameters": dict}
     values = dict(table)
     if isinstance(values.get("seeds"), list):
         values["seeds"] = seeds.join(values["seeds"])
-    for name, value in table.items():
-        if type(value) is int and abs(value) > 2**63:
-            raise SettingsError(f"{path}: {section}.{name}: found a whole number beyond 2**63; give a smaller one")
-        if type(value) is int and types.get(name) is float:
-            values[name] = float(value)
-    _check_types(path, f"{section}.", values, types)
+    keys = known_keys() | {"parameters": Key("parameters", "table")}
+    _check_table(path, f"{section}.", values, keys)
+    values |= {name: float(value) for name, value in values.items() if keys[name].kind == "float"}
     config = NodeConfig(**values)
     for name, found, advice in config.errors():
         raise SettingsError(f"{path}: {section}.{name}: found {found}; expected {advice}")

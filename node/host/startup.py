@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from roamcast.node.host import credentials, print_status
 from roamcast.node.host.settings import PATHS, NodeFile, Settings, SettingsError, path_error, read, value_error
+from roamcast.node.schema.config import overridden_defaults
 from roamcast.node.schema.secret import PLACEHOLDER
 
 _BINDING = ("interface", "more_interfaces", "address")  # an override of one replaces them all
@@ -73,3 +75,4 @@ def _warnings(settings: Settings, path: Path | None, given: tuple[str, ...]) -> 
         yield f"{path}: node.secret: the file is open to other users; chmod 600 it"
     for key, message in config.warnings(given):
         yield f"node.{key}: {message}"
+    yield from overridden_defaults(asdict(config), given)

@@ -5,66 +5,70 @@ Nodes, scenarios and the documentation share these definitions. `values` is alwa
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
 from roamcast.node.schema import SchemaError, check_keys, plugins, read, seeds
+from roamcast.node.schema.key import (
+    CHOICE_LISTS,
+    KINDS,
+    Choice,
+    Finding,
+    Key,
+    alternatives,
+    parse_choice,
+    parse_key,
+    quote,
+)
 from roamcast.node.schema.plugins import Plugin, PluginError
 
-Finding = tuple[str, str, str]  # key, the value found, and what would work
-
-
-class Choice(NamedTuple):
-    """One choice of a key. The header of config.toml explains the fields."""
-
-    name: str
-    doc: str
-    part: str = ""
-    supplies: tuple[str, ...] = ()
-    needs: tuple[str, ...] = ()
-    excludes: tuple[str, ...] = ()
-    keys: tuple[str, ...] = ()
-    plugin: Plugin | None = None  # its value is the class
-    parameters: Mapping[str, Key] = {}  # a plugin's own keys, in the table `parameters`
-
-
-class Key(NamedTuple):
-    """One configuration key. The header of config.toml explains the fields."""
-
-    name: str
-    kind: str  # `type`
-    default: Any
-    doc: str
-    unit: str = ""
-    range: tuple[float, float] | None = None
-    at_least: str = ""
-    at_most: str = ""
-    longest: int = 0
-    needs: str = ""  # `with`
-    keys: tuple[str, ...] = ()
-    choices: Mapping[str, Choice] = {}
-    shared: bool = False
-
-    @property
-    def python(self) -> type:
-        return _PYTHON_TYPES[self.kind]
-
-
-_PYTHON_TYPES: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": str, "choice": str}
-_TYPE_NAMES = {"int": "a whole number", "float": "a number", "bool": "true or false", "text": "a string"}
-_LISTS = ("supplies", "needs", "excludes", "keys")  # fields of a choice
 PLUGIN_KEYS = ("strategy", "reconcile")  # keys to which plugins can add choices
 FLOODING_STRATEGIES = ("flood", "counter_flood", "probabilistic_flood", "mpr_flood")
 MIN_BACKFILL = 1.0  # s of replay_window with advertisements
 PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/plugins.md)"
 
 
+class Rule(NamedTuple):
+    """The choices with which a mechanism works. The header of config.toml explains the fields."""
+
+    name: str
+    doc: str
+    only_with: Mapping[str, Collection[str]] = {}
+    not_with: Mapping[str, Collection[str]] = {}
+    excludes: Collection[str] = ()
+    same_conflicts_as: Collection[str] = ()
+
+    def allowed(self) -> dict[str, list[str]]:
+        """Return the choices that leave the mechanism on, for each key that can switch it off."""
+        return {name: names for name, key in keys().items() if len(names := self._allowed(key)) < len(key.choices)}
+
+    def unmet(self, values: Mapping[str, Any]) -> dict[str, list[str]]:
+        """Return the entries of `allowed` that a configuration violates."""
+        return {
+            name: self._allowed(key)
+            for name, key in keys().items()
+            if key.choices and not self._allows(name, key.choices[values[name]])
+        }
+
+    def _allowed(self, key: Key) -> list[str]:
+        return [choice.name for choice in key.choices.values() if self._allows(key.name, choice)]
+
+    def _allows(self, key: str, choice: Choice) -> bool:
+        return (
+            (key not in self.only_with or choice.name in self.only_with[key])
+            and choice.name not in self.not_with.get(key, ())
+            and set(self.excludes).isdisjoint(choice.supplies)
+            and set(self.same_conflicts_as).isdisjoint(choice.excludes)
+        )
+
+
 @cache
 def keys() -> dict[str, Key]:
     """Return all keys in the order of config.toml, with the choices of plugins. Raises PluginError."""
     found = dict(builtin_keys())
+    for key in PLUGIN_KEYS:
+        found[key] = found[key]._replace(other_choices=PLUGIN_HINT)
     for plugin in plugins.discover(plugins.PARTS):
         for key, name, choice in _plugin_choices(plugin):
             if taken := [other for other in PLUGIN_KEYS if name in found[other].choices]:
@@ -76,7 +80,12 @@ def keys() -> dict[str, Key]:
 @cache
 def builtin_keys() -> dict[str, Key]:
     """Return the keys without the choices of plugins."""
-    return keys_from(read("config.toml"))
+    return keys_from(_tables())
+
+
+@cache
+def _tables() -> dict[str, Any]:
+    return read("config.toml")
 
 
 def _plugin_choices(plugin: Plugin) -> Iterator[tuple[str, str, Choice]]:
@@ -89,7 +98,7 @@ def _plugin_choices(plugin: Plugin) -> Iterator[tuple[str, str, Choice]]:
         )
     for key, table in tables.items():
         if key not in PLUGIN_KEYS:
-            raise PluginError(f"{plugin.source}: found {key!r} in PARTS; a plugin can be a {_or(PLUGIN_KEYS)}")
+            raise PluginError(f"{plugin.source}: found {key!r} in PARTS; a plugin can be a {alternatives(PLUGIN_KEYS)}")
         for name, inner in table.items():
             yield key, name, _plugin_choice(plugin, f"{plugin.source}: [{key}.{name}]", name, inner)
 
@@ -103,7 +112,7 @@ def _plugin_choice(plugin: Plugin, where: str, name: object, table: object) -> C
     cls = table.get("part")
     if not isinstance(cls, type):
         raise PluginError(f"{where} part: found {'nothing' if cls is None else repr(cls)[:64]}; give the class")
-    for field in _LISTS:
+    for field in CHOICE_LISTS:
         names = table.get(field, ())
         if isinstance(names, str) or not all(isinstance(item, str) for item in names):
             raise PluginError(f"{where} {field}: found {names!r}; give a list of strings")
@@ -112,7 +121,9 @@ def _plugin_choice(plugin: Plugin, where: str, name: object, table: object) -> C
             advice = "see docs/reference/node-settings.md" if field == "keys" else f"known are {', '.join(known)}"
             raise PluginError(f"{where} {field}: found {unknown[0]!r}, which is unknown; {advice}")
     try:
-        choice = _choice(where, name, {key: value for key, value in table.items() if key not in ("part", "parameters")})
+        choice = parse_choice(
+            where, name, {key: value for key, value in table.items() if key not in ("part", "parameters")}
+        )
         parameters = _parameters(f"{where} parameters", table.get("parameters", {}))
     except SchemaError as error:
         raise PluginError(f"{error}; docs/how-to/plugins.md has an example") from None
@@ -132,7 +143,7 @@ def _parameters(where: str, tables: object) -> dict[str, Key]:
     for name, table in tables.items():
         check_keys(f"{where}.{name}", table, required="default", optional="doc unit range choices")
         default, bounds = table["default"], table.get("range")
-        kind = next((kind for kind, python in _PYTHON_TYPES.items() if type(default) is python), None)
+        kind = next((kind for kind in ("int", "float", "bool", "text") if type(default) is KINDS[kind][0]), None)
         if kind is None:
             raise SchemaError(f"{where}.{name} default: found {default!r}; give a number, a string, True or False")
         is_pair = isinstance(bounds, list | tuple) and len(bounds) == 2
@@ -140,7 +151,8 @@ def _parameters(where: str, tables: object) -> dict[str, Key]:
             raise SchemaError(f"{where}.{name} range: found {bounds!r}; give [minimum, maximum], only for a number")
         choices = {choice: Choice(choice, "") for choice in table.get("choices", ())}
         found[name] = Key(f"parameters.{name}", kind, default, table.get("doc", ""), range=bounds, choices=choices)
-        for _, value, expected in _check_value(found[name], default):
+        if error := found[name].error(default):
+            _, value, expected = error
             raise SchemaError(f"{where}.{name} default: found {value}; give {expected}")
     return found
 
@@ -163,12 +175,10 @@ def _parameter_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
     known = {name: key for choice in choices for name, key in choice.parameters.items()} | declared_parameters(values)
     for name, value in values.get("parameters", {}).items():
         if (key := known.get(name)) is None:
-            other = f"node.{name}, without parameters" if name in keys() else _or(known) if known else None
+            other = f"node.{name}, without parameters" if name in keys() else alternatives(known) if known else None
             yield f"parameters.{name}", "an unknown parameter", other or f"one of {PLUGIN_HINT}"
-        elif type(value) is not key.python and (type(value), key.python) != (int, float):
-            yield key.name, _shown(value), _TYPE_NAMES[key.kind]
-        else:
-            yield from _check_value(key, value)
+        elif error := key.error(value):
+            yield error
 
 
 def suitable_trees(strategy: object) -> list[str]:
@@ -193,7 +203,13 @@ def selected_plugins(values: Mapping[str, Any]) -> dict[str, Plugin]:
 @cache
 def features() -> dict[str, dict[str, str]]:
     """Return the features that choices supply to each other, with their phrases `has` and `lacks` for errors."""
-    return dict(read("config.toml")["supplies"])
+    return dict(_tables()["supplies"])
+
+
+@cache
+def rules() -> dict[str, Rule]:
+    """Return the rules by which choices switch mechanisms off, by mechanism."""
+    return {name: Rule(name, **table) for name, table in _tables()["rules"].items()}
 
 
 @cache
@@ -208,7 +224,11 @@ def includes_defaults(given: Collection[str]) -> bool:
 
 def keys_from(tables: Mapping[str, Any]) -> dict[str, Key]:
     """Parse the tables of config.toml. Raises SchemaError."""
-    found = {name: _key(name, table) for name, table in tables.items() if name != "supplies"}
+    found = {
+        name: parse_key("config.toml", name, table)
+        for name, table in tables.items()
+        if name not in ("supplies", "rules")
+    }
     for key in found.values():
         where = f"config.toml: [{key.name}]"
         choices = key.choices.values()
@@ -218,38 +238,21 @@ def keys_from(tables: Mapping[str, Any]) -> dict[str, Key]:
         mentioned = {key.needs}.union(*(choice.supplies + choice.needs + choice.excludes for choice in choices))
         if unknown := sorted(mentioned - {"", *tables["supplies"]}):
             raise SchemaError(f"{where} names {unknown[0]}, which is not in [supplies]")
-        if list(_check_value(key, key.default)) or type(key.default) is not key.python:
+        if key.error(key.default) or type(key.default) is not key.python:
             raise SchemaError(f"{where} default: {key.default!r} is not valid for this key")
     return found
 
 
-def _key(name: str, table: Mapping[str, Any]) -> Key:
-    where = f"config.toml: [{name}]"
-    check_keys(where, table, "type default doc", "range at_least at_most longest unit shared with keys choices")
-    if table["type"] not in _PYTHON_TYPES:
-        raise SchemaError(f"{where} type: {table['type']!r} is none of {', '.join(_PYTHON_TYPES)}")
-    if (table["type"] in ("int", "float")) != ("range" in table) or (table["type"] == "choice") != ("choices" in table):
-        raise SchemaError(f"{where}: a number has a range, a choice has choices, and nothing else has them")
-    choices = {
-        choice: _choice(f"config.toml: [{name}.choices.{choice}]", choice, inner)
-        for choice, inner in table.get("choices", {}).items()
-    }
-    fields: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in table.items()}
-    fields |= {"kind": fields.pop("type"), "needs": fields.pop("with", ""), "choices": choices}
-    return Key(name, **fields)
-
-
-def _choice(where: str, name: str, table: Mapping[str, Any]) -> Choice:
-    check_keys(where, table, required="doc", optional="part supplies needs excludes keys")
-    lists: dict[str, Any] = {key: tuple(table.get(key, ())) for key in _LISTS}
-    return Choice(name, table["doc"], table.get("part", ""), **lists)
-
-
 def value_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
-    """Yield the values that are out of range or not among the choices. The types must be correct."""
+    """Yield the invalid values. If some have the wrong type, only those are yielded."""
+    mistyped = [key for name, key in keys().items() if not key.has_type(values[name])]
+    if mistyped:
+        yield from filter(None, (key.error(values[key.name]) for key in mistyped))
+        return
     for name, key in keys().items():
         value = values[name]
-        yield from _check_value(key, value)
+        if error := key.error(value):
+            yield error
         low, high = ([f"node.{other} = {values[other]:g}"] if other else [] for other in (key.at_least, key.at_most))
         if low and value < values[key.at_least] or high and value > values[key.at_most]:
             within = f"at least {low[0]}" if low else f"at most {high[0]}"
@@ -262,16 +265,6 @@ def value_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
     if values["advertisements"] == "on" and values["replay_window"] < MIN_BACKFILL:
         found = f'{values["replay_window"]:g} with node.advertisements = "on"'
         yield "replay_window", found, f"at least {MIN_BACKFILL:g}, because a new publisher's first events need backfill"
-
-
-def _check_value(key: Key, value: Any) -> Iterator[Finding]:
-    if key.range is not None and not key.range[0] <= value <= key.range[1]:
-        yield key.name, f"{value:g}", f"a number from {key.range[0]:g} to {key.range[1]:.10g}"
-    if key.longest and len(value) > key.longest:
-        yield key.name, f"{len(value)} characters", f"at most {key.longest}"
-    if key.choices and value not in key.choices:
-        hint = f", or {PLUGIN_HINT}" if key.name in PLUGIN_KEYS else ""
-        yield key.name, _shown(value), _or(key.choices) + hint
 
 
 def conflicts(values: Mapping[str, Any]) -> Iterator[Finding]:
@@ -315,7 +308,7 @@ def _finding(name: str, choice: Choice, feature: str, owner: str, chosen: Mappin
     """Describe a conflict, and suggest the choices of either key that resolve it."""
     lacking = feature in choice.needs
     phrase = features()[feature]["lacks" if lacking else "has"]
-    found = f"{_shown(choice.name)} with node.{owner} = {_shown(chosen[owner].name)}, which {phrase}"
+    found = f"{quote(choice.name)} with node.{owner} = {quote(chosen[owner].name)}, which {phrase}"
     others = [
         other.name
         for other in keys()[owner].choices.values()
@@ -326,18 +319,31 @@ def _finding(name: str, choice: Choice, feature: str, owner: str, chosen: Mappin
     # Prefer the choices that need no further change.
     others = [other for other in others if not list(_unmet(owner, keys()[owner].choices[other], chosen))] or others
     own = [other.name for other in keys()[name].choices.values() if not list(_unmet(name, other, chosen))]
-    fixes = [f"node.{key} = {_or(names)}" for key, names in ((owner, others), (name, own)) if names]
+    fixes = [f"node.{key} = {alternatives(names)}" for key, names in ((owner, others), (name, own)) if names]
     return name, found, "use " + ", or ".join(fixes)
 
 
-def location_tables_need(values: Mapping[str, Any]) -> str:
-    """Return the setting that location tables lack, or "". Some protocols need every subscription at every broker."""
-    if values["strategy"] != "subscription":
-        return 'node.strategy = "subscription"'
-    for name, key in keys().items():
-        if key.choices and "advertised" in (choice := key.choices[values[name]]).excludes + choice.supplies:
-            return f"node.{name} = {_shown(key.default)}"
-    return ""
+def is_active(mechanism: str, values: Mapping[str, Any]) -> bool:
+    """Return whether a mechanism of `rules` runs: its key is true, if it has one, and no choice switches it off."""
+    return bool(values.get(mechanism, True)) and not rules()[mechanism].unmet(values)
+
+
+def switched_off(values: Mapping[str, Any]) -> dict[str, str]:
+    """Return the keys that are true but switched off by a rule, each with the settings that cause this."""
+    return {
+        name: " and ".join(f"node.{key} = {quote(values[key])}" for key in unmet)
+        for name, rule in rules().items()
+        if values.get(name) and (unmet := rule.unmet(values))
+    }
+
+
+def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> Iterator[str]:
+    """Yield a note for each key that is on by default but switched off. The keys in `given` get a warning instead."""
+    if values["tree"] == "none":  # nobody expects the mechanisms of a tree here
+        return
+    for name, cause in switched_off(values).items():
+        if defaults()[name] and (name not in given or includes_defaults(given)):
+            yield f"node.{name} is off because of {cause}"
 
 
 def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
@@ -349,7 +355,7 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
         missing = {keys()[owner].needs for owner, choices in users.items() if values[owner] in choices}
         if users and missing.isdisjoint({"", *present}):
             fixes = {_supplier(need): _suppliers(need) for need in missing} or users
-            fix = ", or ".join(f"node.{owner} = {_or(choices)}" for owner, choices in fixes.items())
+            fix = ", or ".join(f"node.{owner} = {alternatives(choices)}" for owner, choices in fixes.items())
             without.setdefault(fix, []).append(name)
     for fix, names in without.items():
         yield tuple(names), fix
@@ -358,10 +364,11 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
         yield ("digest", "reconcile") if no_digest else ("reconcile",), 'node.strategy = "subscription"'
     if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'
-    if requirement := location_tables_need(values):
-        yield ("location_tables", "location_margin"), requirement
-    elif not values["location_tables"]:
-        yield ("location_margin",), "node.location_tables = true"
+    for name in switched_off(values):
+        unmet = rules()[name].unmet(values).items()
+        yield (name,), " and ".join(f"node.{key} = {alternatives(choices)}" for key, choices in unmet)
+    if not is_active("location_tables", values):
+        yield ("location_margin",), "location tables" if values["location_tables"] else "node.location_tables = true"
     if values["hello_up"] == 1:  # the beacon that has just arrived is enough
         yield ("hello_window",), "node.hello_up above 1"
     if values["forwarding"] == "flooding":
@@ -394,13 +401,3 @@ def _users(name: str) -> dict[str, tuple[str, ...]]:
         for owner, key in keys().items()
     }
     return {owner: choices for owner, choices in users.items() if choices}
-
-
-def _shown(value: object) -> str:
-    return json.dumps(value) if isinstance(value, str) else str(value)
-
-
-def _or(names: Any) -> str:
-    """Format names as `"a", "b" or "c"`."""
-    *first, last = map(_shown, names)
-    return f"{', '.join(first)} or {last}" if first else last

@@ -11,6 +11,7 @@ import json
 from pathlib import Path
 
 from roamcast.node.schema import FOLDER, UNSIGNED, Field, MessageSchema, Type, config, messages
+from roamcast.node.schema.key import Key
 
 NODE = FOLDER.parent
 _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
@@ -124,7 +125,7 @@ def _tuple(items: list[str]) -> str:
     return f"({items[0]},)" if len(items) == 1 else f"({', '.join(items)})"
 
 
-def _unit(item: Field | config.Key) -> str:
+def _unit(item: Field | Key) -> str:
     return f"{item.unit}: " if item.unit else ""
 
 

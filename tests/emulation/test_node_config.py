@@ -18,6 +18,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.host import settings
 from roamcast.node.schema import config
+from roamcast.node.schema.key import quote
 from roamcast.topologies.schema.node import Node
 
 EXACT = {  # decimal literal -> whether a double preserves its digits
@@ -75,7 +76,7 @@ DEFAULT_TREES = dict.fromkeys(TREELESS, "none") | {"colored": "colored"}
 
 def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
     """Return a scenario's errors and a node file's first error for a [node] table, without the file names."""
-    text = "[node]\n" + "".join(f"{key} = {config._shown(value)}\n" for key, value in table.items())
+    text = "[node]\n" + "".join(f"{key} = {quote(value)}\n" for key, value in table.items())
     (folder / "x.toml").write_text(SCENARIO + text)
     (folder / "node.toml").write_text(text)
     try:

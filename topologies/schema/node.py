@@ -8,10 +8,11 @@ from pydantic import Field, create_model
 
 from roamcast.node.schema import config
 from roamcast.node.schema.config_types import Keys
+from roamcast.node.schema.key import Key
 from roamcast.topologies.schema.base import Section
 
 
-def _field(key: config.Key) -> tuple[Any, Any]:
+def _field(key: Key) -> tuple[Any, Any]:
     """Return the annotation and the pydantic field for a key of the node's configuration."""
     bounds: dict[str, Any] = {}
     if key.range is not None:

@@ -6,21 +6,24 @@ in the paper's figures on subscription tables.
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping
 from difflib import get_close_matches
-from typing import Any
+from typing import Annotated
 
+from pydantic import Field, GetPydanticSchema, ValidationError
+from pydantic_core import core_schema
+
+from roamcast.errors import RoamcastError
 from roamcast.node.schema import config
 from roamcast.node.schema.config_types import Keys
+from roamcast.topologies.errors import from_validation
+from roamcast.topologies.schema.base import Section, Share
 
 NODE = Keys()  # with its defaults
 PROTOCOLS = tuple(config.keys()["reconcile"].choices)
 STRATEGIES = ("subscription", "event")  # the others need a root, or a radio
 TREES = {
     "balanced": "as flat as its degree allows",
-    "random": "the older name of recursive: each dispatcher joins an earlier one that has room",
     "recursive": "each dispatcher joins an earlier one that has room",
     "labelled": "any tree of numbered dispatchers is equally likely (Pruefer's code, none above the degree)",
     "kruskal": "two dispatchers of different parts, equally likely among those with room, join until all are one",
@@ -40,112 +43,89 @@ RECOVERY = ("recovery", *config.dependent_keys("recovery"), "cache_bytes", "cach
 
 
 BIN = 0.1  # s, the resolution of time series
-TYPE_NAMES = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
 
 
-class OverlayError(ValueError):
+class OverlayError(RoamcastError):
     """An invalid parameter. The message names the key, its value and the valid values."""
 
 
-@dataclass(frozen=True, slots=True)
-class Parameters:
+def _one_of(choices: Iterable[str]) -> GetPydanticSchema:
+    """Return the constraint of a `Literal`, for choices that are known only at run time."""
+    return GetPydanticSchema(lambda *_: core_schema.literal_schema(list(choices)))
+
+
+def _as_in_node(name: str) -> object:
+    """Return the constraint of the node setting with this name."""
+    key = config.keys()[name]
+    return _one_of(key.choices) if key.range is None else Field(ge=key.range[0], le=key.range[1])
+
+
+class Parameters(Section):
     """One run. Times in s, rates in 1/s, sizes in bit."""
 
-    protocol: str = "strawman"
-    strategy: str = "subscription"  # how events find their way
-    flush: str = "broadcast"  # how FLUSH spreads; none: informed on its timers alone
-    memory: str = "sent"  # remember the subscriptions sent, as the node does; none: literal.py
-    entries: str = "taken"  # of a lost link: out of the table at once; kept: when they are processed
-    seed: int = 1
+    protocol: Annotated[str, _one_of(PROTOCOLS)] = "strawman"
+    strategy: Annotated[str, _one_of(STRATEGIES)] = "subscription"  # how events find their way
+    flush: Annotated[str, _one_of(FLUSHES)] = "broadcast"  # how FLUSH spreads; none: informed on its timers alone
+    # remember the subscriptions sent, as the node does; none: literal.py
+    memory: Annotated[str, _one_of(MEMORIES)] = "sent"
+    # of a lost link: out of the table at once; kept: when they are processed
+    entries: Annotated[str, _one_of(ENTRIES)] = "taken"
+    seed: Annotated[int, Field(ge=0, le=2**32 - 1)] = 1
     # Table I
-    dispatchers: int = 100  # N
-    degree: int = 4  # delta, at most
-    available: int = 96  # Pi, patterns
-    patterns: int = 7  # pi, per subscriber
-    letters: int = 9  # mu, of an event
-    subscribers: float = 0.2  # sigma_s, share of the dispatchers
-    publish: float = 0.0  # epsilon, per dispatcher; Table I has 1, figures 13 to 20 and 27 to 29 0
-    rate: float = 3.0  # rho, reconfigurations a second
-    repair: float = 0.1  # t_rep
-    unsubscription_timer: float = 0.15  # T_u
-    subscription_timer: float = 0.15  # T_s
+    dispatchers: Annotated[int, Field(ge=4, le=5000)] = 100  # N
+    degree: Annotated[int, Field(ge=3, le=64)] = 4  # delta, at most
+    available: Annotated[int, Field(ge=1, le=4096)] = 96  # Pi, patterns
+    patterns: Annotated[int, Field(ge=1)] = 7  # pi, per subscriber
+    letters: Annotated[int, Field(ge=1, le=64)] = 9  # mu, of an event
+    subscribers: Share = 0.2  # sigma_s, share of the dispatchers
+    # epsilon, per dispatcher; Table I has 1, figures 13 to 20 and 27 to 29 0
+    publish: Annotated[float, Field(ge=0, le=1000)] = 0.0
+    rate: Annotated[float, Field(ge=0, le=1000)] = 3.0  # rho, reconfigurations a second
+    repair: Annotated[float, Field(ge=0.001, le=10)] = 0.1  # t_rep
+    unsubscription_timer: Annotated[float, Field(ge=0, le=60)] = 0.15  # T_u
+    subscription_timer: Annotated[float, Field(ge=0, le=60)] = 0.15  # T_s
     # section V-A, in prose
-    tree: str = "balanced"  # at the start: TREES
-    duration: float = 8.0
-    first: float = 3.0  # reconfigurations begin ...
-    last: float = 7.0  # ... and end: later ones do not start
-    settled: float = 2.0  # the stable core subscribes before, and not after
-    core: float = 1.0  # share of the dispatchers that are the stable core
-    bandwidth: float = 1e7
-    loss: float = 0.0  # rate at which a link loses events, which nobody repeats
+    tree: Annotated[str, _one_of(TREES)] = "balanced"  # at the start: TREES
+    duration: Annotated[float, Field(ge=0.5, le=600)] = 8.0
+    first: Annotated[float, Field(ge=0)] = 3.0  # reconfigurations begin ...
+    last: Annotated[float, Field(ge=0)] = 7.0  # ... and end: later ones do not start
+    settled: Annotated[float, Field(ge=0)] = 2.0  # the stable core subscribes before, and not after
+    core: Share = 1.0  # share of the dispatchers that are the stable core
+    bandwidth: Annotated[float, Field(ge=1e3, le=1e12)] = 1e7
+    loss: Share = 0.0  # rate at which a link loses events, which nobody repeats
     # costa-epidemic-reliability: the keys of a node's configuration; the paper gives no values
-    recovery: str = "none"
-    gossip_interval: float = 0.1  # s
+    recovery: Annotated[str, _as_in_node("recovery")] = "none"
+    gossip_interval: Annotated[float, _as_in_node("gossip_interval")] = 0.1  # s
     gossip_adaptive: bool = NODE.gossip_adaptive
-    gossip_forward: float = NODE.gossip_forward  # P_forward
-    gossip_subscribers: float = NODE.gossip_subscribers
-    lost_patience: float = NODE.lost_patience  # s
-    cache_bytes: int = 262144
-    cache_lifetime: float = NODE.cache_lifetime  # s
-    cache_eviction: str = NODE.cache_eviction
+    gossip_forward: Annotated[float, _as_in_node("gossip_forward")] = NODE.gossip_forward  # P_forward
+    gossip_subscribers: Annotated[float, _as_in_node("gossip_subscribers")] = NODE.gossip_subscribers
+    lost_patience: Annotated[float, _as_in_node("lost_patience")] = NODE.lost_patience  # s
+    cache_bytes: Annotated[int, _as_in_node("cache_bytes")] = 262144
+    cache_lifetime: Annotated[float, _as_in_node("cache_lifetime")] = NODE.cache_lifetime  # s
+    cache_eviction: Annotated[str, _as_in_node("cache_eviction")] = NODE.cache_eviction
     # not specified by the papers
-    replacement: str = "seeker"  # which link takes a broken one's place: graph.Graph.replacement
-    numbering: str = "chance"  # who has low numbers; a reconfiguration path begins at the lower old end
-    churn: float = 1.0  # (un)subscriptions a second of each subscriber outside the core
-    pattern_bits: float = 1000.0  # of a pattern in SUB, UNSUB, REC, ACTIVATE
-    event_bits: float = 1000.0
-    control_bits: float = 100.0  # of a message without patterns: Table II's tenth
-    number_bits: float = 32.0  # of a number in recovery's messages and tags: sizes.numbers
+    # which link takes a broken one's place: graph.Graph.replacement
+    replacement: Annotated[str, _one_of(REPLACEMENTS)] = "seeker"
+    # who has low numbers; a reconfiguration path begins at the lower old end
+    numbering: Annotated[str, _one_of(NUMBERINGS)] = "chance"
+    # (un)subscriptions a second of each subscriber outside the core
+    churn: Annotated[float, Field(ge=0, le=1000)] = 1.0
+    pattern_bits: Annotated[float, Field(ge=1, le=1e6)] = 1000.0  # of a pattern in SUB, UNSUB, REC, ACTIVATE
+    event_bits: Annotated[float, Field(ge=1, le=1e6)] = 1000.0
+    control_bits: Annotated[float, Field(ge=1, le=1e6)] = 100.0  # of a message without patterns: Table II's tenth
+    # of a number in recovery's messages and tags: sizes.numbers
+    number_bits: Annotated[float, Field(ge=1, le=1e6)] = 32.0
 
-    def __post_init__(self) -> None:
-        for key, choices in (
-            ("protocol", PROTOCOLS),
-            ("strategy", STRATEGIES),
-            ("flush", FLUSHES),
-            ("recovery", config.keys()["recovery"].choices),
-            ("cache_eviction", config.keys()["cache_eviction"].choices),
-            ("tree", TREES),
-            ("replacement", REPLACEMENTS),
-            ("numbering", NUMBERINGS),
-            ("memory", MEMORIES),
-            ("entries", ENTRIES),
-        ):
-            if getattr(self, key) not in choices:
-                raise OverlayError(f"{key}: found {getattr(self, key)!r}; one of {', '.join(choices)}")
+    def model_post_init(self, context: object, /) -> None:
+        """Check the rules that involve several parameters. Raises OverlayError."""
         for key, least, most in (
-            ("seed", 0, 2**32 - 1),
-            ("dispatchers", 4, 5000),
-            ("degree", 3, 64),
-            ("available", 1, 4096),
             ("patterns", 1, self.available),
-            ("letters", 1, 64),
-            ("subscribers", 0, 1),
-            ("publish", 0, 1000),
-            ("loss", 0, 1),
-            ("rate", 0, 1000),
-            ("repair", 0.001, 10),
-            ("unsubscription_timer", 0, 60),
-            ("subscription_timer", 0, 60),
-            ("duration", 0.5, 600),
             ("first", 0, self.duration),
             ("last", self.first, self.duration),
             ("settled", 0, self.first),
-            ("core", 0, 1),
-            ("bandwidth", 1e3, 1e12),
-            ("churn", 0, 1000),
-            ("pattern_bits", 1, 1e6),
-            ("event_bits", 1, 1e6),
-            ("control_bits", 1, 1e6),
-            ("number_bits", 1, 1e6),
         ):
-            found = getattr(self, key)
-            if not least <= found <= most:  # also refuses NaN
+            if not least <= (found := getattr(self, key)) <= most:
                 raise OverlayError(f"{key}: found {_format(found)}; from {_format(least)} to {_format(most)}")
-        for key in RECOVERY:
-            if (bounds := config.keys()[key].range) and not bounds[0] <= getattr(self, key) <= bounds[1]:
-                raise OverlayError(
-                    f"{key}: found {_format(getattr(self, key))}; from {_format(bounds[0])} to {_format(bounds[1])}"
-                )
         if abs(self.first / BIN - round(self.first / BIN)) > 1e-6:
             raise OverlayError(f"first: found {_format(self.first)}; a multiple of {BIN}, as counting begins at one")
         if round(self.first / BIN) >= round(self.duration / BIN):
@@ -187,25 +167,17 @@ class Parameters:
 
     @classmethod
     def of(cls, values: Mapping[str, object]) -> Parameters:
-        """Build parameters from a mapping, converting strings. Raises OverlayError."""
-        kinds: dict[str, type[Any]] = {field.name: type(field.default) for field in dataclasses.fields(cls)}
-        chosen: dict[str, Any] = {}
-        for key, value in values.items():
-            if key not in kinds:
-                near = get_close_matches(key, kinds, 1, 0.5)
-                meant = f"did you mean {near[0]}?" if near else f"known: {', '.join(kinds)}"
+        """Return the parameters with these values. Raises OverlayError, with one line per problem."""
+        for key in values:
+            if key not in cls.model_fields:
+                near = get_close_matches(key, cls.model_fields, 1, 0.5)
+                meant = f"did you mean {near[0]}?" if near else f"known: {', '.join(cls.model_fields)}"
                 raise OverlayError(f"{key}: no such parameter; {meant}")
-            kind = kinds[key]
-            if kind is bool and isinstance(value, str):
-                value = {"true": True, "false": False}.get(value, value)
-            try:
-                chosen[key] = kind(value)
-                exact = kind is str or isinstance(value, str) or value == chosen[key]
-            except (TypeError, ValueError, OverflowError):
-                exact = False
-            if not exact or isinstance(value, bool) != (kind is bool):
-                raise OverlayError(f"{key}: found {value!r}; {TYPE_NAMES[kind]}")
-        return cls(**chosen)
+        try:
+            return cls.model_validate(dict(values))
+        except ValidationError as error:
+            problems, _, _ = from_validation("overlay", error, cls)
+            raise OverlayError("\n".join(problems)) from None
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each changed parameter that has no effect or distorts a count."""
@@ -216,7 +188,7 @@ class Parameters:
         ]
         if not self.publish:
             idle.append((("loss", "letters", "event_bits"), "events; give publish"))
-        changed = {field.name for field in dataclasses.fields(self) if getattr(self, field.name) != field.default}
+        changed = self.model_dump(exclude_defaults=True)
         reasons = {key: without for keys, without in reversed(idle) for key in keys}
         yield from (f"{key}: has no effect without {why}" for key, why in reasons.items() if key in changed)
         if self.rate and not self.changes:
@@ -244,7 +216,7 @@ class Parameters:
         return round((self.last - self.first) * self.rate)
 
     def as_dict(self) -> dict[str, object]:
-        return dataclasses.asdict(self)
+        return self.model_dump()
 
 
 def _format(number: float) -> str:

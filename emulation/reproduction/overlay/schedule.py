@@ -45,7 +45,7 @@ class Script(NamedTuple):
     core: list[int]  # dispatchers of the stable core
 
 
-GROW = {"balanced": balanced, "random": scattered, "recursive": scattered, "labelled": labelled, "kruskal": kruskal}
+GROW = {"balanced": balanced, "recursive": scattered, "labelled": labelled, "kruskal": kruskal}
 
 
 def write(parameters: Parameters) -> Script:

@@ -7,6 +7,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from roamcast.node.schema.key import Key
 from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precision, unique_keys
 from roamcast.node.util import compact_json
 
@@ -49,32 +50,33 @@ def decode(raw: bytes) -> dict[str, Any]:
     raise ProtocolError("not a JSON object on one line")
 
 
-# The keys of each request besides "do", as (type, required).
-_REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
-    "subscribe": {"filter": (str, True), "area": (object, False)},
-    "unsubscribe": {"filter": (str, True), "area": (object, False)},
-    "publish": {
-        "attributes": (dict, True),
-        "payload": (str, False),
-        "synced": (bool, False),
-        "retain": (object, False),
-        "clear": (bool, False),
-        "lifetime": (float, False),
-        "area": (object, False),
-        "radius": (object, False),
-    },
-    "settle": {"within": (float, True)},
-    "advertise": {"filter": (str, True)},
-    "unadvertise": {"filter": (str, True)},
-    "status": {},
-    "position": {"x": (float, True), "y": (float, True)},
+def _keys(*keys: Key) -> dict[str, Key]:
+    return {key.name: key for key in keys}
+
+
+_FILTER = Key("filter", "text", required=True)
+_AREA = Key("area", "any")
+# The keys of each request besides "do". The broker checks those of type "any".
+_REQUESTS = {
+    "subscribe": _keys(_FILTER, _AREA),
+    "unsubscribe": _keys(_FILTER, _AREA),
+    "publish": _keys(
+        Key("attributes", "table", required=True),
+        Key("payload", "text"),
+        Key("synced", "bool"),
+        Key("retain", "any"),
+        Key("clear", "bool"),
+        Key("lifetime", "float"),
+        _AREA,
+        Key("radius", "any"),
+    ),
+    "settle": _keys(Key("within", "float", unit="s", range=(0.0, MAX_SETTLE_TIME), required=True)),
+    "advertise": _keys(_FILTER),
+    "unadvertise": _keys(_FILTER),
+    "status": _keys(),
+    "position": _keys(Key("x", "float", required=True), Key("y", "float", required=True)),
 }
-_TYPE_NAMES = {
-    str: "a string",
-    dict: "an object of names and values",
-    bool: "true or false",
-    float: "a number",
-}
+_REQUIRED = {operation: [name for name in keys if keys[name].required] for operation, keys in _REQUESTS.items()}
 
 
 def check_request(request: Mapping[str, Any]) -> None:
@@ -83,19 +85,16 @@ def check_request(request: Mapping[str, Any]) -> None:
     keys = _REQUESTS.get(operation) if isinstance(operation, str) else None
     if keys is None:
         raise ProtocolError(f'"do" must be one of {", ".join(_REQUESTS)}')
-    for key, value in request.items():
-        if key != "do" and key not in keys:
-            raise ProtocolError(f'"{operation}" takes no {key!r}; it takes {" and ".join(keys) or "nothing"}')
-        expected = keys[key][0] if key != "do" else str
-        if expected is object or expected is float and type(value) is int:  # the broker checks an `object`
+    for name, value in request.items():
+        if name == "do":
             continue
-        if type(value) is not expected:
-            raise ProtocolError(f'"{operation}" expects "{key}" to be {_TYPE_NAMES[expected]}')
-    for key, (expected, required) in keys.items():
-        if required and key not in request:
-            raise ProtocolError(f'"{operation}" expects "{key}" to be {_TYPE_NAMES[expected]}')
-    if operation == "settle" and not 0 <= request["within"] <= MAX_SETTLE_TIME:
-        raise ProtocolError(f'"within" must be a number of seconds from 0 to {MAX_SETTLE_TIME:g}')
+        if name not in keys:
+            raise ProtocolError(f'"{operation}" takes no {name!r}; it takes {" and ".join(keys) or "nothing"}')
+        if (error := keys[name].error(value)) is not None:
+            raise ProtocolError(f'"{operation}" expects "{name}" to be {error[2]}')
+    for name in _REQUIRED[str(operation)]:
+        if name not in request:
+            raise ProtocolError(f'"{operation}" expects "{name}" to be {keys[name].type_name}')
 
 
 def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:

@@ -56,7 +56,7 @@ def test_options_that_do_not_apply_are_refused(tmp_path, paper, option, value):
 @pytest.mark.parametrize(
     "given, said",
     [
-        (["rate=1", "rate=2"], "rate: found twice, as '1' and '2'"),
+        (["rate=1", "rate=2"], "rate: found twice, as 1 and 2"),
         (["=1"], "=1: not a parameter; write KEY=VALUE"),
     ],
 )

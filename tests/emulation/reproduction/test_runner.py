@@ -89,7 +89,7 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
     evaluation = dataclasses.replace(DYNAMIC_TOPOLOGY, panels=bad)
     found = reproduce(evaluation, tmp_path, (14,), seeds=1)
     assert found.tables.runs == 4 and len(found.tables.missing) == 2
-    assert "degree: found 2; from 3 to 64" in found.tables.missing[0]
+    assert "degree: found 2; expected 3 or more" in found.tables.missing[0]
     assert math.isnan(found.tables.at("14a", "path", 3).mean)
     assert not math.isnan(found.tables.at("14a", "informed", 3).mean)
     assert "2 runs are missing" in found.page.read_text()

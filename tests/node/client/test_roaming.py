@@ -43,8 +43,11 @@ def test_the_settings_of_a_network_without_a_tree_are_accepted(strategy):
     ("given", "reported"),
     [
         ({"config": NodeConfig(roam_margin=30)}, "config.roam_margin: found 30; expected a number from 0 to 1"),
-        ({"config": NodeConfig(retransmission="false")}, "config.retransmission: found str; expected bool"),
-        ({"config": NodeConfig(advertisements=True)}, "config.advertisements: found bool; expected str"),
+        (
+            {"config": NodeConfig(retransmission="false")},
+            "config.retransmission: found 'false'; expected true or false",
+        ),
+        ({"config": NodeConfig(advertisements=True)}, "config.advertisements: found True; expected a string"),
         ({"port": 0}, "port: found 0; expected a number from 1"),
         ({"id": -1}, "id: found -1; expected a number from 0"),
         ({"records": "~/a.jsonl"}, "records: found '~/a.jsonl'; expected a literal path"),

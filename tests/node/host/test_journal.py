@@ -112,7 +112,10 @@ def test_a_partial_last_line_is_skipped_and_truncated_on_restart(run, tmp_path):
         (lambda lines: b"[" * 100_000 + b"\n", "11: not a line"),
         (lambda lines: b'{"t":null,"in":"flush"}\n', "11: damaged line"),
         (lambda lines: lines[5], "11: found t = .*out of order"),
-        (lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'), "11: hello_up of the config is list"),
+        (
+            lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'),
+            "11: hello_up of the config is .., and a node takes a whole number",
+        ),
         (lambda lines: b'{"journal":2}\n', "11: journal format 2, this version reads 1"),
         (lambda lines: lines[0].replace(b'"hello_up"', b'"hello_down"'), "11: written by version .* 'hello_down'"),
     ],

@@ -56,7 +56,7 @@ def test_a_balanced_tree_has_minimal_depth():
 @given(
     seed=st.integers(0, 10**6),
     rule=st.sampled_from(["uniform", "shared", "seeker"]),
-    tree=st.sampled_from(["balanced", "random"]),
+    tree=st.sampled_from(["balanced", "recursive"]),
     rate=st.sampled_from([3, 40, 150]),
 )
 def test_replacement_links_restore_a_tree_after_any_number_of_breaks(seed, rule, tree, rate):

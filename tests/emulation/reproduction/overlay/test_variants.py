@@ -227,26 +227,18 @@ def test_labeled_trees_within_the_degree_limit_are_equally_likely():
     assert found[2] / 4000 == pytest.approx(0.5, abs=0.035)
 
 
-def test_random_is_the_older_name_of_recursive():
-    assert write(Parameters(seed=3, tree="random")) == write(Parameters(seed=3, tree="recursive"))
-    assert (
-        len(
-            {
-                tuple(write(Parameters(seed=3, tree=tree)).edges)
-                for tree in ("balanced", "recursive", "labelled", "kruskal")
-            }
-        )
-        == 4
-    )
+def test_each_kind_of_tree_has_other_edges():
+    trees = ("balanced", "recursive", "labelled", "kruskal")
+    assert len({tuple(write(Parameters(seed=3, tree=tree)).edges) for tree in trees}) == len(trees)
 
 
 @pytest.mark.parametrize(
     "values, said",
     [
-        ({"memory": "nothing"}, "memory: found 'nothing'; one of sent, none"),
-        ({"entries": "lost"}, "entries: found 'lost'; one of taken, kept"),
-        ({"tree": "prim"}, "tree: found 'prim'; one of balanced, random, recursive, labelled, kruskal"),
-        ({"replacement": "any"}, "replacement: found 'any'; one of uniform, shared, seeker, any_two, end_any"),
+        ({"memory": "nothing"}, 'memory: found "nothing"; expected "sent".*"none"'),
+        ({"entries": "lost"}, 'entries: found "lost"; expected "taken".*"kept"'),
+        ({"tree": "prim"}, 'tree: found "prim"; expected "balanced".*"recursive"'),
+        ({"replacement": "any"}, 'replacement: found "any"; expected "uniform".*"shared"'),
         ({"memory": "none", "protocol": "path"}, "memory: found 'none' with protocol 'path', whose figure 11"),
         ({"memory": "none", "strategy": "event"}, "memory: found 'none' with strategy 'event'"),
         *(

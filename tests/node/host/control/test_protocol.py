@@ -18,8 +18,8 @@ from roamcast.node.host.control import protocol
         ),
         ({"do": "publish", "attributes": {}, "synced": 1}, '"publish" expects "synced" to be true or false'),
         ({"do": "publish", "attributes": {}, "payload": None}, '"publish" expects "payload" to be a string'),
-        ({"do": "settle", "within": 1e9}, '"within" must be a number of seconds from 0 to 60'),
-        ({"do": "settle", "within": float("nan")}, '"within" must be a number of seconds from 0 to 60'),
+        ({"do": "settle", "within": 1e9}, '"within" to be a number from 0 to 60 (s)'),
+        ({"do": "settle", "within": float("nan")}, '"within" to be a number from 0 to 60 (s)'),
         ({"do": "leave"}, '"do" must be one of subscribe, unsubscribe, publish, settle, advertise, unadvertise'),
     ],
 )
