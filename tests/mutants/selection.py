@@ -1,0 +1,27 @@
+"""The choice and order of the test files that run against a mutant. Paths are relative to the checkout."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from pathlib import Path
+
+
+def select_tests(module: Path, extra: Iterable[Path] = ()) -> list[Path]:
+    """Return the test files for a source file, with the most specific first and the `extra` files and folders last."""
+    folder = "tests" / module.parent
+    name = re.escape(".".join(module.with_suffix("").parts))
+    importers = [
+        file
+        for file in Path("tests", module.parts[0]).rglob("test_*.py")
+        if re.search(rf"\broamcast\.{name}\b", file.read_text())
+    ]
+    groups = [
+        folder.glob(f"test_{module.stem}*.py"),
+        [file for file in importers if file.parent == folder],
+        folder.glob("test_*.py"),
+        folder.parent.glob(f"test_{folder.name}*.py"),
+        importers,
+        *(path.rglob("test_*.py") if path.is_dir() else [path] for path in extra),
+    ]
+    return list(dict.fromkeys(file for group in groups for file in sorted(group)))
