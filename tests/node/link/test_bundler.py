@@ -7,7 +7,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from tests.node.support.lossy_air import Air, Host, event, linked
+from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.types import LinkId
+from tests.node.support.lossy_air import Air, Host, LoneHost, event, event_of_size, linked
 from tests.support.examples import examples
 
 
@@ -53,3 +55,75 @@ def test_the_timer_survives_an_ack_that_cancels_a_retransmission():
     assert not channel.peek(), "the window is still full"
     air.run(15.0)
     assert [reason for _, _, reason in hub.failed] == ["channel"]
+
+
+def busy_host(peers=1, **config):
+    host = LoneHost(**{"data_rate": 9e6} | config)
+    host.monitor.is_busy = lambda now: True
+    links = [LinkId(1, 2 + n, 7) for n in range(peers)]
+    for link in links:
+        host.links.open(link)
+    return host, links
+
+
+@pytest.mark.parametrize(("loss", "peers", "airtimes"), [(0, 1, 1), (0.2, 1, 2.5), (0.5, 2, 13), (1, 1, 17)])
+def test_the_pause_between_bundles_grows_with_the_loss(loss, peers, airtimes):
+    host, links = busy_host(peers)
+    sizes = []
+    host.monitor.count = sizes.append
+    for channel in host.links.channels():
+        channel.bundled = True
+        channel.broadcast_loss = loss
+    for n in range(2):
+        host.links.send(links[:1], event_of_size(977, n))
+    host.wait(0.05)
+    assert host.times(wire.Data) == [0.0025, round(0.0025 + airtimes * broadcast_cost(1000, 6e6), 6)]
+    assert sizes == [1000, 1000]
+
+
+@pytest.mark.parametrize(("size", "second"), [(476, 0.0325), (477, 0.0125)])
+def test_after_a_bundle_under_half_full_the_next_waits_for_more_events(size, second):
+    host, links = busy_host(base_rate=4e6, data_rate=4e6)  # 1,000 bytes per bundle
+    for wait in (0.01, 0.03):
+        host.links.send(links, event_of_size(size))
+        host.wait(wait)
+    assert host.times(wire.Data) == [0.0025, second]
+
+
+@pytest.mark.parametrize(("size", "bundles"), [(477, [[1, 0]]), (478, [[1], [0]]), (1020, [[1], [0]])])
+def test_a_bundle_takes_the_oldest_events_that_fit(size, bundles):
+    host, links = busy_host(2, base_rate=4e6, data_rate=4e6)
+    for n in (1, 0):
+        host.links.send([links[n]], event_of_size(size, n))
+        host.wait(0.001)
+    host.wait(0.02)
+    assert [[data.message.sequence for data in messages] for _, _, messages in host.sent] == bundles
+
+
+@pytest.mark.parametrize(("size", "recipients"), [(300, [16, 1]), (1000, [8, 8, 1])])
+def test_a_segment_has_as_many_recipients_as_fit_up_to_sixteen(size, recipients):
+    host, links = busy_host(17)
+    host.links.send(links, event_of_size(size))
+    host.wait(0.02)
+    assert [len(data.recipients) for data in host.messages(wire.Data)] == recipients
+
+
+def test_an_ack_is_broadcast_and_repeated_in_two_more_bundles():
+    host, links = busy_host(2)
+    host.receive(2, wire.Data(((1, 7, 0),), event(0)))
+    host.wait(0.1)
+    for n in range(3):
+        host.links.send(links[1:], event_of_size(900, n))
+    host.wait(0.02)
+    assert {destination for _, destination, _ in host.sent} == {None}
+    assert [sum(type(one) is wire.Ack for one in messages) for _, _, messages in host.sent] == [1, 1, 1, 0]
+
+
+def test_backfill_gets_four_percent_of_the_airtime_after_a_burst():
+    host, links = busy_host()
+    for n in range(50):
+        host.links.send(links, wire.Late(0, event_of_size(1000, n)))
+    for _ in range(100):
+        host.wait(0.005)
+        host.receive(2, wire.Ack(1, 7, len(host.sent), 0, 0))
+    assert len(host.sent) == pytest.approx((0.02 + 0.04 * 0.5) * 6e6 / 8000, abs=1)

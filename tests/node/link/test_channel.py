@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.backlog import Backlog
+from roamcast.node.link.backlog import Backlog, Waiting
 from roamcast.node.link.channel import (
     ACK_THRESHOLD,
     MAX_TRIES,
@@ -223,3 +223,180 @@ def test_ack_threshold_triggers_an_immediate_ack():
         assert not end.ack_now
         end.on_data(sequence, data(sequence), 0.0)
     assert end.ack_now
+
+
+def segment(size=600, droppable=True, name=None):
+    return Segment(None, bytes(size), True, droppable, name)
+
+
+def sending(*sizes, now=10.0, **config):
+    """Return a channel with segments of these sizes in flight."""
+    end = channel(**config)
+    end.enqueue([segment(size) for size in sizes], sum(sizes))
+    send(end, now)
+    return end
+
+
+@pytest.mark.parametrize(
+    ("kind", "bundled", "window"),
+    [("event", False, 3600), ("event", True, 6000), ("control", False, 6000), ("backfill", False, 1800)],
+)
+def test_control_messages_get_a_larger_window_and_backfill_a_smaller_one(kind, bundled, window):
+    for in_flight in (window - 1, window):
+        end = sending(in_flight)
+        end.bundled = bundled
+        if kind == "control":
+            end.enqueue([segment(droppable=False)], 600)
+        else:
+            end.backlog.add(Waiting([segment()], 0), kind == "backfill")
+        assert end.may_send() == (in_flight < window)
+
+
+@pytest.mark.parametrize(("lossy", "timeouts"), [(False, 1), (True, 4)])
+def test_after_timeouts_events_wait_for_an_ack(lossy, timeouts):
+    end = sending(10, 10)
+    end.lossy = lossy
+    end.enqueue([segment()], 600)
+    for _ in range(timeouts):
+        assert end.may_send()
+        end.on_timeout(10.1, 1000)
+    assert not end.may_send()
+    end.on_ack(1, 0, 10.2)
+    assert end.may_send()
+
+
+def test_retransmissions_outrank_the_queue_which_outranks_events_and_backfill():
+    end = sending(10)
+    end.backlog.add(Waiting([segment(1)], -2), True)
+    assert end.peek(backfill=False) is None
+    backfill = end.peek()
+    end.backlog.add(Waiting([segment(2)], -1), False)
+    fresh = end.peek(backfill=False)
+    end.enqueue([segment(3)], 3)
+    queued = end.peek()
+    end.on_timeout(10.1, 1000)
+    assert [head.segment.size for head in sorted([backfill, fresh, queued, end.peek()])] == [10, 3, 2, 1]
+
+
+@pytest.mark.parametrize(("max_bytes", "count"), [(1, 1), (145, 1), (146, 2)])
+def test_new_segments_fill_a_datagram_including_their_headers(max_bytes, count):
+    assert len(channel(queued=5).take_new(0, max_bytes)) == count
+
+
+@pytest.mark.parametrize(
+    ("size", "fits", "waiting"), [(200, True, 2), (201, True, 1), (1400, True, 0), (1401, False, 2)]
+)
+def test_waiting_events_are_evicted_only_if_that_makes_room(size, fits, waiting):
+    end = sending(8600, channel_queue=10000)
+    end.enqueue([segment(droppable=False)], 600)
+    for _ in range(2):
+        end.backlog.add(Waiting([segment()], 0), False)
+    assert (end.make_room(size, False), len(end.backlog)) == (fits, waiting)
+
+
+def test_memory_counts_each_segment_until_it_is_acknowledged():
+    end = sending(100)
+    end.enqueue([segment(20, droppable=False)], 20)
+    end.backlog.add(Waiting([segment(3)], 0), False)
+    assert (end.memory, end.control_bytes, end.has_control) == (723, 20, True)
+    send(end, 10)
+    end.on_ack(2, 0, 10)
+    assert (end.memory, end.control_bytes, end.has_control) == (203, 0, False)
+    end.close()
+    assert end.memory == 0
+
+
+@pytest.mark.parametrize(
+    ("sizes", "ack", "round_trip", "window"),
+    [
+        pytest.param((1800, 1800), (1, 0), 0.019, 3850, id="full window"),
+        pytest.param((1800, 1799), (1, 0), 0.019, 3600, id="unused window"),
+        pytest.param((1800, 1800), (1, 0), 0.021, 1800, id="delay"),
+        pytest.param((1800, 1800), (0, 1), 0.019, 1800, id="loss"),
+    ],
+)
+def test_an_ack_adjusts_the_congestion_window(sizes, ack, round_trip, window):
+    end = sending(*sizes)
+    end.on_ack(*ack, 10.1 + round_trip, ack_delay=0.1)
+    assert end.congestion.size == window
+
+
+def test_a_lost_broadcast_raises_the_loss_estimate_but_is_no_congestion():
+    end = channel(queued=3)
+    for sent in iter(end.take_next, None):
+        end.on_sent(sent, 0, broadcast=True)
+    end.on_ack(0, 1, 0)
+    assert resend(end, 0) == [0]
+    end.on_ack(3, 0, 0)
+    assert (end.broadcast_loss, end.congestion.size) == (1 / 16 * 15 / 16, 3600)
+
+
+@pytest.mark.parametrize(
+    ("size", "mode", "queueing", "timeouts"),
+    [
+        (799, None, 0.01, [0.3, 0.51]),
+        (799, "lossy", 0.01, [0.14, 0.14]),
+        (800, "lossy", 0.12, [0.175, 0.175]),
+        (800, "lossy", 0.14, [0.3, 0.64]),
+        (799, "bundled", 0.01, [0.13, 0.195, 0.26]),
+        pytest.param(3600, None, 0.01, [0.065, 0.51], id="tail loss probe"),
+    ],
+)
+def test_successive_timeouts_back_off_only_where_that_helps(size, mode, queueing, timeouts, monkeypatch):
+    monkeypatch.setattr(CongestionMonitor, "timeout", lambda self, now: queueing)
+    now = 10.0
+    end = sending(size, now=now)
+    if mode:
+        setattr(end, mode, True)
+    for timeout in timeouts:
+        now += timeout
+        assert end.deadline() == pytest.approx(now)
+        end.on_timeout(now, 1000)
+    assert end.congestion.size == 1800
+
+
+@pytest.mark.parametrize(("max_bytes", "lost"), [(1, [0]), (199, [0]), (200, [0, 1]), (999, [0, 1])])
+def test_a_timeout_retransmits_one_datagram_of_overdue_segments(max_bytes, lost):
+    end = sending(100, 100, rto_initial=0.25)
+    end.enqueue([segment(100)], 100)
+    send(end, 10.125)
+    end.on_timeout(10.25, max_bytes)
+    assert resend(end, 10.25) == lost
+
+
+@pytest.mark.parametrize(
+    ("successes", "bundled", "tries"), [(0, False, 10), (8, False, 6), (63, False, 3), (63, True, 10)]
+)
+def test_the_tries_before_failure_depend_on_earlier_successes(successes, bundled, tries):
+    end = sending(*[10] * (successes + 1), channel_window=64)
+    end.bundled = bundled
+    end.on_ack(successes, 0, 10)
+    for _ in range(tries - 1):
+        assert end.on_timeout(20, 1000)
+        resend(end, 20)
+    assert end.on_timeout(20, 1000, grace=9.1)
+    assert not end.on_timeout(20, 1000, grace=9)
+
+
+def test_an_outdated_ack_is_out_of_sync_after_ten_seconds():
+    end = sending(10)
+    assert not end.is_out_of_sync(0, 0, 99)
+    end.on_ack(1, 0, 10)
+    assert [end.is_out_of_sync(ack, 0, now) for ack, now in [(0, 20), (0, 20.1), (1, 99)]] == [False, True, False]
+
+
+@pytest.mark.parametrize(("delay", "reported"), [(0, 0), (2.5, 2500), (99, 65535)])
+def test_an_ack_reports_its_delay_in_milliseconds(delay, reported):
+    end = channel()
+    end.on_data(0, data(0), 10)
+    assert end.take_ack(10 + delay).delay == reported
+
+
+@pytest.mark.parametrize(("size", "count"), [(10, 8), (894, 2), (893, 3)])
+def test_eight_segments_or_1800_bytes_are_acknowledged_at_once(size, count):
+    end = channel()
+    for sequence in range(2 * count):
+        end.on_data(sequence, wire.Fragment((), False, bytes(size - 1)), 0)
+        assert end.ack_now == (sequence % count == count - 1)
+        if end.ack_now:
+            end.take_ack(0)

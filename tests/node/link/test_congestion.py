@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import math
+
 import pytest
 
 from roamcast.node.link import congestion
 from roamcast.node.link.congestion import CongestionMonitor, CongestionWindow, Pacer
+from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
 
 
 def monitor_with(round_trip: float) -> CongestionMonitor:
@@ -50,3 +53,47 @@ def test_the_pacer_pauses_only_on_a_slow_channel(round_trip, pause):
     pacer = Pacer(monitor_with(round_trip))
     pacer.on_sent(0.002, 0.0)
     assert pacer.pause(0.0) == pytest.approx(pause, rel=0.01)
+
+
+def test_the_round_trip_is_a_bounded_moving_average_that_decays():
+    monitor = CongestionMonitor(1e6)
+    monitor.sample(9.0, 10)
+    assert monitor.round_trip(10) == 0.5 / 8
+    monitor.sample(-1.0, 10)
+    assert monitor.round_trip(10.5) == pytest.approx(0.5 / 8 * 7 / 8 * math.exp(-0.5 / 4))
+
+
+@pytest.mark.parametrize(("round_trip", "expected"), [(0.02, (0.08, 1.4, 4)), (0.4, (0.5, 3, 4))])
+def test_timeout_grace_and_slowdown_are_capped(round_trip, expected):
+    monitor = monitor_with(round_trip)
+    assert (monitor.timeout(0), monitor.grace(0), monitor.slowdown(0)) == pytest.approx(expected, rel=1e-4)
+
+
+@pytest.mark.parametrize(
+    ("size", "quiet", "grace"), [(750, True, 0), (751, False, 0), (6250, False, 0), (6251, False, 0.7)]
+)
+def test_the_load_of_each_half_second_includes_frame_headers(size, quiet, grace):
+    monitor = CongestionMonitor(1e6)
+    for now in (0.5, 1.0):
+        monitor.count(size - OVERHEAD_BYTES)
+        assert (monitor.was_quiet(now), monitor.grace(now)) == (quiet, grace)
+    assert monitor.was_quiet(5.0) == quiet
+    assert monitor.was_quiet(5.01)
+
+
+def test_the_window_stays_between_1800_bytes_and_64_kib():
+    window = CongestionWindow()
+    window.on_acknowledged(1800)
+    assert window.size == 3600 + 250
+    window.on_acknowledged(10**6)
+    assert window.size == 65536
+    for _ in range(6):
+        window.on_congestion(sent_at=1, now=1)
+    assert window.size == 1800
+
+
+def test_pauses_add_up_and_elapse():
+    pacer = Pacer(monitor_with(0.4))
+    pacer.on_sent(0.01, 1.0)
+    pacer.on_sent(0.01, 1.0)
+    assert pacer.pause(1.03) == pytest.approx(0.05)

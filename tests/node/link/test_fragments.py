@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.link.fragments import MAX_FRAGMENTS, MAX_REASSEMBLIES, REASSEMBLY_TIMEOUT, Fragmenter
+from tests.node.support.lossy_air import event_of_size
 from tests.node.support.recovery_harness import Clock, tagged_event
 
 
@@ -58,3 +59,26 @@ def test_inconsistent_fragments_are_refused():
     with pytest.raises(wire.Malformed):
         receiver.put(1, wire.Part(1, 0, 2, b"x"))
     assert not receiver._waiting
+
+
+@pytest.mark.parametrize(("size", "count"), [(750, 0), (751, 2), (1500, 2), (1501, 3)])
+def test_a_fragment_holds_750_bytes(size, count):
+    assert sum(type(part) is wire.Part for part in Fragmenter(Clock()).split(event_of_size(size))) == count
+
+
+@pytest.mark.parametrize(("count", "delay", "complete"), [(16, 10, True), (17, 0, False), (1, 10.1, False)])
+def test_sixteen_messages_can_wait_ten_seconds_for_their_fragments(count, delay, complete):
+    clock = Clock()
+    fragmenter = Fragmenter(clock)
+    messages = [list(fragmenter.split(event_of_size(800 + n))) for n in range(count)]
+    for first, _ in messages:
+        fragmenter.put(7, first)
+    clock.time += delay
+    assert fragmenter.put(7, messages[0][1]) == (event_of_size(800) if complete else None)
+
+
+def test_an_index_equal_to_a_later_count_is_refused():
+    receiver = Fragmenter(Clock())
+    receiver.put(1, wire.Part(1, 2, MAX_FRAGMENTS, b"x"))
+    with pytest.raises(wire.Malformed):
+        receiver.put(1, wire.Part(1, 0, 2, b"x"))

@@ -219,3 +219,16 @@ def test_missed_messages_cause_no_extra_datagrams():
     air.run(20.0)
     assert 9 <= len(a.sent) - sent <= 11
     assert {type(m) for m in beacons(a)[sent + 1 :]} == {wire.Hello}
+
+
+def test_every_64th_beacon_is_a_full_hello():
+    encoder = BeaconEncoder()
+    beacons = [encoder.encode(wire.Hello(n, 500, (), 0, 1, 0, False, ())) for n in range(130)]
+    assert [beacon.sequence for beacon in beacons if type(beacon) is not wire.Beat] == [0, 64, 128]
+
+
+def test_a_shortened_list_is_sent_three_times():
+    encoder = BeaconEncoder()
+    encoder.encode(wire.Hello(0, 500, ((2, 1),), 1, 1, 0, False, ()))
+    beacons = [encoder.encode(wire.Hello(n, 500, (), 0, 1, 0, False, ())) for n in range(1, 5)]
+    assert [type(beacon) for beacon in beacons] == [wire.News] * 3 + [wire.Beat]

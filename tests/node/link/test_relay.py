@@ -12,6 +12,7 @@ from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.relay import ACK_TIMEOUTS, MAX_IN_FLIGHT, MAX_PEERS, Relay
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
+from tests.node.support.lossy_air import LoneHost, event
 
 LEAVE = wire.Leave(7)
 
@@ -221,3 +222,76 @@ def test_a_busy_or_audible_neighbor_gets_more_time(endpoint, round_trip, heard, 
         endpoint.monitor.sample(round_trip, 0.0)
     (seconds,) = seconds_until_failure(endpoint, LEAVE, heard)
     assert least <= seconds <= most
+
+
+def lone_relay(beacons=(1, 2, 3)):
+    host = LoneHost()
+    host.wait(10)
+    host.hello(2, *beacons)
+    relay = Relay(host, host.neighbors, host.monitor)
+    host.handlers |= relay.hop_handlers
+    return host, relay
+
+
+@pytest.mark.parametrize(("beacons", "fallbacks"), [((1, 2, 3), 0), ((1, 2, 4), 4)])
+def test_five_tries_wait_for_the_round_trip_and_start_the_rate_fallback_on_a_lossy_link(beacons, fallbacks):
+    host, relay = lone_relay(beacons)
+    timeouts = []
+    relay.on_timeout = timeouts.append
+    host.monitor.timeout = lambda now: 0.05
+    relay.send(2, LEAVE)
+    assert (relay.has_in_flight(2), relay.has_in_flight(3)) == (True, False)
+    host.wait(0.49)
+    assert host.times(wire.Relay) == [10, 10.085, 10.185, 10.285, 10.385]
+    assert (timeouts, relay.has_in_flight(2)) == ([2] * fallbacks, False)
+
+
+@pytest.mark.parametrize(
+    ("message", "heard", "failed_at"), [(LEAVE, False, 10.535), (wire.Probe(7), False, 10.535), (LEAVE, True, 11.585)]
+)
+def test_tries_go_on_for_the_congestion_grace_and_a_second_more_if_the_neighbor_is_heard(message, heard, failed_at):
+    host, relay = lone_relay()
+    failures = []
+    host.monitor.grace = lambda now: 0.5
+    relay.send(2, message, lambda: failures.append(host.now()))
+    host.wait(0.01)
+    if heard:
+        host.receive(2)
+    host.wait(2)
+    assert failures == [pytest.approx(failed_at)]
+
+
+def test_an_ack_measures_the_round_trip_of_the_last_try():
+    host, relay = lone_relay()
+    relay.send(2, LEAVE)
+    host.wait(0.035 + 0.008)
+    host.receive(2, wire.RelayAck(host.messages(wire.Relay)[0].number))
+    assert host.monitor.round_trip(host.now()) == pytest.approx(0.008 / 8)
+
+
+@pytest.mark.parametrize(
+    ("timeouts", "then", "sent"), [(10, None, 9), (11, None, 4), (11, "ack", 9), (11, "abandon", 9)]
+)
+def test_tries_to_an_unresponsive_neighbor_are_rate_limited(timeouts, then, sent):
+    host, relay = lone_relay()
+    for _ in range(timeouts):
+        relay.send(2, LEAVE, tries=1)
+    host.wait(0.1)
+    if then == "ack":
+        relay.send(2, LEAVE)
+        host.receive(2, wire.RelayAck(host.messages(wire.Relay)[-1].number))
+    elif then == "abandon":
+        relay.abandon(2)
+    host.sent.clear()
+    for _ in range(9):
+        relay.send(2, LEAVE)
+    assert len(host.sent) == sent
+
+
+def test_oversize_and_unhandled_messages_are_reported():
+    host, relay = lone_relay()
+    unhandled = []
+    relay.set_handlers({}, lambda sender, message: unhandled.append(message))
+    relay.send(2, event(0, bytes(2000)))
+    host.receive(2, wire.Relay(1, LEAVE))
+    assert (host.sent, host.drops, unhandled) == ([], {"oversize": 1, "misplaced": 1}, [LEAVE])

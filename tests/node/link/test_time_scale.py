@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from roamcast.node.link.time_scale import ScaledEnvironment
+from tests.node.support.lossy_air import LoneHost
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -20,3 +22,9 @@ def test_timers_scale_while_records_and_events_keep_real_time():
     world.brokers[0].publish("p", {"kind": "a"})
     world.run(1.0)
     assert [record["published"] for record in world.of_kind("delivered")] == [500.0]
+
+
+def test_durations_are_recorded_in_real_microseconds():
+    host = LoneHost()
+    ScaledEnvironment(host, 10).record("any", seconds=1 / 3, share=0.5)
+    assert host.records == [{"t": 0, "kind": "any", "seconds": 3.333333, "share": 0.5}]

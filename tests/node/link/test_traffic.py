@@ -8,6 +8,7 @@ from roamcast.node import filters, schema, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.traffic import Traffic
 from roamcast.node.types import LinkId
+from tests.node.support.lossy_air import LoneHost
 
 
 def test_filters_are_counted_where_messages_carry_any():
@@ -52,3 +53,22 @@ def test_no_message_with_filters_is_missed():
         if any(field.type.contains("filter") for field in message.fields)
     }
     assert holding <= {kind.name for kind in _FILTERS}
+
+
+def test_each_interval_with_traffic_gets_its_own_record():
+    host = LoneHost()
+    traffic = Traffic(host.config, host)
+    traffic.start()
+    for _ in range(2):
+        traffic.received.count((wire.Beat(1, 2), wire.Reset(7)), 50)
+        host.wait(2)
+    traffic.dropped("stale")
+    traffic.dropped("stale", 2)
+    assert traffic.unreported() == (0, 0, {"stale": 3})
+    host.wait(2)
+    rows = [{"type": "BEAT", "messages": 1, "bytes": 47}, {"type": "RESET", "messages": 1, "bytes": 3}]
+    assert [(r["t"], r["datagrams_received"], r["received"], r["dropped"]) for r in host.records] == [
+        (1, 1, rows, []),
+        (3, 1, rows, []),
+        (5, 0, [], [{"reason": "stale", "datagrams": 3}]),
+    ]

@@ -83,6 +83,7 @@ class Host:
         self.received: dict[LinkId, list[wire.Message]] = {}
         self.failed: list[tuple[float, LinkId, str]] = []
         self.changes: list[tuple[float, str, Peer, str]] = []  # time, up or down, who, why
+        self.unanswered: list[tuple[LinkId, float]] = []
         self.suspicions: list[tuple[float, Peer]] = []
         self.hellos: list[tuple[Peer, wire.Hello]] = []
         self.pending: set[LinkId] = set()
@@ -179,7 +180,7 @@ class Host:
         self.on_message(link, message)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
-        pass
+        self.unanswered.append((link, since))
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self.failed.append((self.air.time, link, reason))
@@ -191,6 +192,42 @@ class Host:
     def confirm_pending_link(self, link: LinkId) -> None:
         self.pending.discard(link)
         self.links.open(link)
+
+
+class LoneHost(Host):
+    """Host 1, whose peers are played by the test. Every jitter takes its mean value."""
+
+    def __init__(self, **config) -> None:
+        super().__init__(Air(), 1, **config)
+        self.random.random = lambda: 0.5
+        self._counters: Counter = Counter()
+
+    def receive(self, node: NodeId, *messages: wire.Message) -> None:
+        """Handle the next datagram of a peer."""
+        self._counters[node] += 1
+        if self.neighbors.heard(Peer(node, 1), self._counters[node]):
+            for message in messages:
+                self.handlers[type(message)](Peer(node, 1), message)
+
+    def hello(self, node: NodeId, *sequences: int, **fields) -> None:
+        """Handle HELLOs with these numbers, which list this host unless `fields` say otherwise."""
+        for sequence in sequences:
+            self.receive(node, wire.Hello(sequence, 500, ((1, 1),), 1, 1, 0, False, ())._replace(**fields))
+
+    def wait(self, seconds: float = 0.0) -> None:
+        self.air.run(self.air.time + seconds)
+
+    def messages(self, *kinds: type) -> list[wire.Message]:
+        """Return the sent messages of these types."""
+        return [message for _, _, messages in self.sent for message in messages if type(message) in kinds]
+
+    def times(self, *kinds: type) -> list[float]:
+        """Return the times of the sent datagrams with a message of these types, rounded to microseconds."""
+        return [round(t, 6) for t, _, messages in self.sent if any(type(message) in kinds for message in messages)]
+
+    def limits(self) -> dict[str, int]:
+        """Return the limits that were reached, by name."""
+        return {record["name"]: record["limit"] for record in self.recorded("limit_reached")}
 
 
 def event(number: int, payload: bytes = b"", source: NodeId = 1) -> wire.Event:
@@ -205,3 +242,9 @@ def linked(*hosts: Host, link_token: int = 7) -> list[LinkId]:
         first.links.open(link)
         other.links.open(link)
     return links
+
+
+def event_of_size(size: int, number: int = 0) -> wire.Event:
+    """Return an event whose encoding has `size` bytes, at least 300."""
+    overhead = len(wire.encode_message(event(number, bytes(size)))) - size
+    return event(number, bytes(size - overhead))

@@ -1,0 +1,21 @@
+"""Airtime estimates."""
+
+import pytest
+
+from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
+from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
+
+
+def test_a_broadcast_takes_difs_the_mean_backoff_and_the_frame():
+    assert broadcast_cost(750 - OVERHEAD_BYTES, 6e6) == pytest.approx(DIFS + 7.5 * SLOT + PREAMBLE + 0.001)
+
+
+def test_a_unicast_adds_an_ack_of_112_bits_at_the_base_rate():
+    assert unicast_cost(750, 1e6, 6e6) - broadcast_cost(750, 6e6) == pytest.approx(SIFS + PREAMBLE + 112e-6)
+
+
+@pytest.mark.parametrize(
+    ("loss", "bystanders", "cheaper"), [(0, 0, True), (0, 2, True), (0, 20, False), (0.7, 0, False)]
+)
+def test_losses_and_bystanders_count_against_a_broadcast(loss, bystanders, cheaper):
+    assert broadcast_is_cheaper(100, [loss, loss], bystanders, 6e6, 6e6) == cheaper
