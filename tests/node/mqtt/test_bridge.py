@@ -1,268 +1,284 @@
-"""`roamcast mqtt` between real nodes, mosquitto, mosquitto_pub and mosquitto_sub."""
-
-from __future__ import annotations
+"""The bridge's rules in virtual time, with both of its sides in memory. test_mosquitto.py uses real ones."""
 
 import contextlib
-import json
-import random
 import signal
-import subprocess
-import sys
-import time
-from collections import Counter
-from pathlib import Path
 
 import pytest
+import trio
 
-from roamcast import Client
-from tests.node.host.test_programs import node, nodes
-from tests.node.support.field_hosts import own_port, serves
-from tests.support import netns, runs
-from tests.support.command import ENVIRONMENT, here
-from tests.support.real_time import safety
+pytest.importorskip("paho")
 
-__all__ = ["node", "nodes"]  # fixtures
-pytestmark = [pytest.mark.extended, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
+from roamcast.node.client.core import ClientError, Received
+from roamcast.node.host import DaemonError
+from roamcast.node.host.control.protocol import MAX_PAYLOAD
+from roamcast.node.mqtt import bridge
+from roamcast.node.mqtt.connection import BrokerAddress, Message
+from tests.support.trio_tests import trio_test
 
-ROAMCAST = sys.executable, "-P", "-m", "roamcast.cli"
-WAIT = 40.0  # s
-QUIET = 2.0  # s to wait for duplicates; longer than the bridge's SYNC_TIME
-# Host 0 reaches host 4 through host 1, and then through 2 or 3. Those two do not hear each other.
-DIAMOND = f"""
-[run]
-duration = 600
-world = "netns"
-{netns.LIMITS}
-[radio]
-range = 110
-[mobility]
-positions = [[0, 60], [100, 60], [180, 0], [180, 120], [260, 60]]
-[node]
-hello_interval = 0.3
-leader_interval = 0.6
-[[workload.publish]]  # in place of the default workload, whose subscriptions would pass for those of the bridges
-hosts = [0]
-at = 599
-event = {{ kind = "unused" }}
-"""
+ORIGIN = {"mqtt": "broker:1883"}
+virtual_time = trio_test(virtual_time=True)
 
 
-def until(condition):
-    deadline = time.monotonic() + WAIT
-    while not (value := condition()):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-    return value
+class Node(contextlib.nullcontext):
+    """Stands in for an AsyncClient of node 1, which has been up for 5 s."""
+
+    node = 1
+
+    def __init__(self):
+        super().__init__(self)
+        self.connected = True
+        self.congested = False
+        self.reconnects = 0
+        self.events, self.published, self.filters = [], [], []
+
+    async def connect(self):
+        if not self.connected:
+            raise ClientError("no socket")
+
+    def close(self):
+        self.connected = False
+
+    async def subscribe(self, text):
+        self.filters.append(text)
+
+    advertise = subscribe
+
+    async def status(self):
+        return {"uptime": 5 + trio.current_time(), "congested": self.congested}
+
+    async def publish(self, attributes, payload, retain, clear):
+        await self.connect()
+        self.published.append((attributes, payload, retain, clear))
+
+    async def receive(self, timeout):
+        if self.events:
+            return self.events.pop(0)
+        await trio.sleep(timeout)
+
+
+class Broker:
+    """Stands in for each Connection in turn."""
+
+    def __init__(self):
+        self.stored, self.published = [], []
+        self.error = None
+        self.has_room = True
+        self.publish = self.published.append
+
+    def __call__(self, address, patterns, on_message, on_ready, warn):
+        self.deliver = on_message
+        self._on_ready = on_ready
+        self.ready = False
+        self.closed = trio.Event()
+        return self
+
+    async def run(self):
+        if self.error:
+            raise self.error
+        self.subscribe()
+        await self.closed.wait()
+
+    def subscribe(self):
+        self.ready = False
+        for message in self.stored:
+            self.deliver(message)
+        self.ready = True
+        self._on_ready()
 
 
 class Site:
-    """The MQTT programs of one host. `prefix` enters its namespace."""
+    """A bridge for the outbound topics `out` and `both`, and the inbound topic `both`."""
 
-    def __init__(self, folder: Path, control: Path, *prefix: object) -> None:
-        self.port, self.control, self.prefix = own_port(), control, prefix
-        self.folder = folder / str(self.port)
-        self.folder.mkdir()
-        self.programs: dict[str, subprocess.Popen] = {}
+    def __init__(self):
+        self.node = Node()
+        self.node_store = Node()  # the second client, which fetches retained events
+        self.broker = Broker()
+        self.log = []
 
-    def start(self, name: str, *command: object) -> subprocess.Popen:
-        with (self.folder / name).open("w") as log:
-            words = list(map(str, (*self.prefix, *command)))
-            self.programs[name] = subprocess.Popen(
-                words, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0
-            )
-        return self.programs[name]
+    def client(self, path, reconnect=True, on_lost=None, timeout=None):
+        client = self.node if reconnect else self.node_store
+        client.on_lost = on_lost
+        return client
 
-    def stop(self, name: str) -> int:
-        with self.programs.pop(name) as program:
-            program.terminate()
-        return program.returncode
+    async def run(self):
+        await bridge.Bridge(None, BrokerAddress("broker", 1883), ["out", "both"], ["both"], self.log.append).run()
 
-    def close(self) -> None:
-        for name in reversed(list(self.programs)):
-            self.stop(name)
-            print(self.port, name, self.output(name)[-1000:])
+    @contextlib.asynccontextmanager
+    async def running(self):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self.run)
+            await trio.sleep(0.001)
+            yield
+            nursery.cancel_scope.cancel()
 
-    def output(self, name: str) -> str:
-        return (self.folder / name).read_text()
+    async def from_broker(self, *messages):
+        for message in messages:
+            self.broker.deliver(message)
+        await trio.sleep(0.001)
 
-    def start_broker(self, access: str = "allow_anonymous true") -> None:
-        logging = "log_type information\nlog_type subscribe"
-        (self.folder / "conf").write_text(f"user root\n{logging}\nlistener {self.port} 127.0.0.1\n{access}\n")
-        self.start("broker", "mosquitto", "-c", self.folder / "conf")
-        until(lambda: "running" in self.output("broker"))
-
-    def start_bridge(self, *words: object, expect: str = "bridging", name: str = "bridge") -> None:
-        self.start(name, *ROAMCAST, "mqtt", "--control", self.control, "--broker", f"127.0.0.1:{self.port}", *words)
-        until(lambda: expect in self.output(name))
-
-    def subscribe(self) -> None:
-        self.start("sub", "mosquitto_sub", "-p", self.port, "-i", "observer", "-v", "-t", "#")
-        until(lambda: "observer 0 #" in self.output("broker"))
-
-    def publish(self, topic: str, *words: object, text: str = "") -> None:
-        program = self.start("pub", "mosquitto_pub", "-p", self.port, "-q", 1, "-t", topic, *words)
-        program.communicate(text.encode(), WAIT)
-        assert program.returncode == 0
-
-    def received(self) -> list[str]:
-        return self.output("sub").splitlines()
-
-    def retained(self) -> list[str]:
-        self.start("get", "mosquitto_sub", "-p", self.port, "-v", "-t", "#", "--retained-only", "-W", 1).communicate()
-        return sorted(set(self.output("get").splitlines()) - {"Timed out"})
+    def logged(self, text):
+        return sum(text in line for line in self.log)
 
 
 @pytest.fixture
-def sites(node, tmp_path):
-    """Two brokers at one node."""
-    node.start()
-    with contextlib.closing(Site(tmp_path, node.socket)) as a, contextlib.closing(Site(tmp_path, node.socket)) as b:
-        yield a, b
+def site(monkeypatch):
+    site = Site()
+    monkeypatch.setattr(bridge, "AsyncClient", site.client)
+    monkeypatch.setattr(bridge, "Connection", site.broker)
+    return site
 
 
-def test_wildcards_directions_and_native_events(node, sites):
-    a, b = sites
-    a.start_bridge("s/#", "s/+/t", "--out", "up", expect="waiting for the MQTT broker")
-    for site in sites:
-        site.start_broker()
-        site.subscribe()
-    b.start_bridge("s/+/t", "up")
-    until(lambda: "bridging" in a.output("bridge"))
-    b.publish("up", "-m", "b")
-    topics = ["s/1/t", "s/1/2/t", "other", "up"]
-    for topic in topics:
-        a.publish(topic, "-m", "a")
-    until(lambda: "up a" in b.received())
-    with Client(node.socket) as client:
-        client.publish({"topic": "s/\0/t"})
-        client.publish({"topic": "s/2/t", "air": {"temp": 1}})
-    native = 's/2/t {"air": {"temp": 1}}'
-    until(lambda: all(native in site.received() for site in sites))
-    assert a.received() == [*(f"{topic} a" for topic in topics), native]
-    assert b.received() == ["up b", "s/1/t a", "up a", native]
-    assert a.stop("bridge") == 0
+def received(attributes=(), payload=b"x", id="2.1.1", **fields):
+    return Received(id, {"topic": "both", **dict(attributes)}, payload, 1, 0.0, **fields)
 
 
-def test_two_bridges_on_one_broker_do_not_loop(sites):
-    a, _ = sites
-    a.start_broker()
-    a.subscribe()
-    a.start_bridge()
-    a.start_bridge("--broker", f"localhost:{a.port}", name="second")
-    a.publish("t", "-m", "x")
-    until(lambda: len(a.received()) >= 3)
-    time.sleep(QUIET)
-    assert len(a.received()) == 3  # the original, and one copy from each bridge
+@virtual_time
+async def test_only_outbound_messages_of_local_clients_enter_the_mesh(site):
+    async with site.running():
+        await site.from_broker(Message("other", b"x", False), Message("out", b"x", False, "2.1.1"))
+        await site.from_broker(Message("out", b"", False), Message("out", b"x", True), Message("out", b"", True))
+    attributes = {"topic": "out"} | ORIGIN
+    assert site.node.published == [
+        (attributes, b"", False, False),
+        (attributes, b"x", True, False),
+        (attributes, b"", True, True),
+    ]
+    assert site.node.filters == ['topic = "out"', 'topic = "both"', 'topic = "both"']
+    assert site.log == ["bridging broker:1883: out both out to the mesh, both in from it"]
 
 
-def test_retained_messages_survive_every_restart_without_duplicates(node, sites):
-    a, b = sites
-    for site in sites:
-        site.start_broker()
-    b.subscribe()
-    a.publish("old", "-r", "-m", 1)
-    a.start_bridge()
-    a.publish("valve", "-r", "-m", 1)
-    b.start_bridge()
-    until(lambda: len(b.received()) == 2)
-
-    for site in sites:
-        site.stop("bridge")
-    a.publish("valve", "-r", "-m", 2)
-    for site in sites:
-        site.start_bridge()
-    until(lambda: "valve 2" in b.received())
-
-    a.stop("broker")
-    a.start_broker()
-    until(lambda: a.retained() == ["old 1", "valve 2"])
-    a.publish("old", "-r", "-n")
-    a.publish("new", "-r", "-m", 1)
-    until(lambda: "new 1" in b.received())
-
-    node.end(signal.SIGKILL)
-    a.publish("during", "-r", "-m", 1)
-    node.start()
-    node.ready()
-    with Client(node.socket) as client:
-        client.subscribe('topic = "new"')
-        assert client.receive(WAIT).payload == b"1"
-    time.sleep(QUIET)
-    assert sorted(b.received()) == ["during 1", "new 1", "old (null)", "old 1", "valve 1", "valve 2"]
-    assert a.retained() == b.retained() == ["during 1", "new 1", "valve 2"]
+@virtual_time
+async def test_a_full_queue_drops_messages_and_has_room_again_once_it_has_drained(site, monkeypatch):
+    monkeypatch.setattr(bridge, "MAX_QUEUED_BYTES", 2)
+    async with site.running():
+        for burst in (b"abc", b"def"):
+            await site.from_broker(*(Message("out", bytes([letter]), False) for letter in burst))
+    assert b"".join(payload for _, payload, _, _ in site.node.published) == b"abde"
+    assert site.logged("dropping messages") == 1
 
 
-def test_a_retained_value_from_the_mesh_replaces_the_mqtt_brokers_value(node, sites):
-    a, _ = sites
-    a.start_broker()
-    a.publish("valve", "-r", "-m", "old")
-    a.publish("other", "-r", "-m", "kept")
-    with Client(until(lambda: serves(node.socket) and node.socket)) as client:
-        client.publish({"topic": "valve"}, b"new", retain=True)
-        client.subscribe("*")
-        a.start_bridge()
-        assert [client.receive(WAIT).payload for _ in range(2)] == [b"new", b"kept"]
-        assert a.retained() == ["other kept", "valve new"] and client.receive(0) is None
+@virtual_time
+async def test_an_oversize_message_is_dropped_with_one_warning_a_minute(site):
+    async with site.running():
+        for time, warnings in [(1, 1), (60.5, 1), (61, 2)]:
+            await trio.sleep_until(time)
+            await site.from_broker(*(Message("out", bytes(size), False) for size in (MAX_PAYLOAD, MAX_PAYLOAD + 1)))
+            assert site.logged("dropped a message") == warnings
+    assert len(site.node.published) == 3
 
 
-def test_a_broker_with_passwords(sites, tmp_path):
-    a, _ = sites
-    subprocess.run(["mosquitto_passwd", "-c", "-b", tmp_path / "accounts", "ann", "for tests"], check=True)
-    (tmp_path / "password").write_text("for tests\n")
-    a.start_broker(f"password_file {tmp_path / 'accounts'}")
-    a.start_bridge(expect="refuses the connection (Not authorized)", name="refused")
-    assert a.programs["refused"].wait(WAIT) == 2
-    a.start_bridge("--username", "ann", "--password-file", tmp_path / "password")
+@virtual_time
+async def test_a_congested_node_gets_one_message_a_second(site):
+    site.node.congested = True
+    async with site.running():
+        await site.from_broker(*[Message("out", b"x", False)] * 5)
+        await trio.sleep(1.1)
+        assert len(site.node.published) == 2
+        site.node.congested = False
+        await trio.sleep(0.02)
+        assert len(site.node.published) == 5
 
 
-@netns.needs_netns
-@pytest.mark.real_time
-def test_messages_cross_three_hops_exactly_once_even_during_a_repair(tmp_path):
-    run = tmp_path / "run"
+@pytest.mark.parametrize(
+    ("event", "payloads"),
+    [
+        pytest.param(received({"n": 1}), [b"x"], id="payload"),
+        pytest.param(received({"n": 1}, b""), [b'{"n": 1}'], id="attributes as JSON"),
+        pytest.param(received({}, b""), [b""], id="empty"),
+        pytest.param(received(ORIGIN, b""), [b""], id="empty, from another node's broker"),
+        pytest.param(received(retain="both", clear=True), [b""], id="cleared"),
+        pytest.param(received(id="1.1.1"), [b"x"], id="from another client of this node"),
+        pytest.param(received(ORIGIN, id="1.1.1"), [], id="from this broker"),
+        pytest.param(received({"topic": "out"}), [], id="not inbound"),
+    ],
+)
+@virtual_time
+async def test_an_inbound_event_becomes_a_marked_message(site, event, payloads):
+    site.node.events = [event]
+    async with site.running():
+        assert site.broker.published == [Message("both", payload, bool(event.retain), event.id) for payload in payloads]
 
-    def status(host: int) -> dict:
-        return json.loads(here("status", "--run", run, "--host", host, "--json", cwd=tmp_path).stdout)
 
-    def links(host: int) -> list[int]:
-        with Client(run / f"control/{host}.sock") as client:
-            return [queue["neighbor"] for queue in client.status()["queues"] if queue["filters"]]
+@pytest.mark.parametrize("topic", [7, "a/#"])
+@virtual_time
+async def test_an_event_with_an_invalid_topic_is_skipped_with_a_warning(site, topic):
+    site.node.events = [received({"topic": topic})]
+    async with site.running():
+        assert (site.logged("not valid in MQTT"), site.broker.published) == (1, [])
 
-    a, b = (Site(tmp_path, run / f"control/{host}.sock", *ROAMCAST, "exec", run, host, "--") for host in (0, 4))
-    with netns.running(runs.scenario_file(tmp_path, DIAMOND), run), contextlib.closing(a), contextlib.closing(b):
-        for site in (a, b):
-            until(lambda: serves(site.control))
-            site.start_broker()
-            site.subscribe()
-            site.start_bridge("walk/+")
-        until(lambda: links(0) and links(4))
-        [relay] = links(4)
-        assert [neighbor["node"] for neighbor in status(1)["neighbors"]] == [0, 2, 3]
 
-        publisher = a.start("stream", "mosquitto_pub", "-p", a.port, "-t", "walk/n", "-l")
-        expected = []
+@virtual_time
+async def test_events_wait_for_a_slow_broker_and_their_loss_is_a_warning(site):
+    site.broker.has_room = False
+    site.node.events = [received()]
+    async with site.running():
+        assert not site.broker.published
+        site.node.on_lost(3)
+        site.broker.has_room = True
+        await trio.sleep(0.3)
+        assert len(site.broker.published) == site.logged("dropped events") == 1
 
-        def send() -> bool:
-            publisher.stdin.write(b"%d\n" % len(expected))
-            expected.append(f"walk/n {len(expected)}")
-            return True
 
-        until(lambda: send() and len(b.received()) > 20)
-        with subprocess.Popen(
-            [*ROAMCAST, "exec", run, str(relay), "--", "ip", "link", "set", "wlan0", "down"], env=ENVIRONMENT
-        ):
-            until(lambda: send() and links(4) == [5 - relay])
-        until(lambda: send() and len(b.received()) > 40)
-        until(lambda: len(b.received()) >= len(expected))
-        picture = random.Random(1).randbytes(128 * 1024).hex()
-        b.publish("walk/picture", "-s", text=picture)
-        expected.append(f"walk/picture {picture}")
-        until(lambda: len(a.received()) >= len(expected))
-        time.sleep(QUIET)
-        with safety():
-            assert Counter(a.received()) <= Counter(expected)
-            assert Counter(b.received()) <= Counter(expected)
-        assert sorted(a.received()) == sorted(b.received()) == sorted(expected)
-    bridged = [record for record in runs.of_kind(run, "delivered") if record["client"].startswith("local-")]
-    arrivals = [record for record in bridged if not record["event"].startswith(f"{record['node']}.")]
-    assert {record["hops"] for record in arrivals} == {3}
-    assert any(record["recovered"] for record in arrivals), "no message was under way during the repair"
+@virtual_time
+async def test_stored_messages_that_the_mesh_lacks_cross_once_the_node_has_been_up_for_eight_seconds(site):
+    site.broker.stored = [Message("out", b"old", True), Message("both", b"old", True)]
+    site.node_store.events = [received(retain="both", recovered=True), received(recovered=True)]
+    async with site.running():
+        await trio.sleep(2.9)
+        assert (site.broker.published, site.node.published) == ([Message("both", b"x", True, "2.1.1")], [])
+        await trio.sleep(0.2)
+        assert site.node.published == [({"topic": "out", "mqtt_stored": True} | ORIGIN, b"old", True, False)]
+
+
+@virtual_time
+async def test_a_value_that_another_bridge_found_stored_is_not_repeated(site):
+    async with site.running():
+        await site.from_broker(Message("both", b"x", True))
+        site.node.events = [received({"mqtt_stored": True}, retain="both")]
+        await trio.sleep(0.3)
+    assert site.broker.published == []
+
+
+@virtual_time
+async def test_a_restarted_node_gets_the_stored_messages_again(site):
+    site.broker.stored = [Message("out", b"old", True)]
+    async with site.running():
+        await trio.sleep(4)
+        site.node.connected = False
+        await site.from_broker(Message("out", b"lost", False))
+        await trio.sleep(0.3)
+        assert site.logged("went away") == site.logged("out: no socket") == 1
+        site.node.connected = True
+        site.node.reconnects = 1
+        await trio.sleep(1.3)
+    assert len(site.node.published) == site.logged("bridging") == 2
+
+
+@virtual_time
+async def test_the_bridge_waits_for_both_sides_and_reconnects(site):
+    site.node.connected = False
+    site.broker.error = OSError(111, "refused")
+    async with site.running():
+        site.node.connected = True
+        await trio.sleep(0.3)
+        assert site.log == ["waiting for the node: no socket", "waiting for the MQTT broker at broker:1883: refused"]
+        site.broker.error = None
+        await trio.sleep(0.3)
+        site.broker.closed.set()
+        await trio.sleep(0.3)
+    assert (site.logged("reconnecting"), site.logged("bridging")) == (1, 2)
+
+
+@virtual_time
+async def test_a_refusal_ends_the_bridge_with_its_reason(site):
+    site.broker.error = DaemonError("bad password")
+    with trio.fail_after(1), pytest.raises(DaemonError, match="bad password"):
+        await site.run()
+
+
+@virtual_time
+async def test_sigterm_ends_the_bridge(site):
+    async with site.running():
+        signal.raise_signal(signal.SIGTERM)
+        await trio.sleep(1)
+        assert not site.node.connected

@@ -6,6 +6,7 @@ from itertools import product
 import pytest
 
 from roamcast.node.filters import parse
+from roamcast.node.filters.language import MAX_VALUE
 from roamcast.node.mqtt.topics import filters_for, is_pattern, is_topic
 from tests.support.command import here
 
@@ -27,3 +28,20 @@ def test_filters_match_all_topics_of_a_pattern_and_are_exact_without_plus():
 def test_bad_arguments(word, tmp_path):
     result = here("mqtt", word, cwd=tmp_path)
     assert result.returncode == 2 and "found" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("first", "last"), [(1, 0x1F), (0x7F, 0x9F), (0xD800, 0xDFFF), (0xFDD0, 0xFDEF), (0xFFFE, 0xFFFF)]
+)
+def test_control_characters_and_noncharacters_are_forbidden(first, last):
+    assert [is_topic(f"a{chr(code)}") for code in (first, last, last + 1)] == [False, False, True]
+
+
+def test_a_topic_may_be_as_long_as_an_attribute():
+    assert [is_topic("a" * size) for size in (MAX_VALUE, MAX_VALUE + 1)] == [True, False]
+
+
+def test_a_filter_requires_both_ends_and_the_longest_middle_of_a_pattern():
+    (subscription,) = map(parse, filters_for("a/+/b/+/long/+/z"))
+    topics = "a/long/z", "a/b/z", "x/long/z", "a/long/x"
+    assert [topic for topic in topics if subscription.matches({"topic": topic})] == ["a/long/z"]

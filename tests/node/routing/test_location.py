@@ -125,3 +125,8 @@ def test_a_retained_event_reaches_only_later_subscribers_in_its_area(world):
         broker.subscribe("app", "*")
     world.run(5)
     assert hosts_with(world, "delivered") == [0]
+
+
+def test_a_box_covers_only_the_brokers_behind_its_link(world):
+    boxes = {link.other_end(1): box for link, box in world.brokers[1].routing.locations.items()}
+    assert boxes == {0: (-1050, -50, -950, 50), 2: (950, -50, 2050, 50)}

@@ -9,6 +9,7 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.core import RoutingCore
 from roamcast.node.schema import seeds
+from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -107,3 +108,55 @@ class FixedWorld(RadioWorld):
         assert self.deliveries == {
             (node, source): 1 for node in nodes for source in nodes if node % 2 == source // 2 % 2
         }
+
+
+def contacts(*nodes):
+    return tuple((node, address(node)) for node in nodes)
+
+
+class LoneBroker(FixedWorld):
+    """Broker 5, whose peers are played by the test. Every jitter takes its mean value."""
+
+    def __init__(self, parent=None, children=(), **config):
+        super().__init__(0, **{"seed_nodes": (5,)} | config)
+        self.sent = []  # time, node, message
+        self._counter = 0
+        self.broker = self.boot(5)
+        self.tree = self.broker.tree
+        self.neighbors = self.broker.neighbors
+        if parent is not None:
+            self.open_link(parent, is_parent=True)
+            self.on_link(parent, wire.Leader(2, 1, 1, 1, False, (parent, 2)))  # the leader is the grandparent
+        for child in children:
+            self.open_link(child)
+
+    def _make(self, node, epoch, config, env, decode):
+        env.random.random = lambda: 0.5
+        return super()._make(node, epoch, config, env, decode)
+
+    def _send(self, sender, destination, datagram):
+        for message in wire.decode(datagram).messages:
+            self.sent.append((round(self.time, 6), destination[3] - 1, getattr(message, "message", message)))
+
+    def open_link(self, node, is_parent=False):
+        self.receive(node)
+        self.neighbors.connect(node)
+        self.tree.open_link(LinkId.between(5, node, 7), is_parent)
+
+    def receive(self, node, message=wire.RelayAck(0)):
+        """Handle a datagram of a peer. The default message is only a sign of life."""
+        self._counter += 1
+        self._receive(node, 5, wire.encode(Peer(node, 1), self._counter, (message,)))
+
+    def on_link(self, node, message):
+        self.broker.link_message(self.tree.links[node], message)
+
+    def take(self, kind):
+        """Return the (node, message) pairs of one type that were sent since the last call, without envelopes."""
+        self.run(0)
+        found = [(node, message) for _, node, message in self.sent if type(message) is kind]
+        self.sent.clear()
+        return found
+
+    def drops(self):
+        return self.broker.endpoint.traffic.unreported()[2]

@@ -1,0 +1,40 @@
+"""A carrier over the real link layer, whose peers are played by the test."""
+
+from types import SimpleNamespace
+
+from roamcast.node import wire
+from roamcast.node.carry.carrier import Carrier, Context
+from roamcast.node.store import EventStore
+from roamcast.node.types import Peer
+from tests.node.support.lossy_air import LoneHost
+
+PEER = Peer(2, 1)
+
+
+class CarrierHost(LoneHost):
+    """Starts at 100 s, with two-way neighbors from node 2 on. Its clients want every event."""
+
+    def __init__(self, *published, peers=1, carry="epidemic", **config):
+        super().__init__(carry=carry, **config)
+        self.wait(100)
+        self.neighbors.two_way |= {node: Peer(node, 1) for node in range(2, 2 + peers)}
+        self.clients = ["app"]
+        self.tree_links, self.routed, self.delivered = [], [], []
+        self.carrier = Carrier(
+            Context(
+                endpoint=self,
+                neighbors=self.neighbors,
+                channels=self.links,
+                tree=SimpleNamespace(status=self.tree_status),
+                store=EventStore(self),
+                signatures=None,
+                tree_links=lambda: self.tree_links,
+                subscribers=lambda attributes: self.clients,
+                was_routed=lambda event, published_at: event.sequence in self.routed,
+                deliver=lambda client, event, published_at: self.delivered.append((event.sequence, published_at)),
+            )
+        )
+        self.contacts = self.carrier.contacts
+        self.handlers[wire.Contact] = self.contacts.contact_received
+        for event in published:
+            self.carrier.observe(event, None, published_here=True)
