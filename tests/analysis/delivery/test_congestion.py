@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
+import pandas as pd
 import pytest
 
+from roamcast.analysis.delivery.congestion import find_congestion
 from roamcast.analysis.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 
@@ -89,3 +93,11 @@ def test_a_relay_that_only_overheard_a_dropped_event_is_not_blamed(tmp_path):
     log.add(0, 7.0, "event_dropped", event="0.1.1", link=link, reason="congestion")
     log.deliver(1, 6.0, "0.1.1", 1, 5.0)
     assert analyse_run(log.write(tmp_path / "run")).numbers["lost_congestion"] == 1
+
+
+def test_a_host_is_congested_from_70_percent_load_or_half_a_second_of_delay_or_less_with_drops():
+    load = pd.DataFrame({"t": 10, "load_max": [0.69, 0.7], "congested": [[0], [1]]})
+    queueing = pd.DataFrame({"t": 10, "node": range(4), "max_delay": [0.49, 0.5, 0.049, 0.05], "dropped": [0, 0, 1, 1]})
+    sums = {"radio_overflow": pd.DataFrame({"t": 10, "host": [2]}), "queueing": queueing}
+    found = find_congestion(SimpleNamespace(tables={"radio_load": load}, sums=sums), 1.0)
+    assert [[host for host in range(4) if periods.overlap([host], 9, 9)] for periods in found] == [[1, 2], [1, 3]]

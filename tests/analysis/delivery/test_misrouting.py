@@ -5,12 +5,13 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.delivery.event import Event
-from roamcast.analysis.delivery.misrouting import count_messages
+from roamcast.analysis.delivery.event import Event, PublishedEvent
+from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
+from tests.analysis.support.chain import associations, chain, delivery
 
 A, B, C, D, SHORTCUT = "0-1.00000001", "1-2.00000002", "1-3.00000003", "3-4.00000004", "0-2.00000005"
 
@@ -61,3 +62,16 @@ def test_events_buffered_for_a_detached_client_are_not_misrouted(tmp_path):
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
     assert collector.metrics()["misrouted_share"] == 0.25
+
+
+def test_every_broker_that_served_or_buffered_for_a_roaming_subscriber_is_interested():
+    state, records = chain(
+        subscribed=[(1, 0, 99)],
+        delivered=[delivery(12, host=2), delivery(12, host=3)],
+        attachments=associations((2, 4, 11, 13)),
+        sessions=associations((2, 5, 0, 11), (1, 6, 0, 11), (2, 9, 0, 9)),
+        buffer_dropped=[(12, 7, 2, "age")],
+        unrecorded_nodes=frozenset({8}),
+    )
+    subscribers = state.subscriptions.subscribers(frozenset({"all"}))
+    assert interested_brokers(state, PublishedEvent("0.1.1", records), subscribers) == {3, 4, 5, 6, 7, 8}

@@ -6,9 +6,11 @@ import math
 import random
 from pathlib import Path
 
+import pyarrow as pa
 import pytest
 
 from roamcast import topologies
+from roamcast.analysis.delivery import ordering
 from roamcast.analysis.delivery.ordering import Step, check
 from roamcast.analysis.driver import analyse_run
 from roamcast.analysis.quality.checks import check_order
@@ -53,11 +55,11 @@ def by_definition(required: str, steps: list[Step]) -> dict[tuple[float, str], s
     return result
 
 
-@pytest.mark.extended
+@pytest.mark.parametrize("histories", [12, pytest.param(150, marks=pytest.mark.extended)])
 @pytest.mark.parametrize("required", ["fifo", "causal"])
-def test_exactly_the_real_violations_are_reported(required):
+def test_exactly_the_real_violations_are_reported(required, histories):
     total = 0
-    for seed in range(150):
+    for seed in range(histories):
         steps = history(random.Random(seed))
         expected = by_definition(required, steps)
         result = check(required, sorted(steps, key=lambda step: step.client))  # the order in the hosts' files
@@ -65,7 +67,7 @@ def test_exactly_the_real_violations_are_reported(required):
         assert reported.keys() == expected.keys() and not result.unchecked, f"seed {seed}"
         assert all(after in expected[key] for key, after in reported.items()), f"seed {seed}"
         total += len(reported)
-    assert total > 100
+    assert total > 2 * histories / 3
 
 
 def test_records_that_contradict_each_other_are_counted_and_do_not_stop_the_check():
@@ -129,3 +131,32 @@ def test_check_warns_about_the_limits_of_the_order_guarantee(tmp_path):
     path = tmp_path / "ordered.toml"
     path.write_text(f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\norder = "fifo"\n')
     assert any(warning.key == "node.order" for warning in lint.check(topologies.load(path)))
+
+
+def test_a_violation_names_the_overtaking_event_and_the_order_that_it_breaks():
+    steps = [Step(0, A, event, True) for event in ("first", "question")]
+    steps += [Step(1, B, "question", False), Step(2, B, "answer", True), Step(3, B, "first", False, recovered=True)]
+    steps += [Step(4, C, "answer", False), Step(5, C, "question", False)]
+    result = check("causal", steps)
+    assert result.violations.values.tolist() == [
+        [3, 1, "app", "first", "question", "fifo", True],
+        [5, 2, "app", "question", "answer", "causal", False],
+    ]
+    assert check("fifo", steps).facts == (4, 1, 1)
+
+
+@pytest.mark.parametrize(
+    ("required", "publishers", "trivial"),
+    [("fifo", [A, B], True), ("fifo", [A, A], False), ("fifo", [A], False), ("causal", [A, B], False)],
+)
+def test_fifo_order_is_trivial_if_several_clients_publish_once_each(required, publishers, trivial):
+    assert check(required, [Step(0, client, str(n), True) for n, client in enumerate(publishers)]).trivial == trivial
+
+
+def test_steps_follow_the_file_order_and_a_restart_creates_new_clients():
+    def table(*lines):
+        rows = [{"t": 0.0, "node": 0, "line": {"block": 0, "row": n}, "client": "app", "event": "e"} for n in lines]
+        return pa.Table.from_pylist(rows)
+
+    tables = {"published": table(3), "delivered": table(1), "node_started": table(0, 2), "forwarded": table(4)}
+    assert list(ordering.steps(tables)) == [Step(0, (0, 1, "app"), "e", False), Step(0, (0, 2, "app"), "e", True)]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from roamcast.analysis.delivery.event import Event
+from roamcast.analysis.delivery.safety import RecordedPublications
 from roamcast.analysis.driver import analyse_run
 from tests.analysis.support.field_runs import WANTED, field, write
 from tests.analysis.support.rundirs import Log
@@ -41,3 +43,18 @@ def test_a_repeat_after_a_restart_counts_and_is_explained(tmp_path, times, acros
     result = analyse_run(log.write(tmp_path / "run"))
     assert result.numbers["twice"] == len(times) - 1
     assert [note.split()[0] for note in result.notes if "had restarted" in note] == ["1"] * across
+
+
+@pytest.mark.parametrize(
+    ("changes", "may_lack"),
+    [
+        ({}, [1, 4]),
+        ({"lossy_hosts": [0]}, [1, 4]),
+        ({"lossy_hosts": [1]}, []),
+        ({"stopped": ["0.1"]}, [1]),
+        ({"first": {}, "last": {}}, [1, 2, 3, 4]),
+    ],
+)
+def test_a_lossy_host_may_lack_its_first_records_and_after_a_crash_its_last(changes, may_lack):
+    recorded = RecordedPublications(None, first={"0.1": 2}, last={"0.1": 3})._replace(**changes)
+    assert [n for n in range(5) if recorded.may_lack(Event(f"0.1.{n}", {}))] == may_lack

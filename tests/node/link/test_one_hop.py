@@ -1,6 +1,5 @@
 """Messages of any length to radio neighbors, over the real source router and relay."""
 
-
 import pytest
 
 from roamcast.node import wire

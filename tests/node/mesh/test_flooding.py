@@ -15,6 +15,7 @@ from roamcast.node.link import one_hop
 from roamcast.node.mesh.mpr import select_relays
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.types import Peer
+from tests.node.support.mesh_node import MeshNode
 from tests.node.support.radio_world import RadioWorld
 
 CHAIN = [[100 * k, 0] for k in range(4)]
@@ -139,3 +140,11 @@ def test_relays_cover_all_two_hop_neighbors(neighbors):
 
 def test_indispensable_relays_are_chosen_before_the_largest():
     assert select_relays(0, {1: {10, 11, 12}, 2: {11, 12, 13, 14}, 3: {13, 14, 15}}) == [1, 3]
+
+
+def test_the_flood_rate_allows_a_burst_of_two_seconds():
+    node = MeshNode("flood", flood_rate=2)
+    for number in range(1, 6):
+        node.receive_event(2, number)
+    node.run(1)
+    assert (len(node.sent), node.drops()) == (4, {"not_repeated": 1})

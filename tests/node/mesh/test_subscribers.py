@@ -3,6 +3,8 @@
 from roamcast.node import capacity, wire
 from roamcast.node.filters import parse
 from roamcast.node.strategy import Event
+from tests.node.support.lossy_air import event
+from tests.node.support.mesh_node import MeshNode
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -18,3 +20,11 @@ def test_a_node_whose_filters_do_not_fit_gets_everything_until_there_is_room(mon
     table.update(1, [])
     table.update(2, filters)
     assert (table.matching(wanted), table.matching(other)) == ([2], [])
+
+
+def test_a_full_table_forgets_the_node_that_was_updated_longest_ago(monkeypatch):
+    monkeypatch.setattr("roamcast.node.mesh.subscribers.MAX_SUBSCRIBERS", 2)
+    node = MeshNode("flood")
+    for subscriber in (1, 2, 1, 3):
+        node.strategy.subscribers.update(subscriber, [parse("*")])
+    assert (node.strategy.subscribers.matching(event(1)), node.limits()) == ([1, 3], ["subscribers"])

@@ -22,8 +22,6 @@ def test_a_root_pings_more_often_than_a_member(parent, to_seed, to_others):
     assert Counter(one == address(0) for one in pings) == {True: to_seed, False: to_others}
 
 
-
-
 @pytest.mark.parametrize(("heard", "shared"), [(2, 2), (9, 8)])
 def test_a_pong_shares_up_to_eight_brokers_that_were_heard(heard, shared):
     world = LoneBroker()

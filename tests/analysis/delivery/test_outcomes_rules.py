@@ -1,0 +1,164 @@
+"""The delivery kernel's rules for one event, in the network of support/chain.py."""
+
+import numpy as np
+import pytest
+
+from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_grouped
+from roamcast.analysis.delivery.safety import RecordedPublications
+from roamcast.analysis.stabilization.routing import TableHop
+from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError
+from roamcast.mobility import Trajectory
+from tests.analysis.support.chain import END, EVENT, A, B, associations, chain, delivery, positions, radio
+
+TO_AREA = [{"name": "@area", "value": {"s": "[0, 0, 10, 10]"}}]
+
+
+def evaluate(**facts):
+    state, records = chain(**facts)
+    return evaluate_grouped(state, {EVENT: records})
+
+
+def rows(*names, **facts):
+    return [tuple(row[name] for name in names) for row in evaluate(**facts).outcomes.to_pylist()]
+
+
+@pytest.mark.parametrize(("at", "measured"), [(4.9, False), (5, True), (50, True), (50.1, False)])
+def test_the_window_includes_both_ends(at, measured):
+    outcomes, totals = evaluate(at=at, subscribed=[(2, 0, END), (1, 0, at + 1)])
+    assert len(outcomes) == totals.counts["left"] == measured
+
+
+@pytest.mark.parametrize(
+    ("start", "end", "lifetime", "expected"), [(9, 15, None, 1), (9.1, 15, None, 0), (9, 14.9, None, 0), (9, 12, 2, 1)]
+)
+def test_a_subscription_must_last_from_the_grace_to_the_deadline_or_the_expiry(start, end, lifetime, expected):
+    assert len(rows(subscribed=[(2, start, end)], lifetime=lifetime)) == expected
+
+
+def test_a_request_that_the_node_never_saw_is_expected_only_if_the_host_was_down():
+    facts = {"subscribed": [], "requested": [(2, 0, END)]}
+    assert rows("node_down", "reason", up={2: [(0, 12)]}, **facts) == [(True, None)]
+    assert rows(**facts) == []
+
+
+@pytest.mark.parametrize(
+    ("span", "facts", "due"),
+    [
+        ((0, END), {}, [10]),
+        ((9.5, END), {}, [10]),
+        ((20, 25), {}, [20]),
+        ((20, 24), {}, []),
+        ((20, 24), {"lifetime": 14}, [20]),
+        ((20, END), {"lifetime": 10}, []),
+        ((30, END), {}, []),
+        ((20, END), {"window": (5, 19)}, []),
+    ],
+)
+def test_a_retained_value_is_due_at_a_later_subscription_until_it_is_replaced(span, facts, due):
+    assert rows("published", subscribed=[(2, *span)], retained_until={EVENT: 30}, **facts) == [(t,) for t in due]
+
+
+@pytest.mark.parametrize(("fixes", "expected"), [([(9, 5)], 1), ([(9.5, 5)], 0), ([(0, 5), (15, 11)], 0)])
+def test_an_event_for_an_area_is_expected_only_at_hosts_that_stay_there(fixes, expected):
+    assert len(rows(attributes=TO_AREA, positions=positions(*fixes))) == expected
+
+
+@pytest.mark.parametrize(
+    ("at", "clocks", "expected"),
+    [
+        (15, {}, (True, 5)),
+        (15.1, {}, (False, None)),
+        (11, {0: 0.5, 2: 0.5}, (True, 1)),
+        (10.9, {0: 0.5, 2: 0.5}, (True, None)),
+    ],
+)
+def test_latency_needs_a_delivery_by_the_deadline_and_beyond_the_clock_error(at, clocks, expected):
+    assert rows("in_time", "latency", delivered=[delivery(at)], clocks=clocks) == [expected]
+
+
+@pytest.mark.parametrize(("contact", "expected"), [(0, (10, True)), (12, (12, False)), (16, (None, False))])
+def test_the_bound_is_the_earliest_possible_arrival(contact, expected):
+    assert rows("bound", "connected", radio=radio(b_from=contact)) == [expected]
+
+
+def test_a_row_has_the_subscribers_speed_and_the_time_since_the_tree_changed():
+    walks = [Trajectory([0, 8, 20], [(0, 0), (0, 0), (12 * speed, 0)]) for speed in (1, 2)]
+    facts = {"subscribed": [(host, 0, END) for host in range(3)], "tree_changes": np.array([3, 9.9, 11])}
+    assert rows("speed", "since_change", "local", trajectories=walks, **facts) == [
+        (1, 0.1, True),
+        (2, 0.1, False),
+        (None, 0.1, False),
+    ]
+
+
+def test_rows_keep_the_order_of_publication_across_batches(monkeypatch):
+    monkeypatch.setattr("roamcast.analysis.delivery.outcomes.BATCH_ROWS", 2)
+    events = {id: chain(at=at)[1] for id, at in [("0.1.1", 12), ("0.1.3", 11), ("0.1.2", 11)]}
+    assert evaluate_grouped(chain()[0], events).outcomes["event"].to_pylist() == ["0.1.2", "0.1.3", "0.1.1"]
+
+
+def test_only_remote_subscribers_whose_host_stays_up_in_the_area_count_as_leaving():
+    def leavers(**facts):
+        counts = evaluate(subscribed=[(host, 0, 12) for host in range(3)], **facts).totals.counts
+        return counts["left"], counts["left_served"]
+
+    assert leavers(delivered=[delivery(15), delivery(16)]) == (2, 1)
+    assert leavers(up={1: [(0, 12)]}) == leavers(attributes=TO_AREA, positions=positions((0, 5))) == (1, 0)
+
+
+def test_the_totals_of_parts_add_up():
+    part = evaluate(
+        published=[(10, 0, "app", [], 0, None)] * 2,
+        forwarded=[(10, 0, None, [A, "0-7.00000001"])],
+        delivered=[delivery(10, host=0), delivery(11), delivery(13)],
+        duplicate=[(14, 2, None)],
+        up={2: [(0, 12), (12.5, END)]},
+        attachments=associations((0, 1, 0, END), (2, 1, 0, END)),
+        sessions=associations(),
+    ).totals
+    totals = EventTotals.merge([part, part])
+    assert totals.counts == {"sent": 4} | dict.fromkeys(
+        ["misrouted", "local", "remote", "published_twice", "repeats_after_restart"], 2
+    )
+    assert totals.safety.counts == {"twice": 2, "unsubscribed": 2}
+    assert (totals.attachments, totals.error_times, totals.sequences) == ({1: (11, 2)}, {10}, {(0, 1): (1, 2, 0, 2)})
+
+
+def test_events_without_a_publication_record_are_counted():
+    state, records = chain(publications=RecordedPublications(last={"0.1": 1}))
+    totals = evaluate_grouped(state, {EVENT: records, "0.1.2": {"delivered": [delivery(11)]}, "0.1.5": {}}).totals
+    assert (totals.sequences, totals.safety.counts, +totals.counts) == (
+        {(0, 1): (5, 1, 1, 2)},
+        {"unpublished": 1},
+        {"remote": 1},
+    )
+
+
+def test_only_a_loss_to_corruption_is_an_error():
+    missing = MissingRoutes([TableError(TableHop(1, B), 1, True, 0, END, True)], {"all": 1})
+    assert [evaluate(missing_routes=routes).totals.error_times for routes in (missing, None)] == [{10}, set()]
+
+
+@pytest.mark.parametrize(
+    ("times", "facts", "violations"),
+    [
+        ([10], {}, {}),
+        ([9.9], {}, {"unpublished": 1}),
+        ([], {"falsely_delivered": [(11, 2, "app")]}, {"unpublished": 1}),
+        ([11], {"attributes": TO_AREA, "positions": positions((0, 5))}, {}),
+        ([11], {"attributes": TO_AREA}, {"unsubscribed": 1}),
+        ([11, 13, 14], {"retained_until": {EVENT: END}, "up": {2: [(0, 12), (12.5, END)]}}, {"twice": 1}),
+    ],
+)
+def test_a_delivery_is_safe_after_its_publication_in_its_area_and_once_per_incarnation_if_retained(
+    times, facts, violations
+):
+    totals = evaluate(delivered=[delivery(t) for t in times], **facts).totals
+    assert (totals.safety.counts, totals.counts["repeats_after_restart"]) == (violations, 0)
+
+
+def test_a_violation_names_its_five_earliest_deliveries_or_the_last_repeat():
+    twice, unpublished, _ = evaluate(delivered=[delivery(t) for t in range(7)]).totals.safety.violations()
+    assert unpublished.examples + twice.examples == [
+        f"event 0.1.1 at client app of host 2, t = {t}.000 s" for t in (0, 1, 2, 3, 4, 6)
+    ]

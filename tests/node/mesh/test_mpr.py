@@ -1,0 +1,29 @@
+"""Which neighbors' events a multipoint relay repeats."""
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.types import Peer
+from tests.node.support.mesh_node import MeshNode
+
+
+@pytest.mark.parametrize(("senders", "sent"), [([2], 1), ([3, 2], 0), ([4], 0), ([4, 2, 2], 1)])
+def test_the_first_two_way_sender_decides(senders, sent):
+    node = MeshNode("mpr_flood", [2, 3])
+    for neighbor, relays in [(2, (0,)), (3, (0,)), (4, (0,)), (3, (7,))]:
+        node.receive(neighbor, wire.Mprs(relays))
+    for sender in senders:
+        node.receive_event(sender)
+    node.run(1)
+    assert len(node.sent) == sent
+
+
+def test_a_returning_neighbor_must_select_its_relay_again():
+    node = MeshNode("mpr_flood", [2])
+    node.receive(2, wire.Mprs((0,)))
+    del node.broker.neighbors.two_way[2]
+    node.strategy.beacon_messages()
+    node.broker.neighbors.two_way[2] = Peer(2, 1)
+    node.receive_event(2)
+    node.run(1)
+    assert not node.sent
