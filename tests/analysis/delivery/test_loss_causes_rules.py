@@ -113,7 +113,7 @@ def test_a_host_that_overheard_or_recovered_an_event_is_not_blamed_for_keeping_i
 
 def test_a_host_that_did_not_forward_lacked_the_link_or_the_route():
     assert "link_broke" in cause(closed={(0, A): 10})
-    assert "did not know" in cause(closed={(0, A): 10.1}, withheld={(2, B): (8, 9)})
+    assert "no matching subscription" in cause(closed={(0, A): 10.1}, withheld={(2, B): (8, 9)})
     assert "reconciler" in cause(withheld={(1, A): (8, 9), (2, B): (10, 10)})
     assert "are missing" in cause(log_ends={1: 15})
 

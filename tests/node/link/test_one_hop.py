@@ -6,7 +6,7 @@ from roamcast.node import wire
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
-from tests.node.support.lossy_air import Air, Host, event
+from tests.node.support.lossy_air import Air, Host, event, event_of_size
 
 SHORT = wire.StrategyEvent(b"", 0, event(0))
 LONG = wire.StrategyEvent(b"", 0, event(0, bytes(2000)))
@@ -60,3 +60,29 @@ def test_a_full_queue_refuses_a_message(monkeypatch):
     _, sender, _ = cell(2)
     assert [sender.transport.unicast(2, message, True) for message in (LONG, SHORT)] == [True, False]
     assert [record["name"] for record in sender.recorded("limit_reached")] == ["source_route_queue"]
+
+
+def test_an_unacknowledged_broadcast_leaves_in_bursts_of_sixteen_fragments():
+    air, sender, receiver = cell(2)
+    receiver.handlers[wire.StrategyFragment] = receiver.transport.fragment_received
+    message = SHORT._replace(event=event_of_size(16 * 1100))
+    assert sender.transport.broadcast_once(message)
+    air.run(2.25)
+    assert [t for t, _, (first, *_) in sender.sent if type(first) is wire.StrategyFragment] == [2] * 16 + [2.2]
+    assert receiver.inbox == [((1, 2), message)]
+
+
+def test_the_limit_counts_only_the_fragments_that_still_wait(monkeypatch):
+    monkeypatch.setattr("roamcast.node.link.one_hop.MAX_WAITING_FRAGMENTS", 17)
+    _, sender = cell(1)
+    messages = [SHORT._replace(event=event_of_size(count * 1100 - 100)) for count in (17, 17, 16)]
+    assert list(map(sender.transport.broadcast_once, messages)) == [True, False, True]
+    assert [record["name"] for record in sender.recorded("limit_reached")] == ["broadcast_queue"]
+
+
+def test_invalid_foreign_and_abandoned_fragments_are_counted():
+    _, station = cell(1)
+    fragments = [(0, 1, 1, b""), (0, 0, 1, wire.encode_message(event(0))), *((n, 0, 2, b"") for n in range(33))]
+    for fields in fragments:
+        station.transport.fragment_received(station.local, wire.StrategyFragment(*fields))
+    assert station.drops == {"field": 1, "misplaced": 1, "incomplete": 1}

@@ -54,7 +54,7 @@ def test_four_cached_brokers_are_asked_last_unless_the_root_was_lost(ancestors, 
 def test_a_failed_repair_abandons_the_lost_link():
     world = orphan([2])
     abandoned = []
-    world.broker.abandoned = abandoned.append
+    world.broker.core.abandoned = abandoned.append
     assert [request.lost for _, request in world.take(wire.AdoptRequest)] == [3]
     world.run(1)
     assert abandoned == [LOST]

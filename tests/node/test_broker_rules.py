@@ -1,0 +1,169 @@
+"""The broker's rules for delivery, and its wiring of the link layer, the clients and the core."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.auth.keys import Keyring
+from roamcast.node.types import LinkId, Peer
+from roamcast.node.wire.options import EventOptions
+from tests.node.support.client_world import ClientWorld
+from tests.node.support.lossy_air import event
+from tests.node.support.roaming_world import APP, World
+
+PEER = Peer(1, 1)
+LINK = LinkId(0, 1, 7)
+HELLO = wire.Hello(1, 500, ((0, 1),), 1, 1, 0, False, ())
+SIGNED = {"secret": "emulated", "signatures": True}
+
+
+def subscriber(**config):
+    """Return a world at 4 s and its only broker, whose client has subscribed at 2 s."""
+    world = ClientWorld(1, **config)
+    world.run(2)
+    world.subscribe(0)
+    world.run(2)
+    return world, world.brokers[0]
+
+
+def with_options(**options):
+    return event(1)._replace(options=EventOptions(**options).encode())
+
+
+def meet(world, broker):
+    for n in (1, 2, 3):
+        world.run(0.5)
+        broker.datagram_received(wire.encode(PEER, n, (HELLO._replace(sequence=n),)))
+
+
+@pytest.mark.parametrize(
+    ("options", "published_at", "delivered"),
+    [
+        ({}, 3, True),
+        ({}, 0, False),
+        ({"lifetime": 9}, 0, False),
+        ({"retain": "a"}, 0, True),
+        ({"lifetime": 1}, 3, True),
+        ({"lifetime": 1}, 2.9, False),
+        ({"lifetime": 1}, None, True),
+    ],
+)
+def test_a_late_event_must_be_unexpired_and_retained_or_newer_than_the_subscription(options, published_at, delivered):
+    world, broker = subscriber()
+    assert not broker.deliver("unknown", with_options(**options), published_at)
+    assert broker.deliver("c", with_options(**options), published_at) == delivered
+    assert [record["recovered"] for record in world.of_kind("delivered")] == [published_at is not None] * delivered
+
+
+@pytest.mark.parametrize(
+    ("message", "config", "delivered"),
+    [
+        (event(1), {}, True),
+        (wire.Late(1000, event(1)), {}, True),
+        (wire.Late(4000, event(1)), {}, False),
+        (wire.Leave(7), {}, False),
+        (with_options(retain="a"), {}, False),
+        (with_options(lifetime=1), {}, True),
+        (with_options(lifetime=0.9), {}, False),
+        (event(1), {"overhearing": False}, False),
+        (event(1), {"recovery": "push"}, False),
+        (event(1), SIGNED, False),
+    ],
+)
+def test_an_overheard_event_is_delivered_in_place_of_the_trees_copy(message, config, delivered):
+    world, broker = subscriber(**config)
+    broker.hop_handlers[wire.Data](PEER, wire.Data(((9, 7, 0),), message))
+    world.run(1)
+    assert len(world.numbers(0)) == delivered
+    if delivered:
+        assert not broker.deliver("c", event(1))
+
+
+def test_a_client_gets_a_retained_value_again_after_attaching_again():
+    world, broker = subscriber()
+    world.publish(0, 1, retain="a")
+    broker.detach("c")
+    broker.attach("c", world.received[0].append)
+    world.subscribe(0)
+    broker.unsubscribe("c", "n >= 0")
+    world.run(0)
+    assert world.numbers(0) == [1]
+    world.subscribe(0)
+    world.run(0)
+    assert world.numbers(0) == [1, 1]
+
+
+def test_an_attaching_device_gets_retained_values_and_half_a_buffer_of_carried_events():
+    world = World(1, carry="epidemic", client_buffer=10_000)
+    broker = world.sim.brokers[0]
+    for text in ("n = 1", "n = 2"):
+        world.subscribe(1, text)
+    world.run(1)
+    events = [broker.publish(APP, {"n": 1}, bytes(2000)) for _ in range(3)]
+    events.append(broker.publish(APP, {"n": 2}, options=EventOptions(retain="a")))
+    assert not broker.is_established(1)
+    world.hear(1, [0])
+    world.run(5)
+    assert sorted(world.got(1)) == events[1:]
+    assert broker.is_established(1)
+
+
+def test_a_datagram_counts_as_load_and_gives_a_signal_even_if_its_message_has_no_handler():
+    world, broker = subscriber(data_rate=1e5)
+    broker.datagram_received(wire.encode(PEER, 1, (wire.StrategyEvent(b"", 0, event(1, bytes(1000))),)), signal=-60)
+    assert (broker.qualities.signal(1), broker.relay.was_quiet()) == (-60, False)
+    broker.flush_records()
+    assert world.records[-1]["dropped"] == [{"reason": "misplaced", "datagrams": 1}]
+
+
+@pytest.mark.parametrize(("reason", "remains"), [("channel", False), ("reset", True)])
+def test_only_a_timeout_takes_the_neighbor_and_its_relayed_messages_down_with_the_link(reason, remains):
+    world, broker = subscriber()
+    meet(world, broker)
+    broker.tree.open_link(LINK, parent=False)
+    failed = Mock()
+    broker.relay.send(1, wire.Probe(7), failed)
+    broker.link_failed(LINK, reason)
+    world.run(0)
+    assert (broker.tree_neighbors(), broker.is_established(1), failed.called) == ([], remains, not remains)
+
+
+def test_unanswered_data_starts_a_probe():
+    world, broker = subscriber()
+    meet(world, broker)
+    broker.tree.open_link(LINK, parent=False)
+    world.run(0.1)
+    for _ in range(2):
+        assert not broker.relay.has_in_flight(1)
+        broker.link_unanswered(LINK, world.time)
+    assert broker.relay.has_in_flight(1)
+
+
+@pytest.mark.parametrize(("repeated", "digest"), [(False, True), (True, False)])
+def test_a_repeated_beacon_skips_the_routing_and_digests_can_be_turned_off(repeated, digest):
+    _, broker = subscriber(digest=digest, carry="epidemic")
+    listeners = broker.tree, broker.carrier, broker.routing, broker.settings_check
+    for listener in listeners:
+        listener.hello_received = Mock()
+    broker.routing.digests_received = Mock()
+    broker.hello_received(PEER, HELLO, [(0, 7, 0, bytes(8))], repeated)
+    assert [listener.hello_received.called for listener in listeners] == [True, True, not repeated, not repeated]
+    assert broker.routing.digests_received.called == digest
+
+
+def test_unsigned_events_are_rejected_on_every_path():
+    world, broker = subscriber(strategy="flood", **SIGNED)
+    broker.hop_handlers[wire.StrategyEvent](PEER, wire.StrategyEvent(b"", 0, event(1)))
+    broker.routed_message((9, 2, 0), wire.StrategyEvent(b"", 0, event(2)))
+    broker.link_message(LinkId(0, 3, 7), event(3))
+    assert [record["received_from"] for record in world.of_kind("event_rejected")] == [1, 2, 3]
+    assert world.numbers(0) == []
+
+
+def test_keys_can_be_replaced_but_signatures_cannot_be_turned_on():
+    _, broker = subscriber(secret="emulated")
+    broker.rekey(keys := Keyring.from_passphrase("another"))
+    assert broker.endpoint.keys is keys
+    with pytest.raises(ValueError, match="without signatures"):
+        broker.change_signing(None)
