@@ -91,7 +91,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     choice.add_argument(
         "--mutants",
         action="store_true",
-        help="check that the tests catch bugs planted in the node; other arguments go to `python -m tests.mutants`",
+        help="run the tests against a random sample of small bugs; other arguments go to `python -m tests.mutants`",
     )
     parser.add_argument(
         "--seed", type=integer(0, 2**32 - 1), metavar="N", help="seed for the test order and examples (default: random)"

@@ -23,6 +23,7 @@ DEFAULT_PATHS = (
     "node/overlay/fixed",
     "node/mqtt",
     "node/broker.py",
+    "node/core.py",
     "analysis/delivery",
 )
 PRELOADED = ("numpy", "pandas", "pydantic", "scipy.spatial", "trio")  # imported once instead of for each mutant

@@ -20,8 +20,12 @@ def select_tests(module: Path, extra: Iterable[Path] = ()) -> list[Path]:
         folder.glob(f"test_{module.stem}*.py"),
         [file for file in importers if file.parent == folder],
         folder.glob("test_*.py"),
-        folder.parent.glob(f"test_{folder.name}*.py"),
         importers,
         *(path.rglob("test_*.py") if path.is_dir() else [path] for path in extra),
     ]
-    return list(dict.fromkeys(file for group in groups for file in sorted(group)))
+    return list(dict.fromkeys(file for group in groups for file in sorted(group, key=_order)))
+
+
+def _order(file: Path) -> tuple[bool, Path]:
+    """Sort the tests of single rules first, because they take milliseconds."""
+    return not file.stem.endswith("_rules"), file
