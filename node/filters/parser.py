@@ -35,17 +35,6 @@ _TOKEN = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))", re.DOTALL)
-# Hints for tokens from other languages.
-_HINTS = {
-    "==": "write `=`",
-    "<>": "write `!=`",
-    "&&": "write `and`",
-    "!": "write `!=`, or subscribe without it",
-    "||": "there is no `or`: subscribe once for each alternative",
-    "or": "there is no `or`: subscribe once for each alternative",
-    "not": "there is no `not`: write `!=`",
-    "(": "there are no parentheses: join constraints with `and`",
-}
 
 
 class Token(NamedTuple):
@@ -64,7 +53,7 @@ def parse(text: str) -> Filter:
     try:
         return _Parser(_tokens(text)).filter()
     except _SyntaxError as error:
-        raise FilterError(f"{error.found}; {hints.suggest(text) or error.hint}") from None
+        raise FilterError(f"{error.found}; {hints.for_topic(text) or error.hint}") from None
 
 
 class _SyntaxError(FilterError):
@@ -185,7 +174,7 @@ class _Parser:
     def _fail(self, expected: str) -> NoReturn:
         token = self._peek()
         found = "found the end" if token.kind == "end" else f"found `{token.text[:40]}`"
-        hint = _HINTS.get(token.word) or f"expected {expected}"
+        hint = hints.OPERATORS.get(token.word) or f"expected {expected}"
         raise _SyntaxError(f"column {token.column}: {found}", hint)
 
 

@@ -93,7 +93,7 @@ def test_matching(text, matches):
             "column 7: found `or`; there is no `or`: subscribe once for each alternative",
         ),
         ("a = 1 && b = 2", "column 7: found `&&`; write `and`"),
-        ("not a = 1", "column 1: found `not`; there is no `not`: write `a != 1`"),
+        ("not a = 1", "column 1: found `not`; there is no `not`: write `!=`"),
         ("(a = 1)", "column 1: found `(`; there are no parentheses: join constraints with `and`"),
         (
             "a = te",
