@@ -19,7 +19,6 @@ EVENT_FIELDS = {
     "event_sent": ["t", "node", "recipient"],
     "event_received": ["t", "node"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
-    "falsely_delivered": ["t", "node", "client"],
     "undelivered": ["t", "node", "client"],
     "duplicate": ["t", "node", "link"],
     "event_dropped": ["t", "node", "link", "reason"],

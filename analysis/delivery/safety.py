@@ -79,7 +79,7 @@ class SafetyLog:
             deliveries = [record for record in deliveries if record[0] < event.published]
         elif recorded.may_lack(event):
             deliveries = []
-        for t, host, name, *_ in (*deliveries, *event.records("falsely_delivered")):
+        for t, host, name, *_ in deliveries:
             self._add("unpublished", [(t, (host, name), event.id)])
 
     def check_subscriptions(self, event: Event, subscribers: Subscribers, positions: PositionIndex) -> list[float]:

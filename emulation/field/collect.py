@@ -23,13 +23,13 @@ from roamcast.emulation.field.clocks import alignment
 from roamcast.emulation.field.clocks.alignment import Clock, Observations
 from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.emulation.field.clocks.suspend import MIN_JUMP, Jump, Suspensions
-from roamcast.emulation.field.event_ids import ForgeryFilter, has_publication_time
 from roamcast.emulation.field.history import History
 from roamcast.emulation.field.logs import MAX_NODE_ID, NodeLog, Record
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.errors import RoamcastError
 from roamcast.mobility.io.trace import MOVEMENTS
+from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.logs import rotated_files
 from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS
@@ -114,6 +114,7 @@ def collect(
         *notes,
         *lint.check_selection(aligned, excluded),
         *lint.check_peers(node_logs, {name: timing.peers[name] for name in clocks}),
+        *lint.check_event_ids({event for name in clocks for event in timing.conflicting_events[name]}),
         *lint.check_clocks(aligned, timing.suspensions),
         *lint.check_logs(node_logs, clocks, timing.suspensions),
         *lint.check_folders(sources, node_logs),
@@ -124,9 +125,7 @@ def collect(
     directory = RunDirectory(out, tomli_w.dumps(tables), world="field", now=lambda: duration)
     try:
         with stage("write the records in the run's time"):
-            histories = _write_logs(
-                out, [log for log in node_logs if log.node in nodes], timing, clocks, desk_run, notes
-            )
+            histories = _write_logs(out, [log for log in node_logs if log.node in nodes], timing, clocks, desk_run)
         observed = contacts.observe(histories, settings, duration)
         names = _host_names([*nodes, *(observed.unrecorded if observed else ())], names)
         replayable = observed is not None and _write_replay(out, tables, histories, observed, names, notes)
@@ -227,6 +226,8 @@ class _Timing:
         self.published: dict[str, tuple[IncarnationId, float]] = {}  # event -> publisher, local time
         self.peers: dict[IncarnationId, set[lint.Peer]] = defaultdict(set)
         self.schedules: dict[IncarnationId, Record] = {}  # of a desk replay
+        # By receiver, the ids that were delivered with another publication time than their publisher recorded.
+        self.conflicting_events: dict[IncarnationId, set[str]] = defaultdict(set)
         self._deliveries: list[tuple[IncarnationId, str, float, float]] = []
         self._jumps: dict[IncarnationId, list[Jump]] = {}
         for log in node_logs:
@@ -236,7 +237,9 @@ class _Timing:
         for receiver, event, claimed, t in self._deliveries:
             publisher, actual = self.published.get(event, (receiver, claimed))
             # Forged events can claim any time, and can outnumber genuine ones.
-            if publisher != receiver and abs(claimed - actual) <= alignment.ROUNDING:
+            if abs(claimed - actual) > alignment.ROUNDING:
+                self.conflicting_events[receiver].add(event)
+            elif publisher != receiver:
                 self.observations[receiver].deliveries[publisher].append((claimed, t))
         self.suspensions = Suspensions(self.observations, self._jumps, self.published.values())
         for name, observed in self.observations.items():
@@ -278,22 +281,19 @@ def _write_logs(
     timing: _Timing,
     clocks: dict[IncarnationId, Clock],
     desk_run: desk.DeskRun | None,
-    notes: list[str],
 ) -> list[History]:
-    """Write the nodes' records in run time, and return the history of each incarnation. Appends to `notes`."""
-    forgeries = ForgeryFilter({event: t for event, (name, t) in timing.published.items() if name in clocks})
+    """Write the nodes' records in run time, and return the history of each incarnation."""
     histories: dict[IncarnationId, History] = {}
     for log in node_logs:
         file = AppendOnlyFile(out / "nodes" / f"{log.node}.jsonl")
         selected = ((name, record) for name, record in log.records(keep_starts=True) if name in clocks)
-        records = _in_run_time(forgeries.apply(selected), timing, clocks)
+        records = _in_run_time(selected, timing, clocks)
         for name, record in desk_run.trim(records) if desk_run else records:
             if name not in histories:
                 histories[name] = History(log.node, record["t"], record["t"])
             histories[name].add(record)
             file.write(_line(record))
         file.flush()
-    notes += forgeries.notes()
     return list(histories.values())
 
 
@@ -309,7 +309,7 @@ def _in_run_time(
         observed = timing.observations[name]
         local = min(max(timing.suspensions.time(name, record["t"]), observed.first), observed.last)
         record["t"] = max(round(clocks[name].run_time(local), 6), 0.0)
-        if has_publication_time(record):
+        if _has_publication_time(record):
             event = record["event"]
             publisher, t = timing.published.get(event, (logs.publisher(event), record["published"]))
             if publisher in clocks:
@@ -318,6 +318,12 @@ def _in_run_time(
                 if record["kind"] == "delivered" and event in timing.published:
                     record["t"] = max(record["t"], record["published"])  # clock error must not make latency negative
         yield name, record
+
+
+def _has_publication_time(record: Record) -> bool:
+    """Return whether a record states when its event was published. Fields outside the schema are not validated."""
+    kind = schema.records().get(record["kind"])
+    return kind is not None and "published" in kind.fields and record.get("published") is not None
 
 
 def _run_table(name: str, duration: float, scenario: Scenario | None, is_desk: bool) -> Tables:

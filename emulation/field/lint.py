@@ -46,6 +46,15 @@ def check_peers(logs: Sequence[NodeLog], peers: Mapping[IncarnationId, set[Peer]
         yield f"node {node}: heard by {format_nodes(heard_by)}, but its records of that time are missing; add its log"
 
 
+def check_event_ids(conflicting: set[str]) -> Iterator[str]:
+    """Report ids that more than one event used."""
+    if conflicting:
+        yield (
+            f"conflicting event ids ({abbreviate(sorted(conflicting))}): a delivered event has the id of a published "
+            "one but a different time, and counts as that one; give each node its own id, and use a group key"
+        )
+
+
 def check_clocks(aligned: Alignment, suspensions: Suspensions) -> Iterator[str]:
     """Report suspensions, and clocks whose error is large or unknown."""
     for name, clock in sorted(aligned.clocks.items()):
