@@ -39,7 +39,7 @@ class Periods:
 
 
 class Congestion(NamedTuple):
-    """Both are empty for runs of versions without load records, so that their outcomes stay the same."""
+    """The periods of overload, by host."""
 
     radios: Periods  # the transmit queue overflowed, or frames waited for a busy channel
     nodes: Periods  # events waited long in the node's send queues

@@ -18,7 +18,6 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 
 _RECORD_FILE = re.compile(r"(0|[1-9][0-9]*)\.jsonl")
-_OLD_CLOCK_KEYS = {"by": "method", "wrong": "error"}  # in manifests of earlier versions
 
 
 class MeasurementConfig(NamedTuple):
@@ -227,8 +226,6 @@ def _read_manifest(path: AnyPath) -> dict[str, Any]:
         return {}
     if not isinstance(manifest, dict):
         return {}
-    if clocks := manifest.get("clocks"):
-        manifest["clocks"] = [{_OLD_CLOCK_KEYS.get(key, key): clock[key] for key in clock} for clock in clocks]
     return manifest | {"fidelity": manifest.get("fidelity") or {}}
 
 

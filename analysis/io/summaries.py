@@ -52,8 +52,6 @@ KEPT = {
 # The kinds that are only counted: the fields to group by (besides `node`), to sum, and to take the maximum of.
 COUNTED = {
     "identity_conflict": (["peer", "epochs"], [], []),
-    "acknowledgement_forged": ([], [], []),
-    "unicasts_missing": (["neighbor"], [], []),
     "limit_reached": (["name", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),
@@ -66,7 +64,6 @@ COUNTED = {
     "ordering_abandoned": (["reason"], [], []),
     "interface": (["state"], [], []),
     "records_lost": ([], ["records"], []),
-    "records_limited": (["what"], ["records"], []),
     "records_thinned": ([], ["records"], ["t"]),
     "slow_sync": ([], [], ["seconds"]),
 }
@@ -106,9 +103,6 @@ def summarize_records(kind: str, table: pa.Table) -> Iterator[tuple[str, pa.Tabl
 
 def count_records(table: pa.Table, keys: list[str], sums: list[str], maxima: list[str]) -> pa.Table:
     """Group records by `node` and `keys`. Return these columns, the count `n`, `sums` and `maxima`."""
-    if "what" in keys:  # the ids in this text would put each record in a group of its own
-        text = pc.replace_substring_regex(table["what"], r"\S*\d\S*", "…")
-        table = table.set_column(table.column_names.index("what"), "what", text)
     if "epochs" in keys:  # Arrow cannot group by a list, and these records are rare
         return table.select(["node", *keys]).append_column("n", pa.repeat(1, len(table)))
     aggregates = [([], "count_all"), *((name, "sum") for name in sums), *((name, "max") for name in maxima)]

@@ -197,22 +197,10 @@ def begin_analysis(run: Run, tables: RunTables) -> str:
     if tables.is_inside(run):
         for previous in Warehouse(tables.root).partitions():
             previous.clear()
-        _remove_unpartitioned_tables(tables.root)
         (run.path / SUMMARY_FILE).unlink(missing_ok=True)
     tables.clear()
     tables.report_path(run).unlink(missing_ok=True)
     return input_fingerprint(run)
-
-
-def _remove_unpartitioned_tables(root: AnyPath) -> None:
-    """Delete the tables of versions before the warehouse, but no file that the user has added."""
-    if (root / "ingested.json").exists():
-        for name in (*TABLES, *records.schemas(), "lives", "frames", "ingested"):
-            if (path := root / f"{name}.parquet").is_dir():
-                remove_tree(path)
-            else:
-                path.unlink(missing_ok=True)
-        (root / "ingested.json").unlink()
 
 
 def input_fingerprint(run: Run) -> str:

@@ -53,12 +53,6 @@ def _check_identities(counts: Tables, names: Names) -> Iterator[Diagnostic]:
 
 def _check_security(counts: Tables, names: Names) -> Iterator[Diagnostic]:
     drops = counts["dropped"].groupby("reason")["datagrams"].sum().to_dict() if len(counts["dropped"]) else {}
-    if len(rows := counts["acknowledgement_forged"]):
-        message = (
-            f"{list_hosts(rows['node'], names)} gave up a link {format_times(rows['n'].sum())} because of forged "
-            "messages: events may have been lost without a record"
-        )
-        yield Diagnostic("forged-messages", "", message, "use a group key")
     if len(rows := counts["event_rejected"]):
         reasons = list_counts(rows.groupby("reason").size())
         message = f"{list_hosts(rows['node'], names)} dropped events without a valid signature: {reasons}"
@@ -109,12 +103,6 @@ def _check_queues(counts: Tables, names: Names) -> Iterator[Diagnostic]:
 
 
 def _check_network(counts: Tables, names: Names) -> Iterator[Diagnostic]:
-    if len(rows := counts["unicasts_missing"]):
-        message = (
-            f"{list_hosts(rows['node'], names)} kept missing unicasts of {list_hosts(rows['neighbor'], names)} while "
-            "broadcasts arrived: the radio was overloaded or weak, or forged ARP or neighbor discovery diverted them"
-        )
-        yield Diagnostic("missing-unicasts", "", message)
     if len(rows := counts["settings_differ"]):
         keys = enumerate_briefly(
             "node.root or node.tree" if key == "root" else f"node.{key}" for key in sorted(set(rows["setting"]))
@@ -143,10 +131,6 @@ def _check_storage(counts: Tables, names: Names) -> Iterator[Diagnostic]:
             f"{rows['records'].sum():,} records could not be written at {list_hosts(rows['node'], names)}: the disk "
             "was full, or the limit `disk` was reached"
         )
-        yield Diagnostic("dropped-records", "", message)
-    if len(rows := counts["records_limited"]):
-        kinds = list_counts(rows.groupby("what")["records"].sum())
-        message = f"{list_hosts(rows['node'], names)} left out records that came too fast: {kinds}"
         yield Diagnostic("dropped-records", "", message)
     if len(rows := counts["records_thinned"]):
         message = (

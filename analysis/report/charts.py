@@ -184,10 +184,8 @@ def outages(durations: np.ndarray, survival: np.ndarray) -> Chart:
 
 
 def channel_load(series: pd.DataFrame, width: float) -> Chart:
-    """Draw the load columns of `channel.channel_series`, or the total airtime for runs that lack them."""
+    """Draw the load columns of `channel.channel_series`."""
     lines = {"load_max": ("busiest host", WARM), "load_mean": ("mean over hosts", MAIN)}
-    if "load_mean" not in series:
-        lines = {"airtime": ("airtime of all senders", MAIN)}
     data = series[list(lines)]
     with _axes("time (s)") as axes:
         for column, (label, color) in lines.items():

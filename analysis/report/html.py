@@ -96,7 +96,7 @@ def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict
         drawn["losses"] = charts.losses(breakdown.reasons)
     if result.sent["bytes"].sum() > 0:
         drawn["overhead"] = charts.overhead(result.sent)
-    if "airtime" in channel:
+    if "load_mean" in channel:
         drawn["load"] = charts.channel_load(channel, width)
     if "radio_wait_s" in channel or "node_wait_s" in channel:
         drawn["queueing"] = charts.queueing(channel, width)

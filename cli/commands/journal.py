@@ -18,7 +18,7 @@ from roamcast.cli.keys import load_keys
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
-GAP_KINDS = ("segment_started", "records_limited", "records_lost", "records_thinned")  # mark missing records
+GAP_KINDS = ("segment_started", "records_lost", "records_thinned")  # mark missing records
 JOURNAL_HELP = (
     "a journal holds all of a node's inputs, so the node can be run again; `roamcast run --journal` writes "
     "journals/N.journal for each broker (roaming clients write none), and `roamcast node --journal FILE` writes one "

@@ -65,7 +65,7 @@ def _receptions(history: History, config: NodeConfig) -> Iterator[tuple[NodeId, 
         for up, down in history.pairs("contact_up", "contact_down", "peer"):
             yield up["peer"], up["t"], history.end if down is None else down["t"] - down["seconds"]
         return
-    # Older and emulated nodes record only their neighbor table, which lags by at least these times.
+    # Emulated nodes record only their neighbor table, which lags by at least these times.
     up_lag, down_lag = (count * beacon_interval(config) for count in (config.hello_up - 1, config.hello_losses))
     for up, down in history.pairs("neighbor_up", "neighbor_down", "neighbor"):
         yield up["neighbor"], up["t"] - up_lag, history.end if down is None else down["t"] - down_lag

@@ -143,10 +143,10 @@ class _Incarnation:
         self._next_input = 0
         self._stopped = False
         self._check_code(header)
-        node, config, budget = header["node"], NodeConfig(**header["config"]), header.get("work_budget")
+        node, config, budget = header["node"], NodeConfig(**header["config"]), header["work_budget"]
         for name, found, expected in config.errors():
             raise JournalError(f"{name} of the config is {found}, and a node takes {expected}: {_RESTORE}")
-        self._env = ReplayEnvironment(node, header["random"], float(header.get("t", 0.0)))
+        self._env = ReplayEnvironment(node, header["random"], float(header["t"]))
         self._env.address = bytes.fromhex(header.get("source", ""))
         keys = self._keyring(header) if "keys" in header else None
         signing = from_json(node, header["roster"]) if "roster" in header else None
@@ -154,7 +154,7 @@ class _Incarnation:
 
     def read_input(self, where: str, line: dict[str, Any]) -> None:
         self._where, self._stopped = where, line["in"] in ("stop", "flush")
-        if (number := line.get("n", self._next_input)) != self._next_input:
+        if (number := line["n"]) != self._next_input:
             self._warn(f"found input {number} in place of {self._next_input}: lines are missing, {_MAY_DIFFER}")
         self._next_input = number + 1
         if line["in"] == "untaken":
@@ -181,7 +181,7 @@ class _Incarnation:
         """Compare the journal's format, settings, sources and plugins with this installation."""
         if header["journal"] != FORMAT:
             raise JournalError(f"journal format {header['journal']}, this version reads {FORMAT}")
-        version, digest = header["version"], header.get("code")
+        version, digest = header["version"], header["code"]
         if unknown := header["config"].keys() - {*defaults(), "parameters"}:
             raise JournalError(f"written by version {version}, whose config has {min(unknown)!r}; use that version")
         if digest != code_digest():
@@ -196,7 +196,7 @@ class _Incarnation:
             if plugin.sha256 != sha256:
                 current = f"that of {plugin.source} is {plugin.sha256[:12]}"
                 raise JournalError(f"{name} had the SHA-256 {sha256[:12]}, and {current}; {advice}")
-            if journaled.get("code", sha256) != source_digest(plugin):
+            if journaled["code"] != source_digest(plugin):
                 self._warn(f"{name} had different modules or a different package version, {_MAY_DIFFER}")
 
     def _keyring(self, line: Mapping[str, Any]) -> Keyring:

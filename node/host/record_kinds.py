@@ -17,7 +17,6 @@ HOST_KINDS = {
     "segment_started",
     "checksum",
     "records_lost",
-    "records_limited",
     "records_thinned",
     "slow_sync",
 }

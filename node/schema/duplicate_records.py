@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 
 # Periodic reports, and records with a number that is used only once.
 UNIQUE_KINDS = frozenset(
-    """node_started node_stopped traffic clock machine_clock settings datagram_sent datagram_heard records_limited
+    """node_started node_stopped traffic clock machine_clock settings datagram_sent datagram_heard
     published publication_dropped event_recovered link_gained link_lost repair_ended exchange_started
     device_attached device_admitted device_detached session_opened handoff_wait_ended table_watched host_up
     radio_traffic radio_load radio_overflow""".split()

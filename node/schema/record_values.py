@@ -1,7 +1,7 @@
 """The values that record fields can hold: ranges, text patterns and enumerations. records.toml has the types.
 
 `collect` and the analysis use these to detect damaged logs. No range may be narrower than the values that a hostile
-datagram can make a node record. Values that only older nodes write stay, so that old runs can be analysed.
+datagram can make a node record.
 """
 
 from __future__ import annotations
@@ -68,8 +68,6 @@ LINK_LOST = {
     "reset": "the peer reported that it does not know the link",
     "malformed": "the channel delivered data that was not a valid message",
     "out_of_sync": "the ends of the channel disagreed about its sequence numbers, as after a forged message",
-    "far_end": "older nodes: the far end was already looking for a replacement for this link",
-    "forged": "older nodes: a message on the link was forged",
     "unanswered": "the peer did not answer a relayed message or a probe",
     "left": "the peer reported that it closed the link",
     "overflow": "the channel queued more filter changes than the peer could accept in time",
@@ -105,14 +103,12 @@ DROPPED = {
     "unencrypted": "is not encrypted, but this node has encryption on",
     "unauthenticated": "has no MAC, but this node has a secret",
     "forged": "its MAC does not match this node's key, its source address, or its destination",
-    "copy": "older nodes: the copy of a unicast by broadcast: meant for another node, or already received",
     "key": "authenticated with a key number that this node does not have",
     "unverified_sender": "its sender has not answered a challenge: a new neighbor's first datagrams, or a replay",
     "unsigned": "an event without a signature, at a node with `signatures = true`",
     "unknown_signer": "an event whose publisher, or its key, is not in this node's roster",
     "unknown_group_key": "an event that was signed under a group key that this node does not have (any more)",
     "bad_signature": "an event that was forged or altered",
-    "unchecked": "older nodes: an unchecked event, whose previous hop exceeded the rate of bad signatures",
     "misplaced": "a known message that this node's protocols do not accept, or not in that place",
     "malformed": "a channel delivered data that was not a valid message",
     "bad_switch": "a SWITCH that did not come from the parent, or has a reserved tag",
@@ -137,7 +133,6 @@ DROPPED = {
     "many_broadcasts": "an optimizer's broadcast over the node's limit per interval",
     "bad_zone": "a zone of interest that is larger than a node would send",
     "bad_discovery": "a DREQ or PREP with an impossible route, zone or associativity",
-    "many_cost_requests": "older nodes: an optimizer's request over the rate of the neighbor that sent it",
     "many_discoveries": "a DREQ over its link's rate limit, or a message about zones that found the queue full",
     "zone_too_complex": "zones that took too many steps to measure, and were treated as disjoint",
     "not_parent": "from a node that is not the parent (any more)",
@@ -145,7 +140,6 @@ DROPPED = {
     "late": "a reply to a request that has already ended",
     "unsolicited": "the answer to a request that was not made, or for a link that is not known",
     "many_offers": "a link to a neighboring tree, beyond the number that a leader considers at once",
-    "many_replacements": "older nodes: a fourth report that the same link was replaced",
     "many_replies": "a route to a new link, beyond the number that a seeking node considers at once",
     "scout_rate_limit": "a SCOUT beyond the rate at which a broker serves them",
     "bad_signal": "a signal strength outside the valid range; the datagram itself is accepted",
@@ -162,29 +156,23 @@ DROPPED = {
     "wrong_publisher": "an event that a device published under another id",
     "handoff_rate_limit": "a request about a device over the forwarding rate limit",
     "handoff_too_large": "more events for a device than its previous broker can have held",
-    "attach_unproven": "older nodes: an attach request that answered no challenge",
-    "attach_busy": "older nodes: an attach request over the broker's rate limit",
-    "attach_too_often": "older nodes: an attach request too soon after the previous one",
-    "flood": "older nodes: a device's filter changes over the rate limit",
-    "bad_proof": "older nodes: a message about a device from a sender that lacked the device's key",
 }
-REMOVED_MESSAGES = {"CLAIM": "links", "LACK": "links", "KNOCK": "clients", "INVITE": "clients"}  # with their families
 
 
 MAX_SHOWN = 16  # characters of an unknown value
 # A reason for closing a channel or dropping a neighbor also appears in the records of its users.
-_CHANNEL = "channel reset overflow malformed out_of_sync forged"
+_CHANNEL = "channel reset overflow malformed out_of_sync"
 _NEIGHBOR = "silent one_way restarted channel idle"
 _FALLBACK = "link_lost timeout overflow"
-_SESSION = "stopped left idle expired restarted unclaimed evicted identity flood"  # the last two: older nodes
+_SESSION = "stopped left idle expired restarted unclaimed evicted"
 _STATE = "up down gone"
-REJECTIONS = ("unsigned", "unknown_group_key", "unknown_signer", "unchecked", "bad_signature")  # among DROPPED
+REJECTIONS = ("unsigned", "unknown_group_key", "unknown_signer", "bad_signature")  # among DROPPED
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
 
 
 def message_families() -> dict[str, str]:
-    """Return the family of each message type that a record can name, including the types of older nodes."""
-    return {name: message.family for name, message in messages().items()} | REMOVED_MESSAGES
+    """Return the family of each message type."""
+    return {name: message.family for name, message in messages().items()}
 
 
 @cache
@@ -203,7 +191,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "unsubscriptions_processed": {"cause": "timer flush rec abandoned broken"},
         "link_activated": {"cause": "informed shared no_path timeout refused broken"},
         "path_refused": {"reason": "busy gone unknown no_path large timeout broken late"},
-        "path_broken": {"reason": "link neighbor timeout told"},  # the last: older nodes
+        "path_broken": {"reason": "link neighbor timeout"},
         "exchange_ended": {"outcome": f"done busy no_path refused {_FALLBACK}"},
         "ordering_abandoned": {"reason": f"queue_full {_FALLBACK}"},
         "device_detached": {"reason": f"unanswered silent restarted better_broker requested stopped {_CHANNEL}"},

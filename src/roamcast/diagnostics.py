@@ -61,7 +61,6 @@ ANALYSIS_CODES: dict[str, str] = {
     "duplicate-identity": "Two running nodes used the same id.",
     "duplicate-lines": "A record file repeats lines, as after a bad copy.",
     "excluded-runs": "Runs are left out of a result, because they failed or have no partner in a comparison.",
-    "forged-messages": "A node closed a link because of forged messages.",
     "healing-problem": "A corruption healed late or never, had no effect, or could not be evaluated.",
     "incomplete-run": "The run failed, was killed, or ended early.",
     "interface-changed": "A node's network interface went down or disappeared.",
@@ -69,7 +68,6 @@ ANALYSIS_CODES: dict[str, str] = {
     "limit-reached": "A node reached a limit that normal operation does not reach.",
     "malformed-lines": "Lines of a record file are torn, damaged, or from another node.",
     "missing-records": "The records of a host, of the world, or of some period are missing.",
-    "missing-unicasts": "A neighbor's broadcasts arrived, but its unicasts did not.",
     "mixed-runs": "Combined runs come from different versions, repeat a seed, or differ in further keys.",
     "nothing-expected": "No event in the measured window matched a subscription on another host.",
     "order-unchecked": "The delivery order could not be checked.",
@@ -141,9 +139,8 @@ class Diagnostic:
 
     @classmethod
     def from_dict(cls, row: Mapping[str, str]) -> Diagnostic:
-        """Return a stored diagnostic. A code from another version becomes "recording-problem"."""
-        code = row["code"] if row["code"] in CODES else "recording-problem"
-        return cls(code, row["key"], row["message"], row.get("hint", ""))
+        """Return a stored diagnostic."""
+        return cls(row["code"], row["key"], row["message"], row.get("hint", ""))
 
 
 def warnings(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:

@@ -30,7 +30,7 @@ def test_lists_record_files_and_the_hosts_without_one(tmp_path):
 
 
 def test_a_field_run_has_its_own_ids_and_clock_errors(tmp_path):
-    clocks = [{"node": 11, "wrong": 0.2}, {"node": 11, "error": 0.1}, {"node": 12, "error": 0.1, "by": "one way"}]
+    clocks = [{"node": 11, "error": 0.2}, {"node": 11, "error": 0.1}, {"node": 12, "error": 0.1, "method": "one way"}]
     run = read(write_run(tmp_path, {"nodes": [11, 12], "clocks": clocks}, ["nodes/11.jsonl"], world="field"))
     assert (list(run.hosts), run.missing_hosts, run.clocks) == ([11, 12], (12,), {11: 0.2, 12: math.inf})
 

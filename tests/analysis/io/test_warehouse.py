@@ -94,11 +94,3 @@ def test_changed_analysis_code_makes_tables_stale(tmp_path, monkeypatch, change)
     else:
         monkeypatch.setattr(warehouse.plugins, "source_digest", str.upper)
     assert not tables.is_current(read(path))
-
-
-def test_tables_of_older_versions_are_removed_and_the_users_files_stay(tmp_path):
-    path = tiny_run(tmp_path / "run")
-    (path / "tables" / "delivered.parquet").mkdir(parents=True)
-    for name in ("ingested.json", "lives.parquet", "mine.parquet"):
-        (path / "tables" / name).touch()
-    assert {file.name for file in commit_empty(path).root.iterdir()} == {"mine.parquet", "outcomes", "_commits"}

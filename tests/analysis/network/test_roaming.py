@@ -235,4 +235,4 @@ def test_time_to_first_event_after_a_move_ignores_own_events(tmp_path):
 
 
 def test_a_denial_is_a_control_message():
-    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 16  # with older nodes' KNOCK and INVITE
+    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 14

@@ -20,8 +20,6 @@ def result(tmp_path_factory):
     for t in (3.0, 4.0, 5.0):
         log.add(0, t, "identity_conflict", peer=2, epochs=[1, 7])
     log.add(1, 3.5, "identity_conflict", peer=2, epochs=[1, 7])
-    log.add(0, 5.5, "acknowledgement_forged", link="0-1.00000001", neighbor=1)
-    log.add(0, 5.55, "unicasts_missing", neighbor=1)
     log.add(0, 5.6, "event_rejected", event="2.1.1", received_from=1, reason="unknown_signer")
     log.add(3, 6.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None, event=None)
     log.add(3, 7.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None, event=None)
@@ -44,7 +42,6 @@ def result(tmp_path_factory):
     log.add(2, 14.0, "interface", name="wlan0", state="gone", address=None)
     log.add(2, 15.0, "interface", name="wlan0", state="up", address="10.77.0.3")
     log.add(3, 16.0, "records_lost", records=1200)
-    log.add(2, 16.2, "records_limited", what="refused", records=60000)
     log.add(2, 16.4, "records_thinned", records=900)
     log.add(1, 17.0, "slow_sync", seconds=1.74)
     log.manifest = {"outcome": "disk_full", "ended": 20.0, "reason": "no space left for nodes/2.jsonl"}
@@ -55,19 +52,16 @@ WARNINGS = [
     ("incomplete-run", "no space left"),
     ("incomplete-run", "after 20 s of 30 s"),
     ("duplicate-identity", "h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)"),
-    ("forged-messages", "host h0 gave up a link once"),
     ("rejected-events", "unknown_signer (1)"),
     ("limit-reached", "broadcast_queue (limit 4096; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
     ("limit-reached", "200 a second"),
     ("congestion", "3 messages at hosts h1, h2: EVENT (2), SUB (1)"),
     ("congestion", "7 waiting events at host h2;"),
     ("congestion", "42 frames of host h3"),
-    ("missing-unicasts", "host h0 kept missing unicasts of host h1"),
     ("settings-mismatch", "host h3 had neighbors with a different node.lease"),
     ("limit-reached", "host h3 saw paths of up to 3 hops"),
     ("interface-changed", "changed: gone once at host h2 ["),
     ("dropped-records", "1,200 records could not be written at host h3"),
-    ("dropped-records", "refused (60,000)"),
     ("dropped-records", "host h2 removed 900 low-priority records from before 16 s"),
     ("slow-disk", "1.7 s to sync at host h1"),
 ]

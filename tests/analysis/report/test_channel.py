@@ -45,7 +45,6 @@ def test_wide_bins_average_the_load_and_keep_the_peaks(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("kinds", "draw", "header"),
     [
-        (["radio_traffic"], charts.channel_load, "from_s,airtime"),  # an older run
         (["queueing"], charts.queueing, "from_s,node_wait_s,node_drops"),  # a field run
     ],
 )

@@ -270,7 +270,9 @@ def _event(
             log.deliver(host, at, event, hops, t)
         onward = [(far, link) for far, link in beside[host] if link != arrival]
         if onward:
-            log.add(host, at, "forwarded", event=event, to=[link for _, link in onward], **{"from": arrival})
+            log.add(
+                host, at, "forwarded", event=event, to=[link for _, link in onward], published=None, **{"from": arrival}
+            )
         for far, link in onward:
             arrives = at + rng.uniform(0.002, 0.03)
             if rng.random() >= loss:

@@ -40,7 +40,7 @@ def test_a_one_way_period_counts_for_the_bound_but_not_for_the_replay():
     assert contacts.links[0, 1] == contacts.two_way[0, 1] == [pytest.approx((10, 30), abs=0.2)]
 
 
-def test_older_logs_give_contacts_from_their_neighbor_tables():
+def test_logs_of_emulated_nodes_give_contacts_from_their_neighbor_tables():
     older = history(0, (11, "neighbor_up", {"neighbor": 1}), (31.5, "neighbor_down", {"neighbor": 1}))
     assert observe([older], NodeConfig(), 100.0).two_way == {(0, 1): [pytest.approx((10, 30), abs=0.2)]}
 

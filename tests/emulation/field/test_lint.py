@@ -44,14 +44,14 @@ def test_an_incarnation_aligned_only_by_an_event_is_reported_and_has_no_bound(tm
 
 @pytest.mark.extended
 @pytest.mark.parametrize(
-    "reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unverified_sender"]
+    "reason", ["authenticated", "unauthenticated", "key", "forged", "version", "unverified_sender"]
 )
 def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reason):
     incarnation = reporting(0, range(1, 30))
     incarnation[-1]["dropped"] = [{"reason": reason, "datagrams": 7}]
     notes(tmp_path, n0=incarnation)
     output = "\n".join(analyse_run(runs.read(tmp_path / "run")).notes)
-    assert (f"{reason} (7); unless" in output) == (reason not in ("copy", "unverified_sender"))
+    assert (f"{reason} (7); unless" in output) == (reason != "unverified_sender")
 
 
 def set_up(node: int, **values) -> list[dict]:

@@ -138,7 +138,9 @@ def test_the_known_exchange_outcomes_match_the_node():
     assert set(enumerations()["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
 
 
-AGAIN = record(4.5, 0, "duplicate", event="1.100.4", link=None)  # a correct node may write this record twice
+AGAIN = record(
+    4.5, 0, "duplicate", event="1.100.4", link=None, published=None
+)  # a correct node may write this record twice
 LIFE = with_records(
     node_records(0, None, until=8), *reporting(0, range(1, 9))[2:], delivery(4.2, "1.100.4", 4), AGAIN, AGAIN
 )

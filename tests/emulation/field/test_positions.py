@@ -41,7 +41,7 @@ def walk(tmp_path, first=None, second=None, **options):
 
 
 def fix(**fields):
-    return {"x": None, "y": None, "latitude": 48.0, "longitude": 11.0} | fields
+    return {"x": None, "y": None, "latitude": 48.0, "longitude": 11.0, "unix_time": None} | fields
 
 
 def test_a_track_and_gpsd_records_share_one_map(tmp_path):

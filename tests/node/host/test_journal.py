@@ -103,14 +103,14 @@ def test_a_partial_last_line_is_skipped_and_truncated_on_restart(run, tmp_path):
     [
         (lambda lines: lines[10][:20] + b"\n", "11: not a line"),
         (lambda lines: b"[1]\n", "11: not a line"),
-        (lambda lines: b'{"t":1.0,"in":"datagram","data":"%%%"}\n', "11: damaged line"),
+        (lambda lines: b'{"t":1.0,"n":9,"in":"datagram","data":"%%%"}\n', "11: damaged line"),
         # Trailing bits after the last byte.
-        (lambda lines: b'{"t":1.0,"in":"datagram","data":"YR=="}\n', "11: damaged line"),
-        (lambda lines: b'{"t":1.0,"in":"datagram"}\n', "11: damaged line"),
-        (lambda lines: b'{"t":1.0,"in":"meteor"}\n', "11: unknown input 'meteor'"),
-        (lambda lines: b'{"t":1.0,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
+        (lambda lines: b'{"t":1.0,"n":9,"in":"datagram","data":"YR=="}\n', "11: damaged line"),
+        (lambda lines: b'{"t":1.0,"n":9,"in":"datagram"}\n', "11: damaged line"),
+        (lambda lines: b'{"t":1.0,"n":9,"in":"meteor"}\n', "11: unknown input 'meteor'"),
+        (lambda lines: b'{"t":1.0,"n":9,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
         (lambda lines: b"[" * 100_000 + b"\n", "11: not a line"),
-        (lambda lines: b'{"t":null,"in":"flush"}\n', "11: damaged line"),
+        (lambda lines: b'{"t":null,"n":9,"in":"flush"}\n', "11: damaged line"),
         (lambda lines: lines[5], "11: found t = .*out of order"),
         (
             lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'),
@@ -129,10 +129,9 @@ def test_other_corruption_is_reported_with_file_and_line(run, tmp_path, damage, 
     assert str(path) in str(error.value) and "\n" not in str(error.value)
 
 
-@pytest.mark.parametrize("code", [{"code": "0" * 16}, {}])
-def test_a_different_code_version_gets_a_warning(run, tmp_path, code):
+def test_a_different_code_version_gets_a_warning(run, tmp_path):
     first, *lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
-    header = {key: value for key, value in json.loads(first).items() if key != "code"} | code
+    header = json.loads(first) | {"code": "0" * 16}
     path, reported = tmp_path / "other", []
     path.write_text("".join([json.dumps(header) + "\n", *lines]))
     list(replay(path, reported.append))
@@ -208,14 +207,14 @@ def test_the_first_difference_is_reported(run, records, capsys):
 def test_a_difference_is_reported_with_its_line_and_any_gaps_in_the_log(run, records, capsys):
     lines = records.read_text().splitlines()
     host_records = [
-        json.dumps({"t": 0.0, "node": 1, "kind": kind, "records": 1}) for kind in ("records_limited", "records_thinned")
+        json.dumps({"t": 0.0, "node": 1, "kind": kind, "records": 1}) for kind in ("records_lost", "records_thinned")
     ]
     records.write_text("\n".join([host_records[0], *lines, host_records[1]]) + "\n")
     assert roamcast(run[1] / "1.journal", "--check", records) == 0
     records.write_text("\n".join([host_records[0], *lines[:7], *lines[8:], host_records[1]]) + "\n")
     assert roamcast(run[1] / "1.journal", "--check", records) == 1
     out = capsys.readouterr().out
-    assert f"{records}:9: the first difference" in out and "lacks records (records_limited, records_thinned)" in out
+    assert f"{records}:9: the first difference" in out and "lacks records (records_lost, records_thinned)" in out
 
 
 @pytest.mark.parametrize("back", [False, True])

@@ -7,11 +7,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-import pandas as pd
 import pytest
 
-from roamcast.analysis.metrics import overhead
-from roamcast.analysis.network import roaming
 from roamcast.node import schema
 from roamcast.node.schema.record_values import TEXT_PATTERNS, enumerations, unknown_values
 
@@ -75,12 +72,3 @@ def test_an_unknown_value_is_reported(kind, field):
 
     message = f"{kind}.{field} 'n\\x1bo'"
     assert list(unknown_values(record_with("n\x1bo"))) == [message] and not list(unknown_values(record_with(None)))
-
-
-def test_messages_of_older_nodes_are_known():
-    counts = [{"type": name, "messages": 1, "bytes": 9, "filters": 0} for name in ("CLAIM", "INVITE", "KNOCK", "LACK")]
-    traffic = {"kind": "traffic", "sent": counts, "received": counts, "dropped": [{"reason": "attach_too_often"}]}
-    assert not list(unknown_values(traffic))
-    sent = overhead.by_type({"sent": pd.DataFrame(counts)})
-    assert list(sent["family"]) == ["links", "clients", "clients", "links"]
-    assert {"KNOCK", "INVITE"} <= set(roaming.CONTROL)

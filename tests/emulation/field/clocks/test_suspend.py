@@ -203,7 +203,7 @@ def test_records_that_are_added_to_a_collected_walk_are_reported(tmp_path):
 def test_records_removed_by_compaction_are_counted_per_walk(tmp_path):
     def incarnation(node: int, epoch: int, day: int) -> list[dict]:
         *before, stop = node_records(node, 1 - node, epoch, WALK + 86400 * day, until=20)
-        cheap = record(30, node, "duplicate", event=f"{1 - node}.{epoch}.1", link=None)
+        cheap = record(30, node, "duplicate", event=f"{1 - node}.{epoch}.1", link=None, published=None)
         return [*before, *[cheap] * (day + 2), stop]
 
     cards = write(
@@ -217,7 +217,7 @@ def test_records_removed_by_compaction_are_counted_per_walk(tmp_path):
 
 def test_a_compacted_segment_is_not_mistaken_for_a_truncated_one(tmp_path):
     *before, stop = node_records(0, None, until=20)
-    cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None)])
+    cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None, published=None)])
     segment = (cards / "0.jsonl").rename(cards / "0.jsonl.1")
     write(cards, n0=[record(30, 0, "segment_started", segment=2, repeated_lines=1), before[0], stop])
     list(compact(segment))
