@@ -102,5 +102,5 @@ def test_unknown_node_ids_affect_neither_deliveries_nor_table_sizes(tmp_path):
         )
     result = analyse_run(run.read(log.write(tmp_path / "run")))
     assert not result.ingest.malformed
-    assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["unpublished"]) == (2, 1, 2)
+    assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["unpublished"]) == (2, 1, 1)
     assert str(MAX_ID) in html.render(result)

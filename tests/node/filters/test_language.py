@@ -94,7 +94,10 @@ def test_matching(text, matches):
         ),
         ("a = 1 && b = 2", "column 7: found `&&`; write `and`"),
         ("not a = 1", "column 1: found `not`; there is no `not`: write `!=`"),
-        ("(a = 1)", "column 1: found `(`; there are no parentheses: join constraints with `and`"),
+        (
+            "(a = 1)",
+            "column 1: found `(`; there are no parentheses: join constraints with `and`, and write a list as `[1, 2]`",
+        ),
         (
             "a = te",
             (
