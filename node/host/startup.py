@@ -52,7 +52,9 @@ def _merge(stored: Mapping[str, Any], overrides: Mapping[str, Any], source: Path
         raise SettingsError(
             f'{source}: interface: not found; set `interface = "wlan0"` in node.toml or give --interface wlan0'
         )
-    addressing = {key: values[key] for key in ("family", "address", "broadcast", "more_interfaces") if key in values}
+    addressing: dict[str, Any] = {
+        key: values[key] for key in ("family", "address", "broadcast", "more_interfaces") if key in values
+    }
     if (problem := value_error(addressing) or path_error(values)) is not None:
         raise SettingsError(f"{source}: {problem[0]}: found {problem[1]}; expected {problem[2]}")
     return values

@@ -12,14 +12,14 @@ HELP = "write the frames that an interface sees to a pcap file"
 
 class Arguments(argparse.Namespace):
     interface: str
-    out: Path
+    file: Path
     monitor: bool
     seconds: float | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("interface", help="interface to listen on, such as wlan0")
-    parser.add_argument("--out", type=Path, metavar="FILE", required=True, help="pcap file to create")
+    parser.add_argument("--out", dest="file", type=Path, metavar="FILE", required=True, help="pcap file to create")
     parser.add_argument(
         "--monitor",
         action="store_true",
@@ -47,21 +47,21 @@ def run(args: Arguments) -> int:
         signal.signal(signum, lambda number, _: stop.append(number))
     try:
         with Monitor(args.interface) if args.monitor else nullcontext(args.interface) as name:
-            sniffer = Sniffer(name, args.out)
+            sniffer = Sniffer(name, args.file)
             deadline = time.monotonic() + (args.seconds or float("inf"))
             sniffer.run(lambda: not stop and time.monotonic() < deadline)
     except FileExistsError:
-        raise UserError(f"{args.out}: exists already; choose another with --out, or remove it") from None
+        raise UserError(f"{args.file}: exists already; choose another with --out, or remove it") from None
     except DiskFull as error:
         print(f"The disk is full ({error}): the capture ends here")
         return FAILED
     except OSError as error:
-        raise UserError(f"{args.out}: {error.strerror}; choose another with --out") from None
+        raise UserError(f"{args.file}: {error.strerror}; choose another with --out") from None
     times = "once" if sniffer.interruptions == 1 else f"{sniffer.interruptions:,} times"
     outage = (
         f"; {name} was down or missing {times}, and the capture lacks the frames from that time"
         if sniffer.interruptions
         else ""
     )
-    print(f"{args.out}: {sniffer.frames:,} frames of {name}; {sniffer.dropped:,} dropped by the kernel{outage}")
+    print(f"{args.file}: {sniffer.frames:,} frames of {name}; {sniffer.dropped:,} dropped by the kernel{outage}")
     return 0
