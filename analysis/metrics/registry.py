@@ -413,7 +413,7 @@ METRICS: list[Metric] = [
            "tree links that broke, in the whole run", shown="never"),
 ]  # fmt: skip
 BUILTIN_METRICS = tuple(METRICS)  # without plugins
-_STREAMING_SECTION = "Only with run --measure --json"
+_STREAMING_SECTION = "Only with `roamcast run --measure --json`"
 
 
 def _after_warm_up(metric: Metric) -> Metric:
