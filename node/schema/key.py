@@ -9,10 +9,12 @@ import json
 import reprlib
 from collections.abc import Iterable, Iterator, Mapping
 from difflib import get_close_matches
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.node.schema import SchemaError, check_keys
-from roamcast.node.schema.plugins import Plugin
+
+if TYPE_CHECKING:
+    from roamcast.node.schema.plugins import Plugin
 
 Finding = tuple[str, str, str]  # key, the value found, and what would work
 KINDS: dict[str, tuple[type, str]] = {  # the Python type, and its name in errors
