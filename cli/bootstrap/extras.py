@@ -16,7 +16,17 @@ MODULES = {
     "notebook": ("jupyterlab", "ipykernel"),
     "mqtt": ("paho",),
     "middleware": ("paho", "zenoh"),
-    "test-extended": ("grpc", "jupyterlab", "nbclient", "moto", "hatch_mypyc", "flask_cors", "paho", "zenoh"),
+    "test-extended": (
+        "grpc",
+        "jupyterlab",
+        "nbclient",
+        "moto",
+        "hatch_mypyc",
+        "flask_cors",
+        "paho",
+        "zenoh",
+        "pytest_cov",
+    ),
 }
 
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import random
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -47,6 +49,19 @@ EXTENDED_PROGRAMS = (
     "qemu-aarch64",
 )
 STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "mkdocs build --strict")
+# Tracing makes simulations two or three times slower and disturbs real-time tests. Coverage is therefore measured in a
+# pass of its own, over the default tier's tests of these packages.
+COVERED_PACKAGES = (
+    "node/carry",
+    "node/link",
+    "node/mesh",
+    "node/overlay",
+    "node/reconcile",
+    "node/recovery",
+    "node/roaming",
+    "node/routing",
+    "analysis/delivery",
+)
 
 
 class Tier(NamedTuple):
@@ -56,21 +71,24 @@ class Tier(NamedTuple):
     markers: str  # pytest's -m
     programs: tuple[str, ...] = ()  # installed first, if possible
     static_checks: bool = False
+    coverage: bool = False  # measured first, unless there are arguments for pytest
     guest: bool = False  # built first
 
 
 TIERS = {
     "all": Tier(
-        "also run the extended tier and the static checks",
+        "also run the extended tier, the static checks and branch coverage",
         "not (slow or wifi)",
         EXTENDED_PROGRAMS,
         static_checks=True,
+        coverage=True,
     ),
     "extended": Tier(
         "run only the part that --all adds, including the property tests with more examples",
         "(extended or hypothesis) and not (slow or wifi)",
         EXTENDED_PROGRAMS,
         static_checks=True,
+        coverage=True,
     ),
     "slow": Tier("also run the extended tier and the long sweeps", "not wifi", EXTENDED_PROGRAMS),
     "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", ("ip", "iw", "ping"), guest=True),
@@ -80,6 +98,7 @@ TIERS = {
 class Arguments(argparse.Namespace):
     tier: Tier | None
     mutants: bool
+    coverage: bool
     seed: int | None
     others: list[str]
 
@@ -93,13 +112,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="run the tests against a random sample of small bugs; other arguments go to `python -m tests.mutants`",
     )
+    choice.add_argument(
+        "--coverage", action="store_true", help="only measure branch coverage of the protocols and delivery analysis"
+    )
     parser.add_argument(
         "--seed", type=integer(0, 2**32 - 1), metavar="N", help="seed for the test order and examples (default: random)"
     )
 
 
 def run(args: Arguments) -> int:
-    """Replace this process with pytest. Return 1 instead if a static check fails."""
+    """Replace this process with pytest. Return an exit code instead after --coverage, or if a prior check fails."""
     if not (ROOT / "tests").is_dir():
         raise UserError(f"{ROOT} has no tests folder; run this in a checkout of the source")
     os.chdir(ROOT)
@@ -112,17 +134,22 @@ def run(args: Arguments) -> int:
 
     options = [f"--randomly-seed={seed}", f"--hypothesis-seed={seed}", "-rfE"]
     workers = min(MAX_WORKERS, 1 + (os.cpu_count() or 1))
+    if not any(argument.startswith(("-n", "--numprocesses", "--pdb")) for argument in args.others):
+        options += ["--dist", "worksteal", "-n", str(workers)]  # keeps most tests of a file, and its fixtures, together
+    if args.coverage:
+        extras.require("test-extended")
+        return _measure_coverage([*options, *args.others])
     if tier := args.tier:
         if not tier.guest:
             extras.require("test-extended")
         if tier.static_checks and not _run_static_checks():
             return 1
+        if tier.coverage and not args.others and _measure_coverage(options) != 0:
+            return 1
         _install_programs(tier.programs)
         if tier.guest:
             guest.build()
         options += ["-m", tier.markers, "--hypothesis-profile=thorough"]
-    if not any(argument.startswith(("-n", "--numprocesses", "--pdb")) for argument in args.others):
-        options += ["--dist", "worksteal", "-n", str(workers)]  # keeps most tests of a file, and its fixtures, together
     os.execv(sys.executable, [sys.executable, "-m", "pytest", *options, *args.others])
 
 
@@ -138,6 +165,26 @@ def _run_static_checks() -> bool:
         print(f"{check}: failed\n{result.stdout}" if result.returncode else f"{check}: ok", flush=True)
         passed &= result.returncode == 0
     return passed
+
+
+def _measure_coverage(options: list[str]) -> int:
+    """Run the tests of COVERED_PACKAGES, print the coverage of each package, and return pytest's exit code."""
+    command = [sys.executable, "-m", "pytest", "--cov-branch", "-m", "not (extended or slow or wifi or real_time)"]
+    for package in COVERED_PACKAGES:
+        command += [f"--cov={package}", f"tests/{package}"]
+    print("measuring branch coverage ...", flush=True)
+    with tempfile.TemporaryDirectory() as folder:
+        report = Path(folder, "coverage.json")
+        if code := subprocess.call([*command, f"--cov-report=json:{report}", *options]):
+            return code
+        files = json.loads(report.read_text())["files"]
+    for package in COVERED_PACKAGES:
+        summaries = [file["summary"] for name, file in files.items() if Path(name).is_relative_to(package)]
+        covered = sum(summary["covered_branches"] for summary in summaries)
+        total = sum(summary["num_branches"] for summary in summaries)
+        print(f"{package:<20}{covered:>5} of {total:>4} branches {100 * covered / total:>4.0f} %")
+    print(f"`{sys.executable} -m coverage report --show-missing` lists the gaps.", flush=True)
+    return 0
 
 
 def _install_programs(programs: tuple[str, ...]) -> None:

@@ -146,3 +146,21 @@ def test_a_layering_violation_fails_the_static_checks(small_suite):
     (small_suite / "node/planted.py").write_text("import roamcast.mobility\n")
     done = run_suite(small_suite, "--all", "-k", "good")
     assert done.returncode == 1 and "roamcast.node.planted -> roamcast.mobility" in done.stdout
+
+
+@pytest.mark.parametrize(("option", "expected", "code"), [("--extended", 1, 0), ("--coverage", 2, 1)])
+def test_branch_coverage_is_reported_if_its_tests_pass(small_suite, option, expected, code):
+    with (small_suite / "cli/commands/test.py").open("a") as file:
+        file.write("STATIC_CHECKS = []\nCOVERED_PACKAGES = ['node/sample']\nMAX_WORKERS = 1\n")
+    files = {
+        "node/sample/__init__.py": "def sign(x):\n    if x < 0:\n        return -1\n    return 1\n",
+        "tests/node/sample/test_sign.py": "import pytest\nfrom roamcast.node.sample import sign\n"
+        f"def test_positive(): assert sign(5) == {expected}\n"
+        "@pytest.mark.extended\ndef test_negative(): assert sign(-5) == -1\n",
+    }
+    for name, text in files.items():
+        (small_suite / name).parent.mkdir(parents=True)
+        (small_suite / name).write_text(text)
+    done = run_suite(small_suite, option)
+    assert done.returncode == code, done.stdout
+    assert ("node/sample 1 of 2 branches 50 %" in " ".join(done.stdout.split())) == (code == 0)
