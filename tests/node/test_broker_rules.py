@@ -1,11 +1,17 @@
 """The broker's rules for delivery, and its wiring of the link layer, the clients and the core."""
 
-from unittest.mock import Mock
+from dataclasses import replace
+from unittest.mock import Mock, call
 
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.auth.keys import Keyring
+from roamcast.node.auth.signing import SigningKeys
+from roamcast.node.faults import Injection
+from roamcast.node.filters import parse
+from roamcast.node.location.geometry import Position
+from roamcast.node.routing.propagation import MERGE_WINDOW
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld
@@ -107,6 +113,8 @@ def test_an_attaching_device_gets_retained_values_and_half_a_buffer_of_carried_e
     world.run(5)
     assert sorted(world.got(1)) == events[1:]
     assert broker.is_established(1)
+    broker.stop()
+    assert "RESET" in [row["type"] for row in world.kinds("traffic")[-1][3]["sent"]]
 
 
 def test_a_datagram_counts_as_load_and_gives_a_signal_even_if_its_message_has_no_handler():
@@ -167,3 +175,106 @@ def test_keys_can_be_replaced_but_signatures_cannot_be_turned_on():
     assert broker.endpoint.keys is keys
     with pytest.raises(ValueError, match="without signatures"):
         broker.change_signing(None)
+
+
+@pytest.mark.parametrize("strategy", ["subscription", "structureless"])
+def test_signed_events_of_any_size_arrive_until_the_publisher_changes_to_an_unknown_key(strategy):
+    world = ClientWorld(2, (0, 1), strategy=strategy, **SIGNED)
+    world.subscribe(1)
+    world.run(5)
+    world.publish(0, 1)
+    world.publish(0, 2, bytes(2000))
+    world.brokers[0].change_signing(SigningKeys(bytes(32), None))
+    world.publish(0, 3)
+    world.run(0.5)
+    assert world.numbers(1) == [1, 2]
+
+
+def test_a_carrier_turns_beacons_on_and_a_contact_creates_the_peers_carrier():
+    world = ClientWorld(2, strategy="flood")
+    world.crash(0)
+    world.config = replace(world.config, flood_beacons=False, carry="epidemic")
+    world.boot(0)
+    world.publish(0, 1, retain="a")
+    world.subscribe(1)
+    world.meet(0, 1, 3)
+    assert world.numbers(1) == [1]
+    assert not world.brokers[1].links.channels()
+
+
+def test_a_strategys_messages_travel_in_the_beacons():
+    world, _ = subscriber(strategy="structureless")
+    assert world.sent("STRATEGY_CONTROL")
+
+
+@pytest.mark.parametrize(
+    ("config", "measured"), [({}, True), ({"replay_window": MERGE_WINDOW}, False), ({"strategy": "flood"}, False)]
+)
+def test_outages_are_measured_only_for_a_long_backfill(config, measured):
+    assert (ClientWorld(1, **config).brokers[0].outages is not None) == measured
+
+
+def test_leases_of_local_clients_are_renewed():
+    world, broker = subscriber(strategy="wrapped", advertisements="on", lease=3, refresh=1)
+    broker.advertise("c", "n >= 0")
+    broker.routing.advertise = Mock()
+    world.run(10)
+    world.publish(0, 1)
+    assert (world.numbers(0), broker.routing.advertise.call_count) == ([1], 10)
+
+
+def test_only_a_fresh_event_shows_that_the_diameter_is_exceeded():
+    world, broker = subscriber(strategy="leased", diameter=2)
+    broker.deliver("c", event(1)._replace(hop_count=3))
+    broker.deliver("c", event(2)._replace(hop_count=4), published_at=3)
+    assert [record["hops"] for record in world.of_kind("diameter_exceeded")] == [3]
+
+
+def test_the_optimizer_hears_of_each_delivery():
+    _, broker = subscriber()
+    broker.optimizer = Mock()
+    broker.deliver("c", event(7))
+    broker.optimizer.consumed.assert_called_once_with((1, 1, 7))
+
+
+def test_injected_faults_hit_later_links_and_messages_and_the_table_stays_watched():
+    world, broker = subscriber()
+    broker.inject(Injection("restart", saved={"neighbor 1": ["a = 1"]}))
+    broker.inject(Injection("messages", share=1, duration=1))
+    broker.tree.open_link(LINK, parent=False)
+    broker.link_message(LINK, wire.Sub((parse("a = 2"),), None))
+    assert [record["changes"] for record in world.of_kind("corrupted")] == [0, 0, 1, 1]
+    world.subscribe(0, text="a = 3")
+    world.run(1)
+    assert world.of_kind("table_changed")[-1]["client"] == "c"
+
+
+def test_a_position_reaches_the_routing():
+    _, broker = subscriber()
+    broker.routing.position_changed = Mock()
+    broker.set_position(Position(3, 4))
+    broker.routing.position_changed.assert_called_once_with(3, 4)
+
+
+def test_components_hear_of_neighbors():
+    world, broker = subscriber()
+    broker.core.components.append(component := Mock())
+    meet(world, broker)
+    broker.neighbors.channel_failed(1)
+    assert component.mock_calls == [call.neighbor_up(PEER), call.neighbor_down(PEER, "channel")]
+
+
+def test_data_on_a_granted_link_opens_it():
+    _, broker = subscriber()
+    broker.tree.link_pending = lambda link: True
+    broker.tree.confirm_pending_link = lambda link: broker.tree.open_link(link, parent=False)
+    broker.hop_handlers[wire.Data](PEER, wire.Data(((0, 7, 0),), event(1)))
+    assert broker.tree_neighbors() == [1]
+
+
+@pytest.mark.parametrize("options", [{}, {"retain": "a"}])
+def test_a_carried_event_is_not_delivered_again(options):
+    world, broker = subscriber(carry="epidemic")
+    broker.carrier.receive(PEER, wire.Carried(0, 0, with_options(**options)))
+    assert not broker.deliver("c", with_options(**options))
+    assert world.numbers(0) == [1]

@@ -120,3 +120,15 @@ def test_a_recovered_event_is_delivered_and_carried():
     world.subscribe(0)
     assert world.brokers[0].core.deliver_recovered(event(1), 0.0) == 1
     assert (world.numbers(0), len(world.brokers[0].store)) == ([1], 1)
+
+
+def test_discovery_starts_after_the_strategy_and_before_the_other_components(core):
+    parts = Mock()
+    core.components = [parts.strategy, parts.tree]
+    core.start(parts.discovery)
+    assert parts.mock_calls == [call.strategy.start(), call.discovery.start(), call.tree.start()]
+
+
+def test_the_exchange_consumes_its_messages(core, calls):
+    core.link_message(OLD, wire.Separator(7, True))
+    assert calls == []

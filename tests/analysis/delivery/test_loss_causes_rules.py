@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.analysis.delivery.event import PublishedEvent
 from roamcast.analysis.delivery.evidence import LinkProgress, Rejections
-from roamcast.analysis.delivery.loss_causes import FRAGMENT_SIZE, LossClassifier
+from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.stabilization.routing import TableHop
 from roamcast.analysis.stabilization.table_audit import MissingRoutes, TableError
 from tests.analysis.support.chain import END, EVENT, A, B, associations, chain, congestion, delivery, forest, radio
@@ -160,8 +160,8 @@ def test_the_next_link_may_have_closed_while_the_event_was_in_transit(closed, on
 @pytest.mark.parametrize(
     ("facts", "expected"),
     [
-        ({"size": FRAGMENT_SIZE, "closed": {(1, A): 15}}, "radio: sent once"),
-        ({"size": FRAGMENT_SIZE + 1}, "stale_route"),
+        ({"size": 900, "closed": {(1, A): 15}}, "radio: sent once"),
+        ({"size": 1101}, "stale_route"),
         ({"up": stops(1, 10)}, "next host"),
         ({"radio": radio(a_until=10)}, "radio was gone"),
         ({"radio_known": False, "closed": {(1, A): 15}}, "link_broke"),

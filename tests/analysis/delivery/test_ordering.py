@@ -160,3 +160,11 @@ def test_steps_follow_the_file_order_and_a_restart_creates_new_clients():
 
     tables = {"published": table(3), "delivered": table(1), "node_started": table(0, 2), "forwarded": table(4)}
     assert list(ordering.steps(tables)) == [Step(0, (0, 1, "app"), "e", False), Step(0, (0, 2, "app"), "e", True)]
+
+
+def test_only_the_events_that_a_publisher_knew_of_precede_its_own():
+    last = (3, 1, "app")
+    steps = [Step(0, A, "a", True), Step(1, A, "unrelated", True), Step(2, B, "a", False), Step(3, B, "b", True)]
+    steps += [Step(4, C, "b", False), Step(5, C, "c", True), Step(6, last, "c", False)]
+    steps += [Step(7, last, "a", False), Step(8, last, "unrelated", False)]
+    assert check("causal", steps).violations["event"].tolist() == ["a"]

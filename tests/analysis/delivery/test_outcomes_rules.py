@@ -51,6 +51,7 @@ def test_a_request_that_the_node_never_saw_is_expected_only_if_the_host_was_down
         ((20, 24), {"lifetime": 14}, [20]),
         ((20, END), {"lifetime": 10}, []),
         ((30, END), {}, []),
+        ((0, 5), {}, []),
         ((20, END), {"window": (5, 19)}, []),
     ],
 )
@@ -116,6 +117,7 @@ def test_the_totals_of_parts_add_up():
         attachments=associations((0, 1, 0, END), (2, 1, 0, END)),
         sessions=associations(),
     ).totals
+    assert part.attachments == {1: (11, 1)}
     totals = EventTotals.merge([part, part])
     assert totals.counts == {"sent": 4} | dict.fromkeys(
         ["misrouted", "local", "remote", "published_twice", "repeats_after_restart"], 2
@@ -144,7 +146,6 @@ def test_only_a_loss_to_corruption_is_an_error():
     [
         ([10], {}, {}),
         ([9.9], {}, {"unpublished": 1}),
-        ([], {"falsely_delivered": [(11, 2, "app")]}, {"unpublished": 1}),
         ([11], {"attributes": TO_AREA, "positions": positions((0, 5))}, {}),
         ([11], {"attributes": TO_AREA}, {"unsubscribed": 1}),
         ([11, 13, 14], {"retained_until": {EVENT: END}, "up": {2: [(0, 12), (12.5, END)]}}, {"twice": 1}),

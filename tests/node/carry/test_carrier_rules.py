@@ -113,3 +113,17 @@ def test_a_carried_message_that_is_no_event_is_dropped():
     host = CarrierHost()
     host.carrier.receive(PEER, wire.Carried(0, 0, wire.Leave(7)))
     assert host.drops == {"misplaced": 1}
+
+
+def test_events_in_transit_do_not_displace_the_nodes_own():
+    host = CarrierHost(event(0), cache_bytes=4000)
+    for n in range(1, 5):
+        host.carrier.observe(event(n, bytes(1000), source=3), None)
+    assert [replica.entry.event.sequence for replica in batch(host)] == [0, 2, 3, 4]
+
+
+def test_neighbors_are_contacted_in_random_order():
+    host = CarrierHost(event(1), peers=10)
+    host.wait(0.2)
+    order = [node for _, node, _ in host.sent]
+    assert order != sorted(order)

@@ -80,3 +80,11 @@ def test_the_own_id_is_a_conflict_unless_it_can_be_an_echo(epoch, counter, neede
         host.wait(60)
         binding.own_id_heard(epoch, counter)
         assert conflicts(host) == [[1, epoch]] * (count // needed)
+
+
+def test_a_hello_after_a_wrongly_assumed_wrap_is_no_conflict():
+    host, binding, old = bound()
+    old.count_beacon(32, 0.5, 3)
+    old.count_beacon(old.expand_sequence(1, 20), 0.5, 3)
+    assert not binding.is_stale_hello(old, 34)
+    assert conflicts(host) == []

@@ -20,7 +20,7 @@ def busy_star(air, leaves, is_busy=lambda now: True, **config):
     return hosts[0], hosts[1:], linked(*hosts, link_token=2**32 - 1)
 
 
-@pytest.mark.parametrize(("config", "datagrams"), [({}, 1), ({"data_rate": 24e6}, 3), ({"multicast": False}, 3)])
+@pytest.mark.parametrize(("config", "datagrams"), [({}, 1), ({"data_rate": 12e6}, 3), ({"multicast": False}, 3)])
 def test_links_share_one_broadcast_unless_unicasts_are_much_faster(config, datagrams):
     air = Air()
     hub, leaves, links = busy_star(air, 3, **config)
@@ -127,3 +127,34 @@ def test_backfill_gets_four_percent_of_the_airtime_after_a_burst():
         host.wait(0.005)
         host.receive(2, wire.Ack(1, 7, len(host.sent), 0, 0))
     assert len(host.sent) == pytest.approx((0.02 + 0.04 * 0.5) * 6e6 / 8000, abs=1)
+
+
+def test_a_session_stays_out_of_bundles():
+    host, links = busy_host()
+    host.links.open(session := LinkId(1, 9, 7), ack_listener=host)
+    host.monitor.sample(0.5, 0)  # so that the session's second event still waits when the bundle leaves
+    for n in range(3):
+        host.links.send([*links, session], event_of_size(1000, n))
+    host.wait(0.03)
+    assert {(node, data.recipients[0][0], len(data.recipients)) for _, node, (data,) in host.sent} == {
+        (None, 2, 1),
+        (9, 9, 1),
+    }
+
+
+def test_acks_that_do_not_fit_a_bundle_follow_in_the_next():
+    host, links = busy_host(10)
+    for node in range(2, 12):
+        host.receive(node, wire.Data(((1, 7, 1),), event(1)))
+    host.links.send(links[:1], event_of_size(1000))
+    host.wait(0.02)
+    assert len(host.sent) == 2
+    assert {ack.recipient for ack in host.messages(wire.Ack)} == set(range(2, 12))
+
+
+def test_an_event_gets_all_its_recipients_before_the_next_one_starts():
+    host, links = busy_host(2)
+    for n in range(2):
+        host.links.send(links, event_of_size(900, n))
+    host.wait(0.02)
+    assert [len(data.recipients) for data in host.messages(wire.Data)] == [2, 2]

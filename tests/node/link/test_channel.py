@@ -400,3 +400,20 @@ def test_eight_segments_or_1800_bytes_are_acknowledged_at_once(size, count):
         assert end.ack_now == (sequence % count == count - 1)
         if end.ack_now:
             end.take_ack(0)
+
+
+def test_a_message_may_have_exactly_the_maximum_size():
+    end = channel()
+    end.reassemble(wire.Fragment((), False, bytes(wire.MAX_MESSAGE)))
+    with pytest.raises(wire.Malformed):
+        end.reassemble(wire.Fragment((), False, b"x"))
+
+
+def test_a_buffered_segment_needs_another_ack_when_it_is_delivered():
+    end = channel()
+    for sequence in (1, 0):
+        end.on_data(sequence, data(sequence), 0)
+        assert end.has_gap == bool(sequence)
+    end.take_ack(0)
+    end.take_buffered()
+    assert (end.unacknowledged, end.has_gap) == (1, False)

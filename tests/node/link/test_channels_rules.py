@@ -261,3 +261,59 @@ def test_a_link_lasts_longer_if_the_peer_is_heard_or_the_channel_is_busy(heard, 
     host.wait(20)
     ((at, _, _),) = host.failed
     assert give_up <= at - 10 < give_up + 0.5
+
+
+def test_a_closed_link_sends_nothing():
+    host = opened(event(0))
+    host.wait()
+    host.receive(2, data(0))
+    host.links.close(LINK)
+    host.wait(50)
+    assert [t for t, node, _ in host.sent if node == 2] == [10]
+
+
+def test_events_behind_a_full_window_wait_for_an_ack_and_their_delay_is_recorded():
+    host = opened(*[event_of_size(1000)] * 5)
+    host.wait(0.01)
+    host.links.send([LINK], event_of_size(1000))
+    host.wait(0.01)
+    assert len(host.sent) == 4
+    host.receive(2, ack(4, delay=20))
+    host.wait(1.1)
+    assert [record["max_delay"] for record in host.recorded("queueing")] == [0.01]
+
+
+def test_a_control_message_beyond_the_limit_fails_the_link(monkeypatch):
+    monkeypatch.setattr(capacity, "CONTROL_BYTES", 400 * CONTROL_SIZE)
+    host = opened(*[CONTROL] * 400, channel_queue=4096)
+    host.wait(0.01)
+    host.links.send([LINK], CONTROL)
+    host.wait()
+    assert host.failed == [(10.01, LINK, "overflow")]
+
+
+@pytest.mark.parametrize(
+    ("messages", "decoded"), [([CONTROL] * 2, [False]), ([event_of_size(1024)] * 9, [True] * 7 + [False])]
+)
+def test_only_the_events_of_a_short_queue_stay_decoded_while_they_wait(messages, decoded):
+    host = opened(*messages, channel_window=1)
+    host.wait()
+    channel, _ = host.links.channels()
+    waiting = [*channel.queue, *(one.segments[0] for one in channel.backlog.events)]
+    assert [segment.message is not None for segment in waiting] == decoded
+    assert waiting[-1].to_message(()) == wire.Data((), messages[-1])
+
+
+def test_a_partial_ack_restarts_the_timer_with_the_new_timeout():
+    host = opened(event(0), event(1))
+    host.wait(0.01)
+    host.receive(2, ack(1))
+    host.wait(0.4)
+    assert host.times(wire.Data) == [10, 10.21]
+    assert host.unanswered == [(LINK, 10)]
+
+
+def test_a_malformed_message_is_counted():
+    host = opened()
+    host.receive(2, wire.Fragment(((1, 7, 0),), True, b"\xff"))
+    assert host.drops == {"malformed": 1}

@@ -99,7 +99,8 @@ def test_other_datagrams_replace_41_beacons_or_on_a_tree_link_all(host, in_tree)
 
 
 @pytest.mark.parametrize(
-    ("heard", "count", "needed"), [((), 0, 2), (((1, 2),), 1, 2), (((9, 1),), 3, 4), (((9, 1),), 99, 17)]
+    ("heard", "count", "needed"),
+    [((), 0, 2), (((1, 2),), 1, 2), (((8, 1), (9, 1)), 5, 4), (((9, 1),), 3, 4), (((9, 1),), 99, 17)],
 )
 def test_a_link_is_one_way_after_a_whole_rotation_of_the_list_without_us(host, heard, count, needed):
     host.hello(2, 1, 2, 3)
@@ -221,3 +222,28 @@ def test_a_full_table_evicts_a_neighbor_only_after_three_missed_beacons(host, mo
     host.wait(0.125)
     assert host.neighbors.heard(Peer(3, 1), 2)
     assert downs(host) == [(1.75, 2, "silent")]
+
+
+def test_each_neighbor_times_out_at_its_own_time(host):
+    host.hello(2, 1, 2, 3, interval=1000)
+    host.receive(3)
+    host.wait(0.125)
+    host.hello(3, *range(1, 40))
+    host.wait(0.25)
+    host.receive(3)
+    host.wait(10)
+    assert downs(host) == [(2, 3, "silent"), (6.25, 2, "silent")]
+
+
+def test_a_neighbors_first_undecodable_beacon_is_reported(host):
+    host.neighbors.start()
+    host.hello(2, 1, 2, 3)
+    host.receive(2, wire.Beat(4, 0))
+    host.wait(0.5)
+    assert host.messages(wire.Missed) == [wire.Missed((2,))]
+
+
+def test_a_two_way_neighbor_keeps_its_id_until_its_own_timeout(host):
+    host.hello(2, 1, 2, 3)
+    host.wait(3)
+    assert not host.neighbors.heard(Peer(2, 2), 1, b"other address")

@@ -17,7 +17,7 @@ class Station(Host):
         super().__init__(air, node)
         self.inbox = []
         relay = Relay(self, self.neighbors, self.monitor)
-        router = SourceRouter(self, relay, self)
+        self.router = router = SourceRouter(self, relay, self)
         relay.set_handlers(router.relay_handlers)
         self.handlers |= relay.hop_handlers | {type(SHORT): lambda _, message: self.inbox.append((None, message))}
         self.transport = OneHopTransport(self, self.neighbors, router, self)
@@ -60,6 +60,7 @@ def test_a_full_queue_refuses_a_message(monkeypatch):
     _, sender, _ = cell(2)
     assert [sender.transport.unicast(2, message, True) for message in (LONG, SHORT)] == [True, False]
     assert [record["name"] for record in sender.recorded("limit_reached")] == ["source_route_queue"]
+    assert sender.drops == {"not_relayed": 1}
 
 
 def test_an_unacknowledged_broadcast_leaves_in_bursts_of_sixteen_fragments():
@@ -86,3 +87,21 @@ def test_invalid_foreign_and_abandoned_fragments_are_counted():
     for fields in fragments:
         station.transport.fragment_received(station.local, wire.StrategyFragment(*fields))
     assert station.drops == {"field": 1, "misplaced": 1, "incomplete": 1}
+
+
+@pytest.mark.parametrize("message", [SHORT, LONG], ids=["short", "long"])
+def test_routed_messages_of_two_sources_cross_a_relay_and_a_failed_hop_is_counted(message):
+    air, *senders, _, receiver = cell(4)
+    for sender in senders:
+        sender.router.send((sender.local.node, 3, 4), message)
+        sender.router.send((sender.local.node, 9), message)
+    air.run(2.1)
+    assert dict(receiver.inbox) == {(1, 3, 4): message, (2, 3, 4): message}
+    assert senders[0].drops == {"not_relayed": 1}
+
+
+def test_a_short_unacknowledged_broadcast_is_one_datagram():
+    air, sender, receiver = cell(2)
+    assert sender.transport.broadcast_once(SHORT)
+    air.run(2.01)
+    assert receiver.inbox == [(None, SHORT)]

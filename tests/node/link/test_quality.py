@@ -73,3 +73,11 @@ def test_retries_are_weighed_against_four_assumed_successes():
     _, estimator = estimating(1, 2, 3, counts=counts)
     for sent, resent in counts:
         assert estimator.of_link(LinkId(1, 2, 7)) == (pytest.approx(1 - 2 * resent / (sent + 4)), "retries")
+
+
+def test_old_retries_are_forgotten():
+    host, estimator = estimating(counts=[(10, 10), (20, 10)])
+    estimator.of_link(LinkId(1, 2, 7))
+    host.wait(100)
+    host.hello(2, 1)
+    assert estimator.of_link(LinkId(1, 2, 7)).value == pytest.approx(1)

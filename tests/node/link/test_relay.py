@@ -295,3 +295,13 @@ def test_oversize_and_unhandled_messages_are_reported():
     relay.send(2, event(0, bytes(2000)))
     host.receive(2, wire.Relay(1, LEAVE))
     assert (host.sent, host.drops, unhandled) == ([], {"oversize": 1, "misplaced": 1}, [LEAVE])
+
+
+def test_retries_have_15_percent_jitter_and_an_answered_probe_leaves_no_state():
+    host, relay = lone_relay()
+    host.random.random = lambda: 1.0
+    relay.send(2, wire.Probe(7))
+    host.wait(0.05)
+    host.receive(2)
+    host.wait(1)
+    assert (host.times(wire.Relay), relay.has_in_flight(2)) == ([10, 10.04025], False)

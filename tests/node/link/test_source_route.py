@@ -99,3 +99,8 @@ def test_fragment_queue_is_bounded():
         world.brokers[0].source_router.send((0, 2), LONG)
     world.run(10.0)
     assert len(arrived) == MAX_QUEUED_FRAGMENTS // -(-32_000 // FRAGMENT_BYTES)
+
+
+def test_an_invalid_fragment_is_dropped(core):
+    core.source_router.relay_handlers[wire.Routed](Peer(1, 1), wire.Routed((1, LOCAL), wire.Part(1, 2, 2, b"")))
+    assert core.drops == ["field"]

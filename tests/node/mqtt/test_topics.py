@@ -45,3 +45,7 @@ def test_a_filter_requires_both_ends_and_the_longest_middle_of_a_pattern():
     (subscription,) = map(parse, filters_for("a/+/b/+/long/+/z"))
     topics = "a/long/z", "a/b/z", "x/long/z", "a/long/x"
     assert [topic for topic in topics if subscription.matches({"topic": topic})] == ["a/long/z"]
+
+
+def test_a_wildcard_fills_a_level_and_a_hash_comes_last():
+    assert list(filter(is_pattern, ["+/a/#", "#", "#/a", "a+", "a/b#", ""])) == ["+/a/#", "#"]
