@@ -72,9 +72,9 @@ def test_skipped_tests_are_reported_with_their_reasons_in_one_line(small_suite, 
     done = run_suite(small_suite, "-n", processes)
     printed = [line for line in done.stdout.splitlines() if line.startswith("not run here: ")]
     assert len(printed) == 1 and sorted(printed[0].split("; ")) == [
-        "1 (wifi: roamcast test --wifi runs them)",
         "1 (needs namespaces)",
         "1 (no board)",
+        "1 (wifi: roamcast test --wifi runs them)",
         "not run here: 7 tests: 4 (needs root)",
     ]
 
