@@ -30,7 +30,11 @@ def answer(world, text, *referrals, path=()):
 def outcome(world):
     (started,) = world.of_kind("repair_started")
     (ended,) = world.of_kind("repair_ended")
-    assert started["reconfiguration_id"] == ended["reconfiguration_id"] == (str(LOST) if ended["cause"] == "repair" else None)
+    assert (
+        started["reconfiguration_id"]
+        == ended["reconfiguration_id"]
+        == (str(LOST) if ended["cause"] == "repair" else None)
+    )
     assert ended["seconds"] == pytest.approx(ended["t"] - started["t"], abs=1e-5)
     return ended["outcome"], ended["attempts"]
 
