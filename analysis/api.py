@@ -68,7 +68,8 @@ def analyse(
         return _session(spark, master, remote)
 
     sources: dict[AnyPath, list[RunSummary]] = {}
-    directories, failed = [], []
+    directories = []
+    failed = []
     patterns = paths if isinstance(paths, Iterable) and not isinstance(paths, str) else [paths]
     found = catalog.find(patterns)
     if out is not None or reports:  # both need a new analysis of the records
@@ -135,7 +136,8 @@ class Results:
         master: str | None = None,
         remote: str | None = None,
     ) -> None:
-        self.runs, self.failed = list(runs), list(failed)
+        self.runs = list(runs)
+        self.failed = list(failed)
         self._deployment = (spark, master, remote)
         self._views: Views | None = None
         self._bins: dict[str, pd.DataFrame] = {}
@@ -218,7 +220,8 @@ class Results:
         """
         import pandas as pd
 
-        keys, rows = groups.resolve_keys(self.runs, by) or groups.factors(self.runs), []
+        keys = groups.resolve_keys(self.runs, by) or groups.factors(self.runs)
+        rows = []
         for group in groups.group_runs(self.runs, keys):
             row = {column_name(key): group.runs[0].value(key) for key in keys}
             row |= {"runs": len(group.runs), "seeds": len(group.seeds)}
@@ -247,10 +250,13 @@ class Results:
             raise AnalysisError(
                 f"the runs differ in {', '.join(keys)}; choose a setting with where(), or use delivery()"
             )
-        [group], first = self._groups(), self.runs[0]
+        [group] = self._groups()
+        first = self.runs[0]
         values = {metric: group.values(metric) for metric in first.metrics}
         numbers = [{metric: values[metric].get(seed, math.nan) for metric in values} for seed in group.seeds]
-        title, invalid, notes = first.title, list(first.invalid_because), groups.check_runs(self.runs)
+        title = first.title
+        invalid = list(first.invalid_because)
+        notes = groups.check_runs(self.runs)
         if len(self) > 1:
             seeds = ", ".join(map(str, group.seeds))
             title = f"{first.name}: mean of {len(self)} runs (seeds {seeds}) with 95% confidence intervals"

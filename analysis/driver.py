@@ -39,7 +39,8 @@ def analyse_run(
     with file_errors(run.path):
         tables = tables or warehouse.run_tables(run)
         inputs = warehouse.begin_analysis(run, tables)
-        partitions, max_gap = splits.partition_files(run.logs), uptime.max_report_gap(run)
+        partitions = splits.partition_files(run.logs)
+        max_gap = uptime.max_report_gap(run)
         summaries = [ingest.parse_splits(files, tables, part, max_gap) for part, files in enumerate(partitions)]
         network = stages.build_network(run, ingest.merge_partitions(partitions, summaries, tables, max_gap), tables)
 
@@ -59,7 +60,9 @@ def commit_result(
     result: RunResult, inputs: str, *, setting: str = "", keep_records: bool = True, report: bool = False
 ) -> None:
     """Write the remaining tables and files, and then the commit marker. `inputs` comes from `begin_analysis`."""
-    run, tables, summary = result.run, result.tables, _summary(result)
+    run = result.run
+    tables = result.tables
+    summary = _summary(result)
     tables.write("outages", result.outages)
     tables.write("messages", result.sent)
     if result.moves is not None:
@@ -90,7 +93,8 @@ def commit_result(
 
 def _summary(result: RunResult) -> dict[str, Any]:
     """Return the content of summary.json."""
-    run, summary = result.run, Summary.of_run(result)
+    run = result.run
+    summary = Summary.of_run(result)
     return {
         "rules": warehouse.SCHEMA_VERSION,
         "title": summary.title,

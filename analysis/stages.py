@@ -69,7 +69,8 @@ class BucketResult(NamedTuple):
 def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network:
     """Derive the network's history, and write the tables of intervals."""
     run = with_end(run, ingest.last)
-    records, end = ingest.tables, max(run.ended, ingest.last)
+    records = ingest.tables
+    end = max(run.ended, ingest.last)
     if run.links_unknown:  # the recorded links failed the world's check
         records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
     truncated = uptime.truncated_incarnations(run, ingest)
@@ -85,7 +86,8 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     attachments = roaming.attachments(records, spans.uptime, end) if run.roaming or devices else None
     outside = outsiders(run, ingest.nodes, spans.tree_ends["far"].tolist(), devices)
     non_brokers = {*run.roaming, *devices, *outside.bystanders}
-    audit, movement = recovery_time.audit_tables(run, ingest, spans), _read_movement(run)
+    audit = recovery_time.audit_tables(run, ingest, spans)
+    movement = _read_movement(run)
     state = build_state(
         run, ingest, spans, truncated, host_count, attachments, end, outside, audit.missing_routes, movement
     )
@@ -126,7 +128,10 @@ def evaluate_bucket(
 
 def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunTables) -> RunResult:
     """Combine the results of all buckets, and measure the tree, the overhead and the order of deliveries."""
-    run, ingest, spans, records = network.run, network.ingest, network.intervals, network.ingest.tables
+    run = network.run
+    ingest = network.ingest
+    spans = network.intervals
+    records = network.ingest.tables
     buckets = buckets or [evaluate_bucket(network, 0, [], tables)]
     totals = EventTotals.merge([bucket.totals for bucket in buckets])
     sums = totals.counts

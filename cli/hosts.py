@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from roamcast.topologies.hosts import Naming
 
 
-CONTROL_VARIABLE, DEFAULT_CONTROL = "ROAMCAST_CONTROL_SOCKET", "/run/roamcast/control.sock"
+CONTROL_VARIABLE = "ROAMCAST_CONTROL_SOCKET"
+DEFAULT_CONTROL = "/run/roamcast/control.sock"
 MAX_SOCKET_PATH = 107  # bytes
 
 

@@ -112,7 +112,8 @@ def _dispatch(arguments: list[str]) -> int:
     name = arguments[0]
     if name not in commands():
         raise UserError(f"{name}: no such command{suggest(name, commands())} (see `roamcast --help`)")
-    command, parser = _load(name), build_parser(name)
+    command = _load(name)
+    parser = build_parser(name)
     args, unknown = parser.parse_known_args(arguments[1:], command.Arguments())
     if "others" in command.Arguments.__annotations__:
         args.others = unknown

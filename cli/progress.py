@@ -87,12 +87,14 @@ def _runs_bar(stream: TextIO) -> Iterator[RunCounter]:
 
 @contextmanager
 def _runs_lines(stream: TextIO) -> Iterator[RunCounter]:
-    started, reported = time.monotonic(), 0.0
+    started = time.monotonic()
+    reported = 0.0
 
     def report(done: int, total: int, failed: int) -> None:
         nonlocal started, reported
         if not done:
-            started, reported = time.monotonic(), 0.0
+            started = time.monotonic()
+            reported = 0.0
         elif done / total >= reported + 1 / LOG_LINES or done == total:
             reported = done / total
             left = (time.monotonic() - started) * (total / done - 1)

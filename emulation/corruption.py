@@ -30,7 +30,8 @@ def _hit(seed: int, number: int, fault: Corruption, host: int) -> random.Random 
 def warnings(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield a warning for each corruption that hits no running broker, drawn exactly as the run will."""
     faults = {index: fault for index, fault in enumerate(scenario.faults) if isinstance(fault, Corruption)}
-    seed, downtime = scenario.run.seed, scenario.downtime() if faults else {}
+    seed = scenario.run.seed
+    downtime = scenario.downtime() if faults else {}
     for index, fault in faults.items():
         hosts = (host for host in fault.hosts or scenario.brokers if _hit(seed, index, fault, host))
         if all(is_down(downtime, host, fault.at) for host in hosts):
@@ -48,7 +49,8 @@ class Corrupter:
     ) -> None:
         """Schedule the faults of `hosts`. `node_of(host)` is its running node, or None while it is down."""
         self._node_of = node_of
-        self._hosts, self._seed = hosts, scenario.run.seed
+        self._hosts = hosts
+        self._seed = scenario.run.seed
         self._faults = damaging(scenario.faults)
         self._saved: dict[int, SavedTable] = {}  # by fault
         self._watching = False

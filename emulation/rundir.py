@@ -44,7 +44,11 @@ MAX_NAME_BYTES = 128  # bytes: file systems take 255
 FINGERPRINTED = ("scenario.toml", "trace.*.gz", "footprints", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
 PACKAGES = ("numpy", "scipy", "cbor2", "trio", "pydantic")
 
-RUNNING, COMPLETE, INTERRUPTED, DISK_FULL, FAILED = "running", "complete", "interrupted", "disk_full", "failed"
+RUNNING = "running"
+COMPLETE = "complete"
+INTERRUPTED = "interrupted"
+DISK_FULL = "disk_full"
+FAILED = "failed"
 
 
 class RunDirError(RoamcastError):
@@ -151,7 +155,8 @@ class RunDirectory:
             self.flush()
         except DiskFull as error:
             if outcome != DISK_FULL:
-                outcome, reason = DISK_FULL, str(error)
+                outcome = DISK_FULL
+                reason = str(error)
         self._record_truncation()
         for folder in ("captures", "journals"):
             if not any((self.path / folder).iterdir()):

@@ -81,7 +81,9 @@ def run(
         warnings=[asdict(warning) for warning in warnings(scenario)],
         **_movement_manifest(scenario, movement),
     )
-    outcome, reason, refused = rundir.FAILED, None, False
+    outcome = rundir.FAILED
+    reason = None
+    refused = False
     stack = ExitStack()
     try:
         stack.enter_context(watchdog.watch(path))
@@ -97,9 +99,11 @@ def run(
             run.run(directory)
         outcome = rundir.INTERRUPTED if run.stopping else rundir.COMPLETE
     except DiskFull as error:
-        outcome, reason = rundir.DISK_FULL, str(error)
+        outcome = rundir.DISK_FULL
+        reason = str(error)
     except WorldError as error:
-        reason, refused = str(error), isinstance(error, Refusal)
+        reason = str(error)
+        refused = isinstance(error, Refusal)
         if not run.begun:
             raise
     except KeyboardInterrupt:
@@ -151,7 +155,8 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
             {"key": key, **extra.get(key, {}), **plugin.manifest_entry()} for key, plugin in loaded.items()
         ]
     for plugin in loaded.values():
-        name, text = plugin.file.name, plugin.text()
+        name = plugin.file.name
+        text = plugin.text()
         if any(other.file.name == name and other.sha256 != plugin.sha256 for other in loaded.values()):
             name = f"{plugin.file.stem}-{plugin.sha256[:8]}{plugin.file.suffix}"
         directory.keep(f"parts/{name}", text)

@@ -47,7 +47,8 @@ class _Slab(NamedTuple):
 def clip_contacts(contacts: np.recarray, start: float, end: float) -> np.recarray:
     """Return a copy of the contacts that overlap [start, end] (s), clipped to it and sorted by up, then i, j."""
     kept = contacts[(contacts.down >= start) & (contacts.up <= end)].view(np.recarray)
-    kept.up, kept.down = np.maximum(kept.up, start), np.minimum(kept.down, end)
+    kept.up = np.maximum(kept.up, start)
+    kept.down = np.minimum(kept.down, end)
     return np.asarray(kept)[np.lexsort((kept.j, kept.i, kept.up))].view(np.recarray)
 
 
@@ -60,7 +61,10 @@ def merge_contacts(contacts: np.ndarray) -> np.recarray:
     depth = np.cumsum(np.where(begins, 1, -1))
     first, last = order[begins & (depth == 1)], order[depth == 0]
     result = np.empty(len(first), dtype=CONTACT)
-    result["i"], result["j"], result["up"], result["down"] = i[first], j[first], times[first], times[last]
+    result["i"] = i[first]
+    result["j"] = j[first]
+    result["up"] = times[first]
+    result["down"] = times[last]
     return result[np.argsort(result["up"], kind="stable")].view(np.recarray)
 
 
@@ -77,7 +81,9 @@ def find_contacts(
     """
     if not radius > 0:
         raise ValueError(f"radius: found {radius}; expected above 0 m")
-    ended, parts, waiting = [], [np.empty(0, dtype=CONTACT)], 0
+    ended = []
+    parts = [np.empty(0, dtype=CONTACT)]
+    waiting = 0
     if end > start and len(segments.first) > 2:
         borders = _slab_borders(segments, radius, start, end)
         low = np.zeros(len(segments.first) - 1, dtype=np.intp) + segments.first[:-1]
@@ -85,12 +91,14 @@ def find_contacts(
             slab = _slab(segments, low, a, b)
             result = _contacts_in(segments, slab, radius, of)
             parts += result
-            low, waiting = slab.high, waiting + sum(map(len, result))
+            low = slab.high
+            waiting = waiting + sum(map(len, result))
             if waiting > CHUNK:  # a contact has a part in every slab, too many to keep until the end
                 merged = _merge(np.concatenate(parts))
                 over = merged["down"] + MAX_ROUNDING_GAP < b
                 ended.append(merged[over])
-                parts, waiting = [merged[~over]], 0
+                parts = [merged[~over]]
+                waiting = 0
     merged = np.concatenate([*ended, _merge(np.concatenate(parts))])
     return merged[np.lexsort((merged["j"], merged["i"], merged["up"]))].view(np.recarray)
 
@@ -121,7 +129,8 @@ def _slab(segments: Segments, low: np.ndarray, start: float, end: float) -> _Sla
     high = _advance(segments, low, end, closed=False)
     spans = high - low + 1
     index = _ranges(low, spans)
-    begin, until = np.maximum(segments.begin[index], start), np.minimum(segments.end[index], end)
+    begin = np.maximum(segments.begin[index], start)
+    until = np.minimum(segments.end[index], end)
     ends = np.stack(
         [
             segments.origin[index] + segments.velocity[index] * (t - segments.reference[index])[:, None]
@@ -160,7 +169,8 @@ def _row_sums(rows: np.ndarray) -> np.ndarray:
 def _contacts_in(segments: Segments, slab: _Slab, radius: float, of: np.ndarray | None) -> list[np.ndarray]:
     pairs = _candidates(slab, radius) if of is None else _candidates_of(slab, radius, of)
     work = _row_sums((slab.high - slab.low + 1)[pairs])
-    result, at = [], 0
+    result = []
+    at = 0
     borders = np.searchsorted(np.cumsum(work), np.arange(CHUNK, work.sum() + CHUNK, CHUNK)) + 1
     for border in borders:
         if at < len(pairs):
@@ -174,7 +184,8 @@ def _candidates(slab: _Slab, radius: float) -> np.ndarray:
     present = np.flatnonzero(~np.isnan(slab.center[:, 0]))
     if len(present) < 2:
         return np.empty((0, 2), dtype=np.intp)
-    center, reach = slab.center[present], slab.reach[present]
+    center = slab.center[present]
+    reach = slab.reach[present]
     slack = 1 + 1e-9  # rounding in the discs must not lose a touch
     pairs = _pairs_near(center, (radius + 2 * reach.max()) * slack, slab.start)
     offset = center.take(pairs[:, 0], axis=0) - center.take(pairs[:, 1], axis=0)
@@ -203,7 +214,8 @@ def _candidates_of(slab: _Slab, radius: float, of: np.ndarray) -> np.ndarray:
     )
     if len(present) < 2 or not len(selected):
         return np.empty((0, 2), dtype=np.intp)
-    tree, max_reach = scipy.spatial.cKDTree(slab.center[present]), slab.reach[present].max()
+    tree = scipy.spatial.cKDTree(slab.center[present])
+    max_reach = slab.reach[present].max()
     near = (radius + slab.reach[selected] + max_reach) * (1 + 1e-9)
     counts = tree.query_ball_point(slab.center[selected], near, return_length=True)
     if counts.sum() > MAX_PAIRS:
@@ -231,7 +243,8 @@ def _solve(segments: Segments, slab: _Slab, pairs: np.ndarray, radius: float) ->
     hit = np.flatnonzero(enter <= leave)  # false for the NaN of absent hosts
     hit = hit[np.argsort(begin[hit], kind="stable")]
     result = np.empty(len(hit), dtype=CONTACT)
-    result["i"], result["j"] = pairs[pair[hit], 0], pairs[pair[hit], 1]
+    result["i"] = pairs[pair[hit], 0]
+    result["j"] = pairs[pair[hit], 1]
     # a part that fills its span takes the span's own borders, so that parts join without a gap
     result["up"] = begin[hit] + enter[hit]
     result["down"] = np.where(leave[hit] >= (end - begin)[hit], end[hit], begin[hit] + leave[hit])

@@ -22,7 +22,9 @@ def tail_length(trajectories: Sequence[Trajectory], duration: float) -> float:
     A generator such as ns-2's `setdest -t 200` begins no leg after 200 s, but writes the last legs in full. The
     slowest can take ten times as long, while the other hosts have stopped for good.
     """
-    begins, arrivals, pause = list[np.ndarray](), list[float](), 0.0
+    begins = list[np.ndarray]()
+    arrivals = list[float]()
+    pause = 0.0
     for trajectory in trajectories:
         moves = np.flatnonzero((trajectory.points[1:] != trajectory.points[:-1]).any(axis=1))
         if len(moves):

@@ -59,9 +59,13 @@ class Movement:
         self.names = [str(name) for name in names]
         self.trajectories = list(trajectories)
         self.duration = float(duration)
-        self.warnings, self.assumptions = tuple(warnings), tuple(assumptions)
-        self.duration_source, self.tail, self.time_offset = duration_source, tail, time_offset
-        self.origin, self.projected = origin, projected
+        self.warnings = tuple(warnings)
+        self.assumptions = tuple(assumptions)
+        self.duration_source = duration_source
+        self.tail = tail
+        self.time_offset = time_offset
+        self.origin = origin
+        self.projected = projected
         self.links = None if links is None else _validate_links(links, len(names))
         self.dimensions = max((t.points.shape[1] for t in self.trajectories), default=2)
         self._segments: Segments | None = None
@@ -173,7 +177,8 @@ class Movement:
     def first(self, count: int, names: Sequence[str] | None = None) -> Movement:
         """Return the first `count` hosts, renamed if `names` is given."""
         links = None if self.links is None else self.links[self.links.j < count].view(np.recarray)
-        names, trajectories = names or self.names[:count], self.trajectories[:count]
+        names = names or self.names[:count]
+        trajectories = self.trajectories[:count]
         return Movement(
             names, trajectories, self.duration, duration_source=self.duration_source, origin=self.origin, links=links
         )
@@ -193,7 +198,8 @@ class Movement:
             late = late[p.end[current[late]] <= t]
         self._current = current
         self._span = (p.begin[current].max(initial=-np.inf), p.end[current].min(initial=np.inf))
-        self._origin, self._velocity = p.origin[current], p.velocity[current]
+        self._origin = p.origin[current]
+        self._velocity = p.velocity[current]
         self._reference = p.reference[current][:, None]
 
 

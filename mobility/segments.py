@@ -41,7 +41,8 @@ def split_segments(trajectories: Sequence[Trajectory], dimensions: int) -> Segme
 
 
 def _split_trajectory(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarray, ...]:
-    times, points = trajectory.times, trajectory.points
+    times = trajectory.times
+    points = trajectory.points
     if points.shape[1] < dimensions:
         points = np.hstack((points, np.zeros((len(points), dimensions - points.shape[1]))))
     duration = np.diff(times)

@@ -57,7 +57,8 @@ class Distribution(NamedTuple):
 def spread(values: np.ndarray, weights: np.ndarray | None = None) -> Distribution | None:
     """Return the distribution of (k,) values, ignoring those of weight 0. None if there are no others."""
     weights = np.ones(len(values)) if weights is None else weights
-    values, weights = values[weights > 0], weights[weights > 0]
+    values = values[weights > 0]
+    weights = weights[weights > 0]
     if not len(values):
         return None
     order = np.argsort(values)
@@ -164,7 +165,8 @@ def _join_times(contacts: np.recarray, count: int) -> np.ndarray:
     a few steps per contact, whereas a graph search would visit all hosts at every change.
     """
     rank = np.random.default_rng(0).permutation(count)  # keeps the trees shallow; the result does not depend on it
-    parent, expiry = list(range(count)), [-math.inf] * count
+    parent = list(range(count))
+    expiry = [-math.inf] * count
     join_times = np.empty(len(contacts))
     columns = (rank[contacts.i], rank[contacts.j], contacts.up, contacts.down)
     for row, (a, b, now, until) in enumerate(zip(*(np.ascontiguousarray(column).data for column in columns))):
@@ -177,7 +179,8 @@ def _join_times(contacts: np.recarray, count: int) -> np.ndarray:
                 break
             a, b = max(a, b), min(a, b)
             displaced = parent[a], expiry[a]
-            parent[a], expiry[a] = b, until
+            parent[a] = b
+            expiry[a] = until
             a, until = displaced  # the former parent stays connected too, for a shorter time
         join_times[row] = max(now, until)
     return join_times

@@ -65,9 +65,13 @@ class FilterQuota:
 
     def exceeded_by(self, added: Filter, removed: Iterable[Filter] = ()) -> tuple[str, int] | None:
         """Return the unit and value of a limit that this change would exceed, or None if the change fits."""
-        entries, values, size = 1, added.value_count, len(added.key)
+        entries = 1
+        values = added.value_count
+        size = len(added.key)
         for one in removed:
-            entries, values, size = entries - 1, values - one.value_count, size - len(one.key)
+            entries = entries - 1
+            values = values - one.value_count
+            size = size - len(one.key)
         quota: FilterQuota | None = self
         while quota is not None:
             if quota.entries + entries > quota.limit.entries:

@@ -54,7 +54,8 @@ class NodeConfig(Keys):
         `given` lists the keys that the user set explicitly, and so expects to have an effect.
         """
         given = () if config.includes_defaults(given) else given
-        values, defaults = asdict(self), config.defaults()
+        values = asdict(self)
+        defaults = config.defaults()
         chosen = {key for key in defaults if key in given or values[key] != defaults[key]}
         for names, without in config.unused_keys(values):
             yield from ((key, f"has no effect without {without}") for key in names if key in chosen)

@@ -79,7 +79,8 @@ class Injector(Component):
             self._message_faults.append((self._env.now() + injection.duration, injection.fault, damage))
             self._record_fault(injection.fault, injection.what, 0)
         elif injection.what == "restart":
-            self._saved, self._restart = dict(injection.saved), injection.fault
+            self._saved = dict(injection.saved)
+            self._restart = injection.fault
             self._env.call_later(REJOIN_WINDOW, self._saved.clear)
             clients = [name.removeprefix("client ") for name in injection.saved if name.startswith("client ")]
             self._record_fault(injection.fault, injection.what, sum(map(self._restore, clients)))
@@ -137,7 +138,8 @@ class Injector(Component):
     def _record_entries(self, advertised: bool, entries: Entries, injected: bool) -> None:
         recorded = self._recorded[advertised]
         for hop in {**recorded, **entries}:
-            filters, before = entries.get(hop, {}), recorded.get(hop, set())
+            filters = entries.get(hop, {})
+            before = recorded.get(hop, set())
             if filters.keys() == before:
                 continue
             self._env.record(

@@ -56,7 +56,8 @@ def check(config: NodeConfig) -> None:
 
 
 def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:
-    cls, interface = plugin.value, _INTERFACES[key]
+    cls = plugin.value
+    interface = _INTERFACES[key]
     interface = next(
         (base for base in (MeshStrategy, SubscriptionStrategy, TreeStrategy) if issubclass(cls, base)), interface
     )

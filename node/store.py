@@ -55,7 +55,9 @@ class EventStore:
     """Events by id, limited to the setting `cache_bytes`. Iteration yields the unexpired entries, oldest first."""
 
     def __init__(self, node: LocalNode) -> None:
-        self._node, self._now, config = node, node.env.now, node.config
+        self._node = node
+        self._now = node.env.now
+        config = node.config
         self.max_bytes = config.cache_bytes
         self.bytes = 0
         self.on_remove: list[Callable[[StoredEvent], None]] = []
@@ -86,7 +88,8 @@ class EventStore:
         `published_at` defaults to now. An event without a lifetime stays until `keep` seconds after its publication,
         by default `carry_lifetime`. Adding a stored event again can only prolong its stay and raise its class.
         """
-        now, key = self._now(), (event.source, event.epoch, event.sequence)
+        now = self._now()
+        key = (event.source, event.epoch, event.sequence)
         entry = self._find(key)
         if entry is not None and (entry.event.published != event.published or entry.expires_at < now):
             self._remove(entry)  # a forgery must not shadow the genuine event
@@ -173,7 +176,9 @@ class EventStore:
         if entry.pool is not None:
             self._unlink(entry, entry.pool)
         self._serial += 1
-        entry.pool, entry.serial, entry.added_at = pool, self._serial, now
+        entry.pool = pool
+        entry.serial = self._serial
+        entry.added_at = now
         if not pool.entries:
             self._next_expiry = -math.inf
         pool.entries[entry.key] = entry

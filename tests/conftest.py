@@ -47,7 +47,8 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Apply the marker `extended_after`."""
     if marker := item.get_closest_marker("extended_after"):
-        collected, function = item.config.stash[PARAMETER_SETS], item.nodeid.partition("[")[0]
+        collected = item.config.stash[PARAMETER_SETS]
+        function = item.nodeid.partition("[")[0]
         collected[function] += 1
         if collected[function] > marker.args[0]:
             item.add_marker("extended")

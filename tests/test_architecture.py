@@ -186,7 +186,8 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
     wrong = []
     for path in [path for place in RECONCILER_VARIANTS for path in sorted(ROOT.glob(place))]:
         for found in classes(path):
-            bases, inherited = [ast.unparse(base).rpartition(".")[2] for base in found.bases], set()
+            bases = [ast.unparse(base).rpartition(".")[2] for base in found.bases]
+            inherited = set()
             for base in bases:  # the list grows during iteration
                 if base in known:
                     inherited |= private_names(known[base])

@@ -29,7 +29,8 @@ def _umask() -> int:
 
 @pytest.mark.parametrize("kind", ["link", "dangling", "loop", "folder", "pipe"])
 def test_only_regular_files_are_replaced(tmp_path, kind):
-    path, victim = tmp_path / "out.json", tmp_path / "victim"
+    path = tmp_path / "out.json"
+    victim = tmp_path / "victim"
     if kind != "dangling":
         victim.write_text("mine")
     if kind in ("link", "dangling"):

@@ -83,12 +83,14 @@ def churn(faults: Sequence[AnyFault], movement: Movement) -> Schedule:
     faulted = late_starters(faults)  # down or frozen because of a fault
     stays = [list(_presence_periods(trajectory, movement.duration)) for trajectory in movement.trajectories]
     absent = {host for host, spans in enumerate(stays) if not spans or spans[0][0] > 0}
-    schedule, down = Schedule(faulted | absent, [], []), faulted | absent
+    schedule = Schedule(faulted | absent, [], [])
+    down = faulted | absent
     for at, kind, change in _sorted_changes(faults, stays, movement.duration):
         if isinstance(change, LinkFault):
             schedule.faults.append(change)
             continue
-        host, reasons = change.host, faulted if kind == _FAULT else absent
+        host = change.host
+        reasons = faulted if kind == _FAULT else absent
         (reasons.discard if change.action in ("start", "thaw") else reasons.add)(host)
         changes = schedule.faults if kind == _FAULT else schedule.presence
         if host not in down:
@@ -103,7 +105,8 @@ def churn(faults: Sequence[AnyFault], movement: Movement) -> Schedule:
 
 def _drop_brief_uptimes(schedule: Schedule) -> Schedule:
     """Return the schedule without starts that are followed by a stop within MIN_UPTIME."""
-    late, dropped = set(schedule.late), set[int]()
+    late = set(schedule.late)
+    dropped = set[int]()
     since_start: dict[int, list[HostFault]] = {}
     for change in schedule.host_changes():
         since_start.setdefault(change.host, []).append(change)

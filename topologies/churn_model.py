@@ -60,7 +60,8 @@ def draw_faults(churn: Churn, host: int, duration: float, seed: int) -> Iterator
     A host that begins down is stopped at time 0, which the schedule treats as not starting. The times depend neither
     on other hosts nor on `crash_share`, and a longer run extends a shorter one.
     """
-    rng, distribution = Random(f"{seed}/churn/{host}"), _distribution(churn)
+    rng = Random(f"{seed}/churn/{host}")
+    distribution = _distribution(churn)
     is_up = rng.random() < churn.uptime / (churn.uptime + churn.downtime)
     if not is_up:
         yield HostFault(at=0.0, host=host, action="stop")

@@ -34,13 +34,15 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     if run.get("world") == "field" and "mobility" in tables:  # a collected walk, which is replayed
         run["world"] = "sim"
     duration: Any = run.get("duration")
-    warm_up, deadline = run.get("warm_up", 0.0), run.get("deadline", 10.0)
+    warm_up = run.get("warm_up", 0.0)
+    deadline = run.get("deadline", 10.0)
     if "window" not in run:
         numbers = all(
             type(value) in (int, float) and abs(value) <= MAX_NUMBER for value in (duration, warm_up, deadline)
         )
         run["window"] = [float(warm_up), float(duration - deadline)] if numbers else [0.0, 0.0]
-    radio, node = _table(tables, "radio"), _table(tables, "node")
+    radio = _table(tables, "radio")
+    node = _table(tables, "node")
     rates = default_rates(radio.get("standard")) | radio
     for rate in ("base_rate", "data_rate"):
         if rate in rates:
@@ -81,7 +83,8 @@ def _table(tables: Tables, name: str) -> Tables:
 
 def _complete_hosts(path: Path, tables: Tables, read_trace: Callable[[dict[str, Any]], mobility.Movement]) -> list[str]:
     """Take the number and names of the hosts from the positions or the trace, unless given. Return any problems."""
-    hosts, table = _table(tables, "hosts"), _table(tables, "mobility")
+    hosts = _table(tables, "hosts")
+    table = _table(tables, "mobility")
     host_tables = [key for key, value in hosts.items() if isinstance(value, dict)]
     if host_tables:  # [hosts.N]: the schema knows them as hosts.each
         hosts.setdefault("each", {key: hosts.pop(key) for key in host_tables})  # a stray `each` stays, to be refused
@@ -213,7 +216,9 @@ def _seed_address(naming: Naming, seed: int | str) -> str:
 
 def naming_of(hosts: Tables) -> Naming:
     """Return the naming of an unvalidated table [hosts]."""
-    names, count, numbers = hosts.get("names"), hosts.get("count"), hosts.get("numbers")
+    names = hosts.get("names")
+    count = hosts.get("count")
+    numbers = hosts.get("numbers")
     valid = isinstance(names, list) and all(isinstance(name, str) for name in names)
     return Naming(
         names if valid else None, count if type(count) is int else 0, numbers if isinstance(numbers, str) else None
@@ -222,7 +227,8 @@ def naming_of(hosts: Tables) -> Naming:
 
 def _host_references(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]]:
     """Return (location, table, keys) for every table with keys that refer to hosts."""
-    workload, radio = _table(tables, "workload"), _table(tables, "radio")
+    workload = _table(tables, "workload")
+    radio = _table(tables, "radio")
     references: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
     references.append((("node",), _table(tables, "node"), ("root",)))
     if "churn" in tables:

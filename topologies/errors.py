@@ -133,7 +133,9 @@ def suggest(word: str, known: Iterable[str]) -> str:
 
 
 def _translate(path: Path | str, problem: Mapping[str, Any], schema: type[BaseModel]) -> str:
-    kind, context, found = problem["type"], problem.get("ctx", {}), show(problem["input"])
+    kind = problem["type"]
+    context = problem.get("ctx", {})
+    found = show(problem["input"])
     key = key_text(problem["loc"]).replace("hosts.each.", "hosts.")
     if kind == "extra_forbidden" and key in ("keys", "node.keys"):
         return format_problem(

@@ -23,7 +23,8 @@ class HostError(ValueError):
 
     def __init__(self, found: str, hint: str) -> None:
         super().__init__(f"{found}; {hint}")
-        self.found, self.hint = found, hint
+        self.found = found
+        self.hint = hint
 
 
 class Naming:

@@ -21,7 +21,8 @@ _KEY_PART = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')|([\w-]++))\s
 
 def split_key(key: str) -> list[str]:
     """Return the parts of a dotted key, which may be quoted as in TOML. Raises ScenarioError."""
-    names, position = [], 0
+    names = []
+    position = 0
     with suppress(tomllib.TOMLDecodeError):
         while match := _KEY_PART.match(key, position):
             names.append(tomllib.loads(f"name = {match[1]}")["name"] if match[1] else match[2])

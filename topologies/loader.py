@@ -84,7 +84,8 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists:
         scenario = Scenario.model_validate(tables)
     except ValidationError as error:
         schema_problems, invalid, more = from_validation(path, _limit_errors(error, tables), Scenario)
-        problems, broken = schema_problems + problems, broken | invalid
+        problems = schema_problems + problems
+        broken = broken | invalid
         scenario = _partial_scenario(tables, broken)
     problems += find_problems(path, scenario, lambda: read_trace(tables["mobility"]), broken)
     if problems := problems or find_obstacle_problems(path, scenario):
@@ -189,7 +190,8 @@ def read_layers(path: Path) -> list[tuple[Path, Tables]]:
 def read_bases(path: Path, base: object) -> list[tuple[Path, Tables]]:
     """Return the layers of `base`, which the file `path` extends, with absolute paths. Raises ScenarioError."""
     layers: list[tuple[Path, Tables]] = []
-    child, visited = path, [path.resolve()]
+    child = path
+    visited = [path.resolve()]
     while base is not None:
         current = _resolve_base(child, base)
         if current.resolve() in visited:

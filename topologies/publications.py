@@ -42,7 +42,8 @@ class LogError(Exception):
 
     def __init__(self, found: str, hint: str) -> None:
         super().__init__(f"{found}; {hint}")
-        self.found, self.hint = found, hint
+        self.found = found
+        self.hint = hint
 
 
 class Publication(NamedTuple):
@@ -173,7 +174,8 @@ def _parse_header(header: list[str]) -> list[tuple[str, str | None]]:
     for heading in (cell.strip() for cell in header):
         name, colon, kind = (part.strip() for part in heading.rpartition(":"))
         if not colon:
-            name, kind = heading, ""
+            name = heading
+            kind = ""
         if colon and kind not in TYPES:
             raise LogError(
                 f"the column {show(heading)}",

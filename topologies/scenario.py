@@ -149,7 +149,9 @@ class Scenario(Section):
 
     def base_movement(self) -> Movement:
         """Return the movement of [mobility] alone, without fixed hosts and groups. Raises mobility.TraceError."""
-        table, count, duration = self.mobility, max(self.followers, default=0) + 1, self.run.duration
+        table = self.mobility
+        count = max(self.followers, default=0) + 1
+        duration = self.run.duration
         if isinstance(table, Trace):
             return read_trace(table.model_dump()).first(count).window(table.start, duration)
         if isinstance(table, PluginModel):

@@ -29,9 +29,11 @@ def overridden_defaults(scenario: Scenario) -> Iterator[str]:
 
 def _stabilization_time(scenario: Scenario) -> Iterator[str]:
     """Yield the stabilization time and its assumptions, if the routing strategy has such a bound."""
-    node, count = scenario.node, len(scenario.brokers)
+    node = scenario.node
+    count = len(scenario.brokers)
     values = node.model_dump()
-    bound, times = stabilization.bound(values, count), stabilization.timing(values, count)
+    bound = stabilization.bound(values, count)
+    times = stabilization.timing(values, count)
     if bound is None:
         return
     yield f"routing heals within {bound.seconds:g} s of the last fault or tree change (equation {bound.equation})"

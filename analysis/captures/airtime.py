@@ -87,7 +87,8 @@ def radiotap_modulation(flags: int, rate: int, channel: int, mcs: bytes) -> Modu
 def _ht(index: int, flags: int, clock_divisor: int) -> Modulation | None:
     if index > 31:
         return None
-    streams, stbc = index // 8 + 1, (flags & _STBC) >> 5
+    streams = index // 8 + 1
+    stbc = (flags & _STBC) >> 5
     bits = _HT_BITS[index % 8] * streams * (108 if flags & _WIDTH == _WIDE else 52) // 52
     symbol = clock_divisor * (ieee80211.SHORT_SYMBOL if flags & _SHORT_GUARD else ieee80211.SYMBOL)
     training = streams + stbc if streams + stbc < 3 else 4

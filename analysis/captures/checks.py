@@ -33,8 +33,10 @@ def problem(key: str, message: str, hint: str = "") -> Diagnostic:
 
 def check_captures(summary: CaptureSummary) -> list[Diagnostic]:
     """Return the diagnostics of a capture set."""
-    diagnostics, run = list(check_skipped(summary.captures)), summary.captures.run
-    profiles, links = _group(summary.profile, "capture"), _group(summary.links, "receiver")
+    diagnostics = list(check_skipped(summary.captures))
+    run = summary.captures.run
+    profiles = _group(summary.profile, "capture")
+    links = _group(summary.links, "receiver")
     defects = _group(summary.aggregates["malformed"].to_pylist(), "capture")
     for capture in summary.captures.captures:
         if losses := sorted({row["what"] for row in defects[capture.name]} & _CAPTURE_LOSSES):
@@ -78,13 +80,15 @@ def check_disagreements(table: pa.Table) -> Iterator[Diagnostic]:
     )
     for what, rows in sorted(_group(unexpected, "what").items()):
         if not what.endswith(("messages sent", "bytes sent")):
-            records, frames = _sum(rows, "records"), _sum(rows, "frames")
+            records = _sum(rows, "records")
+            frames = _sum(rows, "frames")
             message = f"frames and records disagree about {what} (nodes {_nodes(rows, 'node')})"
             yield problem("", f"{message}: {records:,} recorded, {frames:,} captured", "see `roamcast capture frames`")
 
 
 def _check_frames(capture: Capture, profile: list[Row]) -> Iterator[Diagnostic]:
-    name, ours = capture.name, [row for row in profile if row["sender"] is not None]
+    name = capture.name
+    ours = [row for row in profile if row["sender"] is not None]
     if not ours:
         yield problem(name, "no frame holds a Roamcast datagram", "check the channel, the interface and the time")
     if count := sum(row["frames"] for row in profile if row["kind"] == ENCRYPTED):
@@ -101,7 +105,8 @@ def _check_frames(capture: Capture, profile: list[Row]) -> Iterator[Diagnostic]:
 
 def _check_links(name: str, links: list[Row], captures: CaptureSet) -> Iterator[Diagnostic]:
     yield from check_placeholders(name, (row[end] for row in links for end in ("signal_min", "signal_max")))
-    duplicates, originals = _sum(links, "duplicates"), _sum(links, "originals")
+    duplicates = _sum(links, "duplicates")
+    originals = _sum(links, "originals")
     if duplicates >= max(MIN_EVIDENCE, MIN_DUPLICATE_SHARE * originals):
         message = f"repeats {duplicates:,} of its {originals:,} datagrams without a radio retry, and every copy counts"
         yield problem(name, message, "give the original captures instead of a merged one")
@@ -115,7 +120,8 @@ def _check_links(name: str, links: list[Row], captures: CaptureSet) -> Iterator[
 
 
 def _check_clock(capture: Capture, links: list[Row], profile: list[Row]) -> Iterator[Diagnostic]:
-    name, effect = capture.name, "so `first` and `last` may be off by that much"
+    name = capture.name
+    effect = "so `first` and `last` may be off by that much"
     if _sum(links, "late") > MIN_EVIDENCE:
         lag = max(row["max_lag"] or 0 for row in links)
         yield problem(name, f"the clock is up to {lag:,.1f} s ahead of another capture's, {effect}")

@@ -78,7 +78,8 @@ def ingest(paths: Sequence[PathLike], get_session: GetSession, secrets: Secrets 
 
 def find_capture_sets(paths: Sequence[PathLike]) -> list[CaptureSet]:
     """Return a capture set for each run directory, and one for all files, which count as sniffers' captures."""
-    directories, files = [], dict[str, Capture]()
+    directories = []
+    files = dict[str, Capture]()
     for path in (path for pattern in paths for path in expand(pattern)):
         if not path.is_file():
             if CAPTURE_FILE.fullmatch(path.name):

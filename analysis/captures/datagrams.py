@@ -103,7 +103,9 @@ def is_encrypted(payload: bytes) -> bool:
 
 def decrypt(payload: bytes, secrets: Secrets) -> bytes | None:
     """Return an encrypted datagram in its plain form, or None. Without `secrets`, try the public key of emulations."""
-    header, body, tag = payload[: _LAYOUT.size], payload[_LAYOUT.size : -HEADER.tag_bytes], payload[-HEADER.tag_bytes :]
+    header = payload[: _LAYOUT.size]
+    body = payload[_LAYOUT.size : -HEADER.tag_bytes]
+    tag = payload[-HEADER.tag_bytes :]
     for key in secrets or _emulation_secrets():
         if plain := encryption.decrypt(key, header, body):
             flags = bytes([header[_FLAGS_OFFSET] ^ encryption.FLAG])
@@ -139,7 +141,9 @@ def _messages(body: bytes, size: int, with_fields: bool) -> list[Message]:
 
 def _message(value: Any, size: int, with_fields: bool) -> Message:
     spec, fields = _validate(value)
-    to, inner, envelope = _recipients(spec, fields), fields, None
+    to = _recipients(spec, fields)
+    inner = fields
+    envelope = None
     while (
         (index := _nested_field(spec.name)) is not None
         and "event" not in _field_names(spec.name)
@@ -208,7 +212,9 @@ _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_cir
 
 def _validator(kind: schema.Type) -> Validator:
     """Return a predicate for the values of a schema type."""
-    name, bound, inner = kind.kind, kind.bound, [_validator(item) for item in kind.items]
+    name = kind.kind
+    bound = kind.bound
+    inner = [_validator(item) for item in kind.items]
     if name in schema.UNSIGNED:
         low, high = int(name == "epoch"), 2 ** schema.UNSIGNED[name]
         return lambda value: type(value) is int and low <= value < high

@@ -21,7 +21,10 @@ _PREFIX = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])
 _UDP_HEADER = re.compile(  # from the destination port to the start of a datagram
     re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?=%b)" % re.escape(_PREFIX), re.DOTALL
 )
-_STR, _INT, _FLOAT, _BOOL = pa.string(), pa.int64(), pa.float64(), pa.bool_()
+_STR = pa.string()
+_INT = pa.int64()
+_FLOAT = pa.float64()
+_BOOL = pa.bool_()
 _RECIPIENTS = pa.list_(pa.struct(dict.fromkeys(datagrams.Recipient._fields, _INT)))
 MESSAGE = pa.struct({"type": _STR, "envelope": _STR, "bytes": _INT, "to": _RECIPIENTS, "event": _STR, "fields": _STR})
 
@@ -125,7 +128,8 @@ def extract_datagram(
 def _rows(
     packets: Iterable[Packet], capture: str, rates: DefaultRates, secrets: datagrams.Secrets, with_fields: bool
 ) -> Iterator[tuple[Any, ...]]:
-    previous, reassembler = Headers(), Reassembler()
+    previous = Headers()
+    reassembler = Reassembler()
     for packet in packets:
         record = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
         if packet.link_type is None or packet.length is None:
@@ -133,7 +137,8 @@ def _rows(
             continue
         headers = decode_headers(packet.link_type, packet.length, packet.data, packet.has_fcs, reassembler)
         datagram, error = (None, packet.error) if packet.error else extract_datagram(headers, with_fields, secrets)
-        airtime, is_broadcast = _recorded_airtime(headers, previous), headers.is_broadcast
+        airtime = _recorded_airtime(headers, previous)
+        is_broadcast = headers.is_broadcast
         estimate = 0.0 if headers.kind in (LOOPBACK, MONITOR) else airtime
         if estimate is None:
             size = packet.length - (headers.trailer or 0) + EXTRA_HEADER_BYTES

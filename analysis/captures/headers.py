@@ -15,30 +15,58 @@ from typing import NamedTuple
 from roamcast.analysis.captures.airtime import Modulation, radiotap_modulation
 from roamcast.analysis.captures.reassembly import Reassembler
 
-ETHERNET, IEEE802_11, RADIOTAP, SLL, SLL2 = 1, 105, 127, 113, 276
-COOKED, COOKED_OUT = "cooked", "cooked outgoing"
+ETHERNET = 1
+IEEE802_11 = 105
+RADIOTAP = 127
+SLL = 113
+SLL2 = 276
+COOKED = "cooked"
+COOKED_OUT = "cooked outgoing"
 LINK_NAMES = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap", SLL: COOKED, SLL2: COOKED}
-PACKET_HOST, PACKET_BROADCAST, PACKET_MULTICAST, PACKET_OUTGOING = 0, 1, 2, 4  # packet(7)
+PACKET_HOST = 0  # packet(7)
+PACKET_BROADCAST = 1  # packet(7)
+PACKET_MULTICAST = 2  # packet(7)
+PACKET_OUTGOING = 4  # packet(7)
 TO_GROUP, TO_HOST, TO_OTHER = "group", "host", "other"  # targets of cooked frames, which lack the address
 LOOPBACK, MONITOR = "loopback", "monitor"  # kinds of cooked frames that take no airtime
 COOKED_KINDS = {772: LOOPBACK, 801: MONITOR, 802: MONITOR, 803: MONITOR, 824: MONITOR}  # by ARPHRD_ type
 IPV6_FRAGMENT = 44
-IPV4, IPV6, VLANS, UDP = 0x0800, 0x86DD, (0x8100, 0x88A8), 17
+IPV4 = 0x0800
+IPV6 = 0x86DD
+VLANS = (0x8100, 0x88A8)
+UDP = 17
 QUOTING = (1, 6, 58)  # ICMP, TCP and ICMPv6: a datagram in them is an error's quote, or a part of a file
-ENCRYPTED, RELAYED, PREAMBLE = "encrypted data", "relayed data", "802.11 preamble"  # kinds
+ENCRYPTED = "encrypted data"  # kinds
+RELAYED = "relayed data"  # kinds
+PREAMBLE = "802.11 preamble"  # kinds
 SNAP = bytes.fromhex("aaaa03000000")
 # Size and alignment (bytes) of the radiotap fields, by bit.
 FIELD_SIZES = (8, 1, 1, 4, 2, 1, 1, 2, 2, 2, 1, 1, 1, 1, 2, 2, 1, 1, 8, 3, 8, 12, 12, 12, 12, 6, 1, 4)
 FIELD_ALIGNMENTS = (8, 1, 1, 2, 2, 1, 1, 2, 2, 2, 1, 1, 1, 1, 2, 2, 1, 1, 4, 1, 4, 2, 8, 2, 2, 2, 1, 2)
-TSFT, FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES = 0, 1, 2, 3, 5, 14, 15, 17
-XCHANNEL, MCS, AMPDU, VHT, HE, NO_PSDU = 18, 19, 20, 21, 23, 26
+TSFT = 0
+FLAGS = 1
+RATE = 2
+CHANNEL = 3
+SIGNAL = 5
+RX_FLAGS = 14
+TX_FLAGS = 15
+RETRIES = 17
+XCHANNEL = 18
+MCS = 19
+AMPDU = 20
+VHT = 21
+HE = 23
+NO_PSDU = 26
 MILLIMETER_WAVES = 40_000  # MHz; above it, drivers put the indexes of 802.11ad into HT's field MCS
 RADIOTAP_NAMESPACE, VENDOR_NAMESPACE, EXTENDED = 1 << 29, 1 << 30, 1 << 31  # flags of a presence bitmap
-FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
+FCS_INCLUDED = 0x10
+PADDED = 0x20
+FCS_WRONG = 0x40
 LAST_SUBFRAME = 0x0C  # A-MPDU flags: the last subframe is known, and this is the last
 FCS_BYTES = 4
 CRC_RESIDUE = 0x2144DF1C  # the CRC-32 of any bytes followed by their own CRC-32
-BAD_FCS, BAD_PLCP = "802.11: bad frame check sequence", "802.11: bad PLCP header checksum"
+BAD_FCS = "802.11: bad frame check sequence"
+BAD_PLCP = "802.11: bad PLCP header checksum"
 PADDED_HEADERS = (10, 26, 30)  # 802.11 headers of these sizes get 2 bytes of padding
 MANAGEMENT = {
     **dict.fromkeys(range(4), "association"),
@@ -178,7 +206,11 @@ def _radiotap(headers: Headers, length: int, data: bytes) -> tuple[bytes, int, b
     (size,) = struct.unpack_from("<H", data, 2)
     if data[0] != 0 or not 8 <= size <= len(data):
         raise _HeaderError("radiotap: invalid version or length")
-    flags, rate, channel, mcs, antennas = 0, 0, 0, b"", []
+    flags = 0
+    rate = 0
+    channel = 0
+    mcs = b""
+    antennas = []
     for bit, position, first in _fields(data, size):
         if not first and bit != SIGNAL:
             continue
@@ -206,7 +238,8 @@ def _radiotap(headers: Headers, length: int, data: bytes) -> tuple[bytes, int, b
         elif bit == MCS:
             mcs = data[position : position + 3]
         elif bit in (VHT, HE):  # not read; a rate beside these is only that of the preamble, or a placeholder
-            rate, mcs = 0, b""
+            rate = 0
+            mcs = b""
         elif bit == NO_PSDU:
             headers.kind = PREAMBLE
         elif bit == AMPDU:
@@ -220,7 +253,8 @@ def _radiotap(headers: Headers, length: int, data: bytes) -> tuple[bytes, int, b
         flags |= FCS_INCLUDED
     frame = data[size:-FCS_BYTES] if flags & FCS_INCLUDED and len(data) >= size + FCS_BYTES else data[size:]
     headers.air_bytes = len(frame) + FCS_BYTES
-    padded, has_fcs = bool(flags & PADDED), flags & FCS_INCLUDED and len(data) == length and not headers.is_own
+    padded = bool(flags & PADDED)
+    has_fcs = flags & FCS_INCLUDED and len(data) == length and not headers.is_own
     if flags & FCS_WRONG or has_fcs and _has_bad_fcs(data[size:], padded):
         headers.error = BAD_FCS
     return frame, len(data) - len(frame), padded
@@ -233,7 +267,8 @@ def _ends_in_fcs(frame: bytes) -> bool:
 
 def _has_bad_fcs(frame: bytes, padded: bool = False) -> bool:
     """Return whether the trailing FCS is wrong (section 9.2.4.8). Drivers that have none write zeros."""
-    rest, stated = frame[:-FCS_BYTES], int.from_bytes(frame[-FCS_BYTES:], "little")
+    rest = frame[:-FCS_BYTES]
+    stated = int.from_bytes(frame[-FCS_BYTES:], "little")
     variants = [rest, *(rest[:header_size] + rest[header_size + 2 :] for header_size in PADDED_HEADERS if padded)]
     return stated != 0 and stated not in map(zlib.crc32, variants)
 
@@ -248,7 +283,8 @@ def _fields(data: bytes, size: int) -> Iterator[tuple[int, int, bool]]:
     while not bitmaps or bitmaps[-1] & EXTENDED:
         position = _within(position + 4, size)
         bitmaps.append(int.from_bytes(data[position - 4 : position], "little"))
-    known, vendor = len(FIELD_SIZES), False
+    known = len(FIELD_SIZES)
+    vendor = False
     for number, bitmap in enumerate(bitmaps):
         left = 0 if vendor else bitmap & RADIOTAP_NAMESPACE - 1
         while left:
@@ -256,7 +292,8 @@ def _fields(data: bytes, size: int) -> Iterator[tuple[int, int, bool]]:
             left &= left - 1
             if bit >= known:
                 return
-            width, alignment = FIELD_SIZES[bit], FIELD_ALIGNMENTS[bit]
+            width = FIELD_SIZES[bit]
+            alignment = FIELD_ALIGNMENTS[bit]
             position = _within(position + -position % alignment + width, size)
             yield bit, position - width, number == 0
         if bitmap & VENDOR_NAMESPACE:  # a 6-byte header ends in the length of the vendor's data
@@ -280,7 +317,9 @@ def _ieee802_11(headers: Headers, length: int, data: bytes, padded: bool = False
     _require(data, 10, "802.11")
     if data[0] & 3:
         raise _HeaderError(f"802.11: protocol version {data[0] & 3}; only version 0 is read")
-    frame_type, subtype, flags = data[0] >> 2 & 3, data[0] >> 4, data[1]
+    frame_type = data[0] >> 2 & 3
+    subtype = data[0] >> 4
+    flags = data[1]
     if frame_type != 2 or subtype & 4:  # no payload, unless the header is damaged
         headers.undecoded = data
     headers.retry = bool(flags & 8)
@@ -335,7 +374,9 @@ def _ieee802_11(headers: Headers, length: int, data: bytes, padded: bool = False
 def _ethernet(headers: Headers, length: int, data: bytes) -> None:
     _require(data, 14, "ethernet")
     _require_nonzero(data[12:], "ethernet")
-    headers.target, headers.station, headers.kind = data[:6].hex(":"), data[6:12].hex(":"), "data"
+    headers.target = data[:6].hex(":")
+    headers.station = data[6:12].hex(":")
+    headers.kind = "data"
     position = 12
     while (kind := int.from_bytes(data[position : position + 2], "big")) in VLANS:
         position += 4
@@ -376,20 +417,33 @@ def _network(headers: Headers, kind: int, length: int, data: bytes) -> None:
     if kind == IPV4:
         _require(data, 20, "ip")
         _require_nonzero(data[9:], "ip")
-        header_size, total_length = 4 * (data[0] & 15), int.from_bytes(data[2:4], "big")
-        protocol, addresses, identification = data[9], data[12:20], data[4:6]
-        offset, more = 8 * (int.from_bytes(data[6:8], "big") & 0x1FFF), bool(data[6] & 0x20)
+        header_size = 4 * (data[0] & 15)
+        total_length = int.from_bytes(data[2:4], "big")
+        protocol = data[9]
+        addresses = data[12:20]
+        identification = data[4:6]
+        offset = 8 * (int.from_bytes(data[6:8], "big") & 0x1FFF)
+        more = bool(data[6] & 0x20)
         headers.source = f"{data[12]}.{data[13]}.{data[14]}.{data[15]}"
         headers.destination = f"{data[16]}.{data[17]}.{data[18]}.{data[19]}"
         is_valid = data[0] >> 4 == 4 and 20 <= header_size <= total_length
     elif kind == IPV6:
         _require(data, 40, "ip")
-        header_size, total_length, protocol, addresses = 40, 40 + int.from_bytes(data[4:6], "big"), data[6], data[8:40]
-        offset, more, identification = 0, False, b""
+        header_size = 40
+        total_length = 40 + int.from_bytes(data[4:6], "big")
+        protocol = data[6]
+        addresses = data[8:40]
+        offset = 0
+        more = False
+        identification = b""
         if protocol == IPV6_FRAGMENT and min(total_length, len(data)) >= 48:
-            header_size, protocol, identification = 48, data[40], data[44:48]
-            offset, more = int.from_bytes(data[42:44], "big") & 0xFFF8, bool(data[43] & 1)
-        headers.source, headers.destination = str(IPv6Address(data[8:24])), str(IPv6Address(data[24:40]))
+            header_size = 48
+            protocol = data[40]
+            identification = data[44:48]
+            offset = int.from_bytes(data[42:44], "big") & 0xFFF8
+            more = bool(data[43] & 1)
+        headers.source = str(IPv6Address(data[8:24]))
+        headers.destination = str(IPv6Address(data[24:40]))
         is_valid = data[0] >> 4 == 6
     else:
         headers.undecoded = data
@@ -431,7 +485,8 @@ def _verify_checksum(headers: Headers, addresses: bytes, udp: bytes) -> None:
     In Ethernet frames, Linux may have summed only the pseudo-header and left the rest to the hardware.
     """
     size = 8 + len(headers.payload or b"")
-    pseudo, stated = int.from_bytes(addresses, "big") + UDP + size, int.from_bytes(udp[6:8], "big")
+    pseudo = int.from_bytes(addresses, "big") + UDP + size
+    stated = int.from_bytes(udp[6:8], "big")
     if not stated or headers.air_bytes is None and (pseudo - stated) % 0xFFFF == 0:
         return
     if (pseudo + int.from_bytes(udp[:size] + bytes(size % 2), "big")) % 0xFFFF:  # ones' complement sum

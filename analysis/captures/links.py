@@ -14,7 +14,8 @@ SEQUENCE_MODULUS = 16  # of short beacons
 MAX_INTERVAL = 0xFFFF  # ms; a HELLO states any longer interval as this value
 MAX_JITTER = 1.2  # longest time between two beacons, in intervals
 MAX_CLOCK_OFFSET = 1.0  # s by which timestamps of one datagram may differ between captures
-_INT, _FLOAT = pa.int64(), pa.float64()
+_INT = pa.int64()
+_FLOAT = pa.float64()
 SCHEMA = pa.schema(
     {
         "run_id": pa.string(),
@@ -90,7 +91,8 @@ def beacon_gaps(beacons: pa.Table) -> pa.Table:
     receivers = rows["receiver"].combine_chunks().dictionary_encode().indices
     keys = np.stack([column.to_numpy() for column in (receivers, rows["epoch"], rows["counter"])])
     is_first_copy = np.diff(keys, prepend=-1).any(axis=0)
-    rows, keys = rows.filter(pa.array(is_first_copy)), keys[:, is_first_copy]
+    rows = rows.filter(pa.array(is_first_copy))
+    keys = keys[:, is_first_copy]
     # Each array below describes the gap before a beacon. A series is one epoch at one receiver.
     continues = ~np.diff(keys[:2], prepend=-1).any(axis=0)
     missed = np.where(continues, (np.diff(rows["sequence"].to_numpy(), prepend=0) - 1) % SEQUENCE_MODULUS, 0)
@@ -130,7 +132,9 @@ def _correct_by_hellos(rows: pa.Table, series: np.ndarray, missed: np.ndarray, a
     """Correct `missed` and `ambiguous` in place between consecutive HELLOs, which carry full sequence numbers."""
     hellos = np.flatnonzero(rows["interval"].is_valid().to_numpy())
     first, last = hellos[:-1], hellos[1:]
-    sequence, counter, estimated = rows["sequence"].to_numpy(), rows["counter"].to_numpy(), np.cumsum(missed + 1)
+    sequence = rows["sequence"].to_numpy()
+    counter = rows["counter"].to_numpy()
+    estimated = np.cumsum(missed + 1)
     sent = sequence[last] - sequence[first]
     valid = (series[first] == series[last]) & (last - first <= sent) & (sent <= counter[last] - counter[first])
     first, last = first[valid], last[valid]

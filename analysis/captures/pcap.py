@@ -41,7 +41,8 @@ def read_packets(split: FileSplit) -> Iterator[Packet]:
     """Yield the packets and defects of a split in file order. Raises OSError."""
     with split.path.open("rb") as file:
         window = _Window(file)
-        header, is_pcapng = _pcap_header(window.data), window.data.startswith(pcapng.SECTION_MAGIC)
+        header = _pcap_header(window.data)
+        is_pcapng = window.data.startswith(pcapng.SECTION_MAGIC)
         if split.start:
             window.seek(split.start)
         end = split.end or 2**63
@@ -73,11 +74,14 @@ def split_file(path: AnyPath, size: int, split_bytes: int = SPLIT_BYTES) -> list
             starts = {_record_boundary(file, header, target, size) for target in targets}
             splits += [FileSplit(path, start) for start in sorted(filter(None, starts))]
         elif head.startswith(pcapng.SECTION_MAGIC):  # interfaces may be described anywhere, so visit every block
-            window, section, offset = _Window(file), Section(), 0
+            window = _Window(file)
+            section = Section()
+            offset = 0
             while block := _next_block(window, section, offset):
                 if offset >= splits[-1].start + split_bytes:
                     splits.append(FileSplit(path, offset, None, section))
-                section, offset = pcapng.update_section(section, block), offset + len(block)
+                section = pcapng.update_section(section, block)
+                offset = offset + len(block)
     return [split._replace(end=following.start) for split, following in zip(splits, splits[1:])] + splits[-1:]
 
 
@@ -94,7 +98,9 @@ class _Window:
 
     def seek(self, offset: int) -> None:
         self._file.seek(offset)
-        self.data, self.start, self.at_eof = b"", offset, False
+        self.data = b""
+        self.start = offset
+        self.at_eof = False
         self.advance(offset)
 
     def advance(self, offset: int) -> int:
@@ -107,10 +113,12 @@ class _Window:
             try:
                 chunk = self._file.read1(_LOOKAHEAD)
             except (EOFError, gzip.BadGzipFile, zlib.error):
-                chunk, self.is_damaged = b"", True
+                chunk = b""
+                self.is_damaged = True
             self.at_eof = not chunk
             buffer += chunk
-        self.data, self.start = bytes(buffer), offset
+        self.data = bytes(buffer)
+        self.start = offset
         return 0
 
     def skip(self, offset: int, resume: int | None, end: int, error: str) -> Packet:
@@ -129,7 +137,8 @@ def _read_pcapng(window: _Window, section: Section, offset: int, end: int) -> It
     while offset < end and (position := window.advance(offset)) < len(window.data):
         if block := _next_block(window, section, offset):
             yield from pcapng.read_block(section, block, offset)
-            section, offset = pcapng.update_section(section, block), offset + len(block)
+            section = pcapng.update_section(section, block)
+            offset = offset + len(block)
             continue
         kinds = b"|".join(re.escape(struct.pack(section.byte_order + "I", kind)) for kind in pcapng.MIN_BYTES)
         starts = (match.start() for match in re.compile(kinds).finditer(window.data, position + 1))
@@ -150,23 +159,28 @@ def _pcap_header(data: bytes) -> Section | None:
 
 def _read_pcap(window: _Window, header: Section, offset: int, end: int) -> Iterator[Packet]:
     link_type, snap_length, resolution, _, has_fcs = header.interfaces[0]
-    unpack, tick = struct.Struct(header.byte_order + "IIII").unpack_from, 10**9 // resolution
+    unpack = struct.Struct(header.byte_order + "IIII").unpack_from
+    tick = 10**9 // resolution
     previous = None  # timestamp (s) of the last packet
     while offset < end and (position := window.advance(offset)) < len(data := window.data):
         if len(data) - position < RECORD_HEADER:
             yield window.skip(offset, None, end, "cut: the file ends within a packet header")
             return
         seconds, fraction, captured, length = unpack(data, position)
-        stop, error = position + RECORD_HEADER + captured, None
+        stop = position + RECORD_HEADER + captured
+        error = None
         is_valid = fraction < resolution and captured <= length <= MAX_PACKET_BYTES
         if is_valid and stop > len(data):
             is_valid = _resynchronize(header, window, position + 1, seconds) is None
-            stop, error = len(data), "cut: the file ends within this packet"
+            stop = len(data)
+            error = "cut: the file ends within this packet"
         elif is_valid and (not captured or captured not in (length, snap_length)):
             is_valid = stop == len(data) or _plausible_record(header, data, stop) is not None
         if is_valid:
-            time, frame = seconds * 10**9 + fraction * tick, data[position + RECORD_HEADER : stop]
-            packet, previous = Packet(offset, stop - position, time, link_type, length, frame, error, has_fcs), seconds
+            time = seconds * 10**9 + fraction * tick
+            frame = data[position + RECORD_HEADER : stop]
+            packet = Packet(offset, stop - position, time, link_type, length, frame, error, has_fcs)
+            previous = seconds
         else:
             resume = _resynchronize(header, window, position + 1, previous)
             packet = window.skip(offset, resume, end, "record: invalid header")
@@ -215,7 +229,8 @@ def _is_chain(
 
     A chain that the end of the file cuts short must start near the timestamp `previous` (s).
     """
-    position, times = start, list[int]()
+    position = start
+    times = list[int]()
     while len(times) < _MIN_CHAIN or position - start <= min_bytes:
         record = _plausible_record(header, data, position)
         if len(data) - position < RECORD_HEADER or record and record[0] > len(data):

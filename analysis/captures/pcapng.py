@@ -8,13 +8,23 @@ from collections.abc import Iterator
 from roamcast.analysis.captures.packet import MAX_PACKET_BYTES, Interface, Packet, Section
 
 MAX_BLOCK_BYTES = 1 << 20
-SECTION, INTERFACE, OBSOLETE_PACKET, SIMPLE_PACKET, STATISTICS, ENHANCED_PACKET = 0x0A0D0D0A, 1, 2, 3, 5, 6
+SECTION = 0x0A0D0D0A
+INTERFACE = 1
+OBSOLETE_PACKET = 2
+SIMPLE_PACKET = 3
+STATISTICS = 5
+ENHANCED_PACKET = 6
 MIN_BYTES = {SECTION: 28, INTERFACE: 20, OBSOLETE_PACKET: 32, SIMPLE_PACKET: 16, STATISTICS: 24, ENHANCED_PACKET: 32}
 SECTION_MAGIC = struct.pack("<I", SECTION)
 BYTE_ORDERS = {struct.pack(order + "I", 0x1A2B3C4D): order for order in "<>"}
-IF_TSRESOL, IF_FILTER, IF_FCSLEN, IF_TSOFFSET = 9, 11, 13, 14
-EPB_FLAGS, EPB_DROPCOUNT = 2, 4
-ISB_IFDROP, ISB_OSDROP = 5, 7
+IF_TSRESOL = 9
+IF_FILTER = 11
+IF_FCSLEN = 13
+IF_TSOFFSET = 14
+EPB_FLAGS = 2
+EPB_DROPCOUNT = 4
+ISB_IFDROP = 5
+ISB_OSDROP = 7
 RECEIVE_ERROR = "block: the frame was received with errors"
 FILTERED = "filtered: an interface kept only the frames that passed a capture filter"
 
@@ -44,7 +54,8 @@ def update_section(section: Section, block: bytes) -> Section:
     options = _options(block, 16, order)
     power = (options.get(IF_TSRESOL) or b"\6")[0]
     resolution = 2 ** (power & 127) if power & 128 else 10**power
-    time_offset, has_fcs = _integer(options.get(IF_TSOFFSET), order), any(options.get(IF_FCSLEN, b""))
+    time_offset = _integer(options.get(IF_TSOFFSET), order)
+    has_fcs = any(options.get(IF_FCSLEN, b""))
     return Section(order, (*section.interfaces, Interface(link_type, snap_length, resolution, time_offset, has_fcs)))
 
 
@@ -64,8 +75,12 @@ def read_block(section: Section, block: bytes, offset: int) -> Iterator[Packet]:
 
 
 def _read_packet(section: Section, kind: int, block: bytes, offset: int) -> Iterator[Packet]:
-    order, size, start = section.byte_order, len(block), MIN_BYTES[kind] - 4
-    number, timestamp, room = 0, None, size - MIN_BYTES[kind]
+    order = section.byte_order
+    size = len(block)
+    start = MIN_BYTES[kind] - 4
+    number = 0
+    timestamp = None
+    room = size - MIN_BYTES[kind]
     if kind == SIMPLE_PACKET:
         (length,) = struct.unpack_from(order + "I", block, 8)
         captured = min(length, room, (section.interfaces[0].snap_length if section.interfaces else 0) or length)
@@ -84,8 +99,10 @@ def _read_packet(section: Section, kind: int, block: bytes, offset: int) -> Iter
     error = RECEIVE_ERROR if flags >> 24 else None
     time = None if timestamp is None else timestamp * 10**9 // interface.resolution + interface.time_offset * 10**9
     if time is not None and not 0 <= time < 2**63:
-        time, error = None, "block: the timestamp is before 1970 or after 2262"
-    data, has_fcs = block[start : start + captured], interface.has_fcs or bool(flags >> 5 & 15)
+        time = None
+        error = "block: the timestamp is before 1970 or after 2262"
+    data = block[start : start + captured]
+    has_fcs = interface.has_fcs or bool(flags >> 5 & 15)
     yield Packet(offset, size, time, interface.link_type, length, data, error, has_fcs, number)
 
 

@@ -24,7 +24,8 @@ from roamcast.analysis.metrics.facts import Fades, Signals
 from roamcast.analysis.quality.messages import enumerate_briefly
 from roamcast.diagnostics import Diagnostic
 
-_INT, _FLOAT = pa.int64(), pa.float64()
+_INT = pa.int64()
+_FLOAT = pa.float64()
 _RECEIVED = pa.schema({"receiver": _INT, "sender": _INT, "t": _FLOAT, "signal": _INT, "rate": _FLOAT, "bytes": _INT})
 SCHEMA = pa.schema([*_RECEIVED, ("distance", _FLOAT), ("model", _FLOAT), ("fade", _FLOAT)])
 
@@ -37,7 +38,8 @@ class SignalResult(NamedTuple):
 
     def facts(self) -> tuple[Signals | None, Fades | None]:
         """Return the inputs of the signal and fading metrics, or None for those without data."""
-        levels, fades = self.table["signal"].to_numpy(), self.table["fade"].drop_null().to_numpy()
+        levels = self.table["signal"].to_numpy()
+        fades = self.table["fade"].drop_null().to_numpy()
         return (
             Signals(np.sort(levels.astype(np.int16))) if len(levels) else None,
             Fades(float(fades.mean()), float(fades.std())) if len(fades) else None,
@@ -49,7 +51,8 @@ def read_signals(run: Run) -> SignalResult:
     if run.world in ETHERNET_WORLDS:
         return SignalResult(SCHEMA.empty_table(), [])
     captures = CaptureSet.of_run(run)
-    tables, warnings = [_RECEIVED.empty_table()], list(check_skipped(captures))
+    tables = [_RECEIVED.empty_table()]
+    warnings = list(check_skipped(captures))
     for capture in captures.captures:
         key = f"captures/{capture.path.name}"
         if capture.host is None or capture.host not in run.hosts:
@@ -73,12 +76,14 @@ class _SignalReader:
     """Reads one host's capture. A transmitter is identified by its first datagram, and then by its MAC address."""
 
     def __init__(self, host: int, start: float) -> None:
-        self._host, self._start = host, start
+        self._host = host
+        self._start = start
         self._defects = 0
         self._own_ids: set[int] = set()  # senders of the datagrams that the capturing radio transmitted
 
     def read(self, path: AnyPath) -> pa.Table:
-        rows, batches = self._rows(path), []
+        rows = self._rows(path)
+        batches = []
         while batch := list(islice(rows, BATCH_ROWS)):
             batches.append(pa.record_batch(list(zip(*batch, strict=True)), schema=_RECEIVED))
         return pa.Table.from_batches(batches, _RECEIVED)
@@ -133,7 +138,8 @@ def _path_loss(received: pa.Table, run: Run) -> tuple[np.ndarray, np.ndarray]:
 
     with local_copy(run.path / "trace.movements.gz") as trace:
         trajectories = mobility.read(trace, "bonnmotion").trajectories
-    times, senders = received["t"].to_numpy(), received["sender"].to_numpy()
+    times = received["t"].to_numpy()
+    senders = received["sender"].to_numpy()
 
     def positions(hosts: np.ndarray) -> np.ndarray:
         points = np.full((trajectories[0].points.shape[1], len(hosts)), np.nan)

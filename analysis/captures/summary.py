@@ -19,7 +19,8 @@ from roamcast.analysis.captures.datagrams import ENCRYPTED
 from roamcast.analysis.captures.files import CaptureSet
 
 Row = dict[str, Any]
-DELIVERED, UNRECORDED = "events delivered from other hosts", "datagrams of a node without records"
+DELIVERED = "events delivered from other hosts"
+UNRECORDED = "datagrams of a node without records"
 _HEARING = (
     *("receiver", "sender", "frames", "signal_median", "signal_weak", "beacons", "beacons_missed", "loss"),
     *("datagrams", "datagrams_missed", "said", "first", "last"),
@@ -84,7 +85,8 @@ class CaptureSummary:
     @cached_property
     def address_conflicts(self) -> dict[str, set[int]]:
         """The nodes of each IP address that several nodes used on different radios."""
-        radios, nodes = self.distinct("station", by="source"), self.distinct("sender", by="source")
+        radios = self.distinct("station", by="source")
+        nodes = self.distinct("sender", by="source")
         return {address: nodes[address] for address in radios if len(radios[address]) > 1 and len(nodes[address]) > 1}
 
     def distinct(self, column: str, by: str) -> dict[Any, set[Any]]:

@@ -59,7 +59,8 @@ def read_frames(
 
     Without `receptions`, datagrams may be left out of the receivers' captures if the sender's capture has them all.
     """
-    scans, stored = [], []
+    scans = []
+    stored = []
     for captures in sets:
         if store.is_usable(captures):
             stored.append(captures)

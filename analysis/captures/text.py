@@ -54,7 +54,8 @@ def format_summary(summary: CaptureSummary, notes: Sequence[str]) -> Iterator[st
 
 def describe_rates(summary: CaptureSummary) -> Iterator[str]:
     """Yield a line about the assumed rates, if any frame lacks a recorded one."""
-    rates, run = summary.captures.rates, summary.captures.run
+    rates = summary.captures.rates
+    run = summary.captures.run
     is_known = run and run.world != "field"  # field nodes only assume the rates of their radios
     if count := sum(row["unrated"] for row in summary.profile):
         yield (

@@ -47,13 +47,17 @@ class Congestion(NamedTuple):
 
 def find_congestion(records: RecordSummary, traffic_interval: float) -> Congestion:
     """Index the congested periods of a run whose nodes report every `traffic_interval` seconds."""
-    load, overflows, queueing = records.tables["radio_load"], records.sums["radio_overflow"], records.sums["queueing"]
+    load = records.tables["radio_load"]
+    overflows = records.sums["radio_overflow"]
+    queueing = records.sums["queueing"]
     busy = load[load["load_max"] >= MIN_LOAD].rename(columns={"congested": "host"})
-    radios, nodes = [busy.explode("host").dropna(subset="host")], []
+    radios = [busy.explode("host").dropna(subset="host")]
+    nodes = []
     if len(load) and len(overflows):
         radios.append(overflows)
     if len(queueing):
-        delay, dropped = queueing["max_delay"], queueing["dropped"] > 0
+        delay = queueing["max_delay"]
+        dropped = queueing["dropped"] > 0
         backlogged = (delay >= MIN_NODE_DELAY) | (dropped & (delay >= MIN_NODE_DELAY_WITH_DROPS))
         nodes.append(queueing[backlogged].rename(columns={"node": "host"}))
     return Congestion(Periods(radios, RADIO_REPORT_INTERVAL), Periods(nodes, traffic_interval))

@@ -108,7 +108,9 @@ def collect_evidence(
     run: Run, records: RecordSummary, intervals: Intervals, truncated: pd.DataFrame, attachments: pd.DataFrame | None
 ) -> Evidence:
     """Index the evidence of a run. The arguments are those of `state.build_state`."""
-    tables, overflows, links = records.tables, records.sums["radio_overflow"], intervals.tree_links
+    tables = records.tables
+    overflows = records.sums["radio_overflow"]
+    links = intervals.tree_links
     if attachments is not None:
         links = pd.concat([links, roaming.as_links(attachments)], ignore_index=True)
     log_ends = dict.fromkeys(run.missing_hosts, -math.inf) | uptime.truncated_logs(

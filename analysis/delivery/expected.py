@@ -86,7 +86,9 @@ class Subscribers:
         registered: dict[Client, list[_IntervalSet]],
         uptime: UptimeIndex,
     ) -> None:
-        self._requested, self._registered, self._uptime = requested, registered, uptime
+        self._requested = requested
+        self._registered = registered
+        self._uptime = uptime
         self._clients = sorted(requested.keys() | registered.keys())
 
     def expected(self, start: float, end: float) -> list[tuple[Client, bool]]:
@@ -127,7 +129,9 @@ class SubscriptionIndex:
     """Looks up `Intervals.requested` and `Intervals.registered` by filter."""
 
     def __init__(self, requested: pd.DataFrame, registered: pd.DataFrame, uptime: UptimeIndex) -> None:
-        self._requested, self._registered, self._uptime = _by_filter(requested), _by_filter(registered), uptime
+        self._requested = _by_filter(requested)
+        self._registered = _by_filter(registered)
+        self._uptime = uptime
         self._cache: dict[frozenset[str], Subscribers] = {}
 
     def subscribers(self, filters: frozenset[str]) -> Subscribers:
@@ -135,7 +139,8 @@ class SubscriptionIndex:
         if filters not in self._cache:
             if len(self._cache) >= MAX_CACHED_FILTER_SETS:
                 self._cache.clear()
-            requested, registered = _by_client(self._requested, filters), _by_client(self._registered, filters)
+            requested = _by_client(self._requested, filters)
+            registered = _by_client(self._registered, filters)
             self._cache[filters] = Subscribers(requested, registered, self._uptime)
         return self._cache[filters]
 

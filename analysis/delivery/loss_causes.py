@@ -76,8 +76,12 @@ class LossClassifier:
         self, state: NetworkState, evidence: Evidence, event: PublishedEvent, filters: frozenset[str], due: float
     ) -> None:
         """`filters` holds the hashes of the filters that the event matches, and `due` (s) starts the deadline."""
-        self._state, self._config, self._evidence = state, state.config, evidence
-        self._event, self._filters, self._trace = event, filters, EventTrace(event)
+        self._state = state
+        self._config = state.config
+        self._evidence = evidence
+        self._event = event
+        self._filters = filters
+        self._trace = EventTrace(event)
         self._deadline = min(due + state.config.deadline, event.expires)
         self._for_late_subscriber = due > event.published
         self._was_up = state.uptime.was_up
@@ -86,7 +90,8 @@ class LossClassifier:
         self, client: Client, bound: float | None, source_down: bool
     ) -> tuple[str, str, int | None, int | None]:
         """Return the columns `reason`, `detail`, `near` and `far` of a lost pair, given two of its other columns."""
-        event, host = self._event, client[0]
+        event = self._event
+        host = client[0]
         path = self._evidence.forest.path(event.source, host, event.published)
         remaining = self._trace.remaining(path) if path and not self._config.treeless else []
         cause = (
@@ -128,7 +133,8 @@ class LossClassifier:
 
     def _rejected(self, host: int, remaining: list[Hop]) -> Cause | None:
         """The sender must have had the real event, since anybody can forge one with the same id."""
-        trace, rejections = self._trace, self._evidence.rejections
+        trace = self._trace
+        rejections = self._evidence.rejections
         if not self._config.treeless:
             hops = [(hop.far, hop.near) for hop in remaining[:1] if (hop.far, hop.near) in rejections]
         elif self._only_at_source:
@@ -159,7 +165,8 @@ class LossClassifier:
         return "no_end_to_end_path", "it was stored, but no host with a copy met the subscriber for long enough"
 
     def _disconnected(self, host: int, bound: float | None, path: list[Hop] | None) -> Cause | None:
-        source, published = self._event.source, self._event.published
+        source = self._event.source
+        published = self._event.published
         if self._config.radio_known and bound != published:
             return "no_end_to_end_path", "hosts not connected when it was published; only carrying would have helped"
         if path is None and not self._config.treeless and self._state.radio.needs_one_way_link(source, host, published):
@@ -168,7 +175,8 @@ class LossClassifier:
 
     def _corrupted(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
         """A host without a route records nothing, so the tables of the whole remaining path are searched."""
-        missing, seen = self._state.missing_routes, self._trace.seen
+        missing = self._state.missing_routes
+        seen = self._trace.seen
         if missing is None or cause[0] not in WEAK_REASONS and cause not in (CLIENT_MOVED, BROKER_KEPT):
             return None
         hops = [
@@ -184,7 +192,9 @@ class LossClassifier:
 
         `hops` is the hop at which the event ended, or the whole path of a late event, or empty if there was no path.
         """
-        (reason, detail), trace, start = cause, self._trace, self._event.published
+        (reason, detail) = cause
+        trace = self._trace
+        start = self._event.published
         if reason not in QUEUEING_REASONS + TIMEOUT_REASONS or cause == SLOW_CLIENT:
             return None
         if self._config.radio_known and bound != start:
@@ -214,7 +224,8 @@ class LossClassifier:
     # Routing without a tree
 
     def _without_tree(self, host: int) -> Cause:
-        source, published = self._event.source, self._event.published
+        source = self._event.source
+        published = self._event.published
         if self._only_at_source and self._radio_overflowed(source, published):
             return "overflow", "the publisher's radio had a full queue"
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
@@ -235,7 +246,8 @@ class LossClassifier:
     # Roaming clients
 
     def _detached(self, host: int) -> Cause | None:
-        attachments, event = self._state.attachments, self._event
+        attachments = self._state.attachments
+        event = self._event
         if attachments is None:
             return None
         if host in self._trace.evicted:
@@ -268,7 +280,8 @@ class LossClassifier:
     # Trees
 
     def _tree_split(self, host: int) -> Cause:
-        forest, at = self._evidence.forest, self._event.published
+        forest = self._evidence.forest
+        at = self._event.published
         members = forest.fragments(self._event.source, host, at)
         if self._records_missing(members | forest.neighbors(members, at), at):
             return "unknown", "records of a host beside the tree that it met are missing"

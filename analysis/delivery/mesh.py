@@ -19,7 +19,8 @@ class MeshTrace:
     """The transmissions of one event. `holders` are the hosts that had it."""
 
     def __init__(self, state: NetworkState, event: PublishedEvent, holders: Set[int]) -> None:
-        self._state, self._holders = state, holders
+        self._state = state
+        self._holders = holders
         deadline = event.published + state.config.deadline
         self._sent = sorted((row for row in event.records("event_sent") if row[0] <= deadline), key=lambda row: row[:2])
         devices = state.attachments.devices if state.attachments else ()
@@ -42,7 +43,8 @@ class MeshTrace:
         return self._failure(self._region(broker), "a host on the way") or stopped
 
     def _region(self, broker: int) -> set[int]:
-        region, frontier = {broker}, {broker}
+        region = {broker}
+        frontier = {broker}
         while frontier := {sender for host in frontier for sender in self._hears[host]} - region - self._holders:
             region |= frontier
         return region

@@ -85,7 +85,8 @@ def steps(tables: Mapping[str, pa.Table]) -> Iterator[Step]:
     starts: dict[int, int] = defaultdict(int)
     for batch in table.drop_columns(["line.block", "line.row"]).to_batches(50_000):
         for row in batch.to_pylist():
-            node, kind = row["node"], row["kind"]
+            node = row["node"]
+            kind = row["kind"]
             if kind == "node_started":
                 starts[node] += 1
             else:

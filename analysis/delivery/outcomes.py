@@ -95,7 +95,8 @@ def evaluate_events(state: NetworkState, tables: Iterable[tuple[str, pa.Table]])
 
 def evaluate_grouped(state: NetworkState, events: Mapping[str, Records]) -> EventResults:
     """Evaluate events whose records are already grouped by event id."""
-    totals, batches = EventTotals(), []
+    totals = EventTotals()
+    batches = []
     rows: list[tuple[object, ...]] = []
     start, end = state.config.window
     for event_id, records in sorted(events.items(), key=lambda item: (publication_time(item[1]), item[0])):
@@ -126,7 +127,9 @@ class _Demand(NamedTuple):
 
 def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscribers) -> Iterator[_Demand]:
     """Yield the demands that begin in the measurement window."""
-    config, published, (start, end) = state.config, event.published, state.config.window
+    config = state.config
+    published = event.published
+    (start, end) = state.config.window
     if start <= published <= end:
         deadline = round_time(min(published + config.deadline, event.expires))
         yield _Demand(published, deadline, subscribers.expected(round_time(published - config.grace), deadline))
@@ -142,23 +145,28 @@ def _outcomes(
     state: NetworkState, event: PublishedEvent, filters: frozenset[str], demand: _Demand, totals: EventTotals
 ) -> Iterator[tuple[object, ...]]:
     """Yield the _ROW_FIELDS for each client at which the event is expected."""
-    config, source, (published, deadline, expected) = state.config, event.source, demand
+    config = state.config
+    source = event.source
+    (published, deadline, expected) = demand
     if event.area is not None:
         start = round_time(published - config.grace)
         expected = [pair for pair in expected if state.positions.stayed_in(event.area, pair[0][0], start, deadline)]
     if not expected:
         return
-    kind, source_down = event.kind, not state.uptime.was_up(source, published, deadline)
+    kind = event.kind
+    source_down = not state.uptime.was_up(source, published, deadline)
     arrivals = state.radio.earliest_arrivals(source, event.published, deadline)
     classifier = None  # built at the first loss
     for client, node_down in expected:
         host, name = client
         earliest = max(arrivals.time.item(host), published)
-        bound, connected = earliest if earliest < math.inf else None, earliest == published
+        bound = earliest if earliest < math.inf else None
+        connected = earliest == published
         deliveries = event.deliveries.get(client, ())
         delivered, hops, recovered = deliveries[0] if deliveries else (None, None, None)
         clock_error = config.max_clock_offset(source, host)
-        in_time, latency = False, None
+        in_time = False
+        latency = None
         loss: tuple[object, ...] = (None, None, None, None)
         if delivered is not None and delivered <= deadline:
             in_time = True
@@ -184,7 +192,8 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
         column.name: pa.array(values, column.type)
         for column, values in zip(_ROW_FIELDS, zip(*rows, strict=True), strict=True)
     }
-    hosts, published = columns["node"].to_numpy(), columns["published"].to_numpy()
+    hosts = columns["node"].to_numpy()
+    published = columns["published"].to_numpy()
     last_change = np.append(np.nan, state.tree_changes)[state.tree_changes.searchsorted(published, "right")]
     columns["since_change"] = pa.array((published - last_change).round(9), from_pandas=True)  # NaN becomes null
     columns["speed"] = pa.array(_speeds(state.trajectories, hosts, published), from_pandas=True)
@@ -195,7 +204,8 @@ def _speeds(trajectories: Sequence[Trajectory], hosts: np.ndarray, times: np.nda
     """Return the speed (m/s) of each host at its time, or NaN. Each leg of a trajectory is evaluated once."""
     speeds = np.full(len(hosts), np.nan)
     for host in np.unique(hosts[hosts < len(trajectories)]).tolist():
-        trajectory, rows = trajectories[host], np.flatnonzero(hosts == host)
+        trajectory = trajectories[host]
+        rows = np.flatnonzero(hosts == host)
         legs = np.union1d(trajectory.times, trajectory.presence).searchsorted(times[rows], "right")
         _, first, inverse = np.unique(legs, return_index=True, return_inverse=True)
         speeds[rows] = np.array([trajectory.speed(t) for t in times[rows[first]]])[inverse]
@@ -204,7 +214,8 @@ def _speeds(trajectories: Sequence[Trajectory], hosts: np.ndarray, times: np.nda
 
 def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, totals: EventTotals) -> None:
     """Add an event to `totals`. Its `subscribers` are unknown if its publication was not recorded."""
-    counts, publications = totals.counts, len(event.records("published"))
+    counts = totals.counts
+    publications = len(event.records("published"))
     counts["repeats_after_restart"] += totals.safety.check_repeats(
         event, state.uptime, event.id in state.retained_until
     )

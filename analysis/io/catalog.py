@@ -126,7 +126,9 @@ def read_warehouse(root: AnyPath) -> list[RunSummary]:
 
 def read_study(folder: AnyPath) -> tuple[list[RunSummary], list[str]]:
     """Return the runs of a study in its order, and one line for each failed run. Raises AnalysisError."""
-    warehouse, runs, failed = Warehouse(folder / study_table.WAREHOUSE), [], []
+    warehouse = Warehouse(folder / study_table.WAREHOUSE)
+    runs = []
+    failed = []
     for row in study_table.read(folder).rows:
         description = f"{row.setting}, seed {row.seed}" if row.setting else f"seed {row.seed}"
         if row.failed:

@@ -81,7 +81,8 @@ def merge_partitions(
 
 def _may_have_duplicates(summaries: Sequence[Summaries]) -> list[int]:
     """Return the owners of the files in which the time steps back, or a line recurs that should be unique."""
-    steps, candidates = _steps(summaries, "ascending_spans"), _concat(summaries, "repeat_candidates")
+    steps = _steps(summaries, "ascending_spans")
+    candidates = _concat(summaries, "repeat_candidates")
     return sorted({*steps["owner"][steps["step"] < 0], *candidates["owner"][candidates.duplicated()]})
 
 
@@ -89,12 +90,14 @@ def _merge(
     summaries: Sequence[Summaries], duplicates: Duplicates, paths: dict[int, AnyPath], max_gap: float
 ) -> RecordSummary:
     lines = _concat(summaries, "line_counts")
-    valid, malformed = lines[lines["kind"].notna()], lines[lines["kind"].isna() & ~lines["misplaced"]]
+    valid = lines[lines["kind"].notna()]
+    malformed = lines[lines["kind"].isna() & ~lines["misplaced"]]
     counts = valid.groupby("kind")["n"].sum().to_dict()
     last_times = valid.groupby("node")["t"].max().to_dict()
     nodes = sorted(last_times.keys() - {records.WORLD_NODE})
     recorded = set(zip(valid["kind"], valid["node"], strict=True))
-    steps, pauses = _steps(summaries, "ascending_spans"), _steps(summaries, "reporting_spans")
+    steps = _steps(summaries, "ascending_spans")
+    pauses = _steps(summaries, "reporting_spans")
     gaps = pauses[(pauses["step"] > max_gap) & (pauses["kind"] == "traffic")]
     return RecordSummary(
         tables={kind: _concat(summaries, kind) for kind in KEPT},

@@ -80,11 +80,16 @@ def table_schema(kind: str) -> pa.Schema:
 def parse(lines: Lines) -> ParsedLines:
     """Parse and validate lines. Unknown fields are ignored, and a malformed line affects no other."""
     count = len(lines.text)
-    t, node, kind = np.full(count, np.nan), np.full(count, NO_NODE), np.full(count, None, dtype=object)
+    t = np.full(count, np.nan)
+    node = np.full(count, NO_NODE)
+    kind = np.full(count, None, dtype=object)
     for headers, rows in _read_json(lines.text, _object_rows(lines.text), _HEADER):
         valid = _valid_headers(headers)
-        rows, headers = rows[valid], headers.filter(valid)
-        t[rows], node[rows], kind[rows] = headers["t"], headers["node"], headers["kind"].to_numpy()
+        rows = rows[valid]
+        headers = headers.filter(valid)
+        t[rows] = headers["t"]
+        node[rows] = headers["node"]
+        kind[rows] = headers["kind"].to_numpy()
     misplaced = (node != lines.owner) & (node != NO_NODE)
     kind[misplaced] = None
 
@@ -103,7 +108,8 @@ def parse(lines: Lines) -> ParsedLines:
 def _parse_fields(kind: str, text: Sequence[bytes], candidates: np.ndarray) -> tuple[list[pa.ChunkedArray], np.ndarray]:
     """Return the columns of the valid records among the `candidates`, and their indices in `text`."""
     schema = pa.schema([_HEADER.field("node"), *schemas()[kind]])  # a table without columns would have no rows
-    tables, accepted = [schema.empty_table()], [candidates[:0]]
+    tables = [schema.empty_table()]
+    accepted = [candidates[:0]]
     for table, rows in _read_json(text, candidates, schema):
         valid = pa.repeat(True, len(rows))
         for name, field_type in record_kinds()[kind].fields.items():

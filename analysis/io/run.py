@@ -230,7 +230,8 @@ def _read_manifest(path: AnyPath) -> dict[str, Any]:
 
 
 def _parse(path: AnyPath, scenario: dict[str, Any], manifest: dict[str, Any]) -> Run:
-    settings, hosts = scenario["run"], scenario.get("hosts", {})
+    settings = scenario["run"]
+    hosts = scenario.get("hosts", {})
 
     def seconds(key: str, value: object) -> float:
         if not isinstance(value, int | float) or not 0 <= value < math.inf:
@@ -264,7 +265,8 @@ def _parse(path: AnyPath, scenario: dict[str, Any], manifest: dict[str, Any]) ->
 
 
 def _with_record_files(run: Run) -> Run:
-    folder, world = run.path / "nodes", run.path / "world.jsonl"
+    folder = run.path / "nodes"
+    world = run.path / "world.jsonl"
     names = [file.name for file in folder.iterdir()] if folder.is_dir() else []
     recorded = {int(match[1]) for name in names if (match := _RECORD_FILE.fullmatch(name))}
     hosts = run.hosts

@@ -38,7 +38,8 @@ def partition_files(paths: Sequence[AnyPath], max_bytes: int = PARTITION_BYTES) 
     room = partition_size = math.ceil(sum(sizes) / max(1, math.ceil(sum(sizes) / max_bytes)))
     partitions: list[list[FileSplit]] = [[]]
     for path, size in zip(paths, sizes, strict=True):
-        owner, start = WORLD_NODE if path.name == WORLD_FILE else int(path.stem), 0
+        owner = WORLD_NODE if path.name == WORLD_FILE else int(path.stem)
+        start = 0
         while start < size:
             if not room:
                 partitions.append([])
@@ -68,7 +69,9 @@ def read_blocks(splits: Sequence[FileSplit]) -> Iterator[Lines]:
             size += len(chunk)
             if size >= BLOCK_BYTES:
                 yield _block(text, origins)
-                text, origins, size = [], [], 0
+                text = []
+                origins = []
+                size = 0
     yield _block(text, origins)
 
 

@@ -72,7 +72,8 @@ def write(folder: Path, table: Table) -> None:
     for column, array in arrays.items():
         metadata = dict(zip(("unit", "better", "says"), column[1:])) | {"is": "key" if column in table.keys else ""}
         fields.append(pa.field(column.name, array.type, metadata=metadata))
-    arrow, buffer = pa.table(list(arrays.values()), schema=pa.schema(fields)), io.BytesIO()
+    arrow = pa.table(list(arrays.values()), schema=pa.schema(fields))
+    buffer = io.BytesIO()
     pq.write_table(arrow, buffer)
     write_atomic(folder / NAME, buffer.getvalue())
     write_atomic(folder / "runs.csv", _csv([arrow.column_names, *(row.values() for row in arrow.to_pylist())]))

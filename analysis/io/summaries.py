@@ -134,7 +134,8 @@ def _repeat_candidates(lines: Lines, parsed: ParsedLines) -> pa.Table:
     """
     unique_kinds = UNIQUE_KINDS | DELIVERY_KINDS
     rows = np.flatnonzero([kind in unique_kinds for kind in parsed.kind.tolist()])
-    text, t = [lines.text[row] for row in rows.tolist()], parsed.t[rows]
+    text = [lines.text[row] for row in rows.tolist()]
+    t = parsed.t[rows]
     selected = np.isin(t, [*t[:1], *t[-1:]])
     if len(occurrences := Counter(text)) < len(text):
         selected |= [occurrences[line] > 1 for line in text]
@@ -149,7 +150,8 @@ def _incarnation_segments(lines: Lines, parsed: ParsedLines) -> pa.Table:
     new_split = (np.diff(lines.owner, prepend=NO_NODE) != 0) | (np.diff(lines.block, prepend=-1) != 0)
     starts = np.flatnonzero(new_split | (parsed.kind == "node_started") | (parsed.kind == "node_stopped"))
     last = np.maximum.reduceat(times, starts)
-    starts, last = starts[last >= 0], last[last >= 0]
+    starts = starts[last >= 0]
+    last = last[last >= 0]
     line = pa.StructArray.from_arrays([lines.block[starts], lines.row[starts]], fields=list(LINE))
     return pa.table({"node": lines.owner[starts], "line": line, "last": last})
 

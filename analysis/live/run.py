@@ -84,7 +84,8 @@ class _Follower:
         self._offsets[path] = offset
 
     def _apply(self, record: dict[str, Any]) -> None:
-        kind, node = record["kind"], record.get("host", record["node"])
+        kind = record["kind"]
+        node = record.get("host", record["node"])
         if kind in ("radio_up", "radio_down"):
             (self._radio.add if kind == "radio_up" else self._radio.discard)((record["from"], record["to"]))
         if (host := self._hosts.get(node)) is None:
@@ -94,9 +95,14 @@ class _Follower:
         match kind:
             # The world's file and the node's are not read in a common order.
             case "node_started" | "host_up" if record["t"] >= self._changed_at[node]:
-                host.up, host.state, self._changed_at[node] = True, "up", record["t"]
+                host.up = True
+                host.state = "up"
+                self._changed_at[node] = record["t"]
             case "node_stopped" | "host_down" if record["t"] >= self._changed_at[node]:
-                host.up, host.state, host.parent, self._changed_at[node] = False, "down", None, record["t"]
+                host.up = False
+                host.state = "down"
+                host.parent = None
+                self._changed_at[node] = record["t"]
             case "link_gained":
                 self._tree[node][record["link"]] = record["neighbor"]
             case "link_lost":
@@ -104,6 +110,8 @@ class _Follower:
             case "device_attached" | "device_detached":
                 host.parent = record["broker"] if kind == "device_attached" else None
             case "tree_state":
-                host.leader, host.parent, host.repairing = record["leader"], record["parent"], record["repairing"]
+                host.leader = record["leader"]
+                host.parent = record["parent"]
+                host.repairing = record["repairing"]
             case "published" | "delivered":
                 setattr(host, kind, getattr(host, kind) + 1)

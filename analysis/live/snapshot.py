@@ -54,7 +54,9 @@ class LiveMap:
     """Turns the snapshots of a source into data for templates/live.js. Thread-safe."""
 
     def __init__(self, title: str, source: Callable[[], Snapshot], treeless: bool) -> None:
-        self.title, self._source, self._treeless = title, source, treeless
+        self.title = title
+        self._source = source
+        self._treeless = treeless
         self._lock = threading.Lock()
         self._layout: np.ndarray | None = None
         self._layout_links: list[Link] = []
@@ -92,7 +94,8 @@ class LiveMap:
 
     def _schematic(self, hosts: int, links: list[Link]) -> dict[str, Any]:
         if self._layout is None or links != self._layout_links:
-            self._layout, self._layout_links = stress_layout(hosts, links, self._layout), links
+            self._layout = stress_layout(hosts, links, self._layout)
+            self._layout_links = links
         points = self._layout * HOP_LENGTH
         reach = round(np.abs(points).max() + HOP_LENGTH / 4)
         return {

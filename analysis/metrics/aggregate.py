@@ -117,8 +117,11 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
     def values(name: str, default: object = None) -> np.ndarray:
         return np.asarray(outcomes[name] if default is None else outcomes[name].fill_null(default))
 
-    published, delivered, bound = values("published"), values("delivered"), values("bound", math.inf)
-    in_time, hops = values("in_time"), values("hops", 0)
+    published = values("published")
+    delivered = values("delivered")
+    bound = values("bound", math.inf)
+    in_time = values("in_time")
+    hops = values("hops", 0)
     summands = {
         "expected": np.ones_like(in_time),
         "reachable": bound < math.inf,
@@ -151,7 +154,8 @@ def _bin_starts(times: np.ndarray, window: tuple[float, float]) -> np.ndarray:
 
 
 def _group(name: str, pairs: pa.Table) -> pa.Table:
-    keys, functions = _GROUP_KEYS[name], dict.fromkeys(_SUMS, "sum")
+    keys = _GROUP_KEYS[name]
+    functions = dict.fromkeys(_SUMS, "sum")
     if name in _WITH_LATENCY:
         functions["latency"] = "list"
     return (
@@ -160,7 +164,8 @@ def _group(name: str, pairs: pa.Table) -> pa.Table:
 
 
 def _merge(name: str, parts: Sequence[pa.Table]) -> pd.DataFrame:
-    table, keys = pa.concat_tables(parts), _GROUP_KEYS[name]
+    table = pa.concat_tables(parts)
+    keys = _GROUP_KEYS[name]
     groups = table.select([*keys, *_SUMS]).to_pandas().groupby(keys, dropna=False)
     merged = groups.sum().reset_index()
     if name in _WITH_LATENCY:

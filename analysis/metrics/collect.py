@@ -41,7 +41,9 @@ def _delivery(result: RunResult) -> Iterator[object]:
 
 
 def _overhead(result: RunResult) -> Iterator[object]:
-    run, sent, host_seconds = result.run, result.sent, _host_seconds(result)
+    run = result.run
+    sent = result.sent
+    host_seconds = _host_seconds(result)
 
     def total(rows: pd.DataFrame) -> facts.Sent:
         recorded = result.ingest.counts.get("traffic")

@@ -49,7 +49,8 @@ class MetricsCollector:
     def __init__(self, scenario: Scenario) -> None:
         self.counts: Counter[str] = Counter()  # records by kind
         self.treeless = scenario.node.tree == "none"
-        self._scenario, self._run = scenario, scenario.run
+        self._scenario = scenario
+        self._run = scenario.run
         start, end = self._run.window
         self._window = start, max(start, round_time(min(end, self._run.duration - self._run.deadline)))
         self._events: defaultdict[str, Records] = defaultdict(dict)
@@ -114,7 +115,8 @@ class MetricsCollector:
     @cached_property
     def _results(self) -> list[EventResults]:
         """The results for the events that were published during the warm-up, and after it."""
-        run, scenario = self._run, self._scenario
+        run = self._run
+        scenario = self._scenario
         config = MeasurementConfig(
             self._window,
             run.grace,

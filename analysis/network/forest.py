@@ -76,7 +76,8 @@ class Forest:
         )
 
     def _search(self, source: int, at: float) -> _SearchTree:
-        links, ends = self._links.at(at), self._ends.at(at)
+        links = self._links.at(at)
+        ends = self._ends.at(at)
         tree: _SearchTree = {source: None}
         frontier = [source]
         while frontier:
@@ -109,7 +110,8 @@ class _HopIndex:
 
     def __init__(self, intervals: Iterable[tuple[Hop, float, float]]) -> None:
         frame = pd.DataFrame(intervals, columns=["hop", "up", "down"])
-        self._hops, self._down = frame["hop"].tolist(), frame["down"].tolist()
+        self._hops = frame["hop"].tolist()
+        self._down = frame["down"].tolist()
         self._timeline = Timeline(frame["up"].to_numpy(float), frame["down"].to_numpy(float))
         self._changes = sorted({*frame["up"], *self._down})
         self._version = 0  # the number of changes before the snapshot
@@ -117,7 +119,8 @@ class _HopIndex:
 
     def at(self, t: float) -> _Adjacency:
         if (version := bisect_right(self._changes, t)) != self._version:
-            self._version, self._snapshot = version, defaultdict(list)
+            self._version = version
+            self._snapshot = defaultdict(list)
             for row in self._timeline.rows(t, t).tolist():
                 if self._down[row] > t:
                     self._snapshot[self._hops[row].near].append(self._hops[row])

@@ -110,7 +110,8 @@ def _world_changes(tables: Tables) -> Iterator[_Change]:
         unique = tables[kind].drop_duplicates(["node", "epoch"], keep=False)
         return {(node, epoch): t for node, epoch, t in iter_rows(unique, "node", "epoch", "t")}
 
-    started, stopped = times("node_started"), times("node_stopped")
+    started = times("node_started")
+    stopped = times("node_stopped")
     new_epochs = dict(iter_rows(tables["host_up"], "line", "epoch"))
     epochs: defaultdict[int, float] = defaultdict(lambda: math.nan)
     changes = _changes(tables["host_up"], tables["host_down"], "host")
@@ -163,7 +164,9 @@ def _without_lapses(requested: pd.DataFrame, subscribed: pd.DataFrame, uptime: p
 
     A withdrawal while the host is down leaves no record. It shows only when the client fails to subscribe again.
     """
-    starts, stops, renewals = defaultdict(list), defaultdict(list), defaultdict(list)
+    starts = defaultdict(list)
+    stops = defaultdict(list)
+    renewals = defaultdict(list)
     for node, up, down in iter_rows(uptime, "node", "up", "down"):
         starts[node].append(up)
         stops[node].append(down)

@@ -34,11 +34,13 @@ def find_outages(tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.Da
     A link that closes while it has contact, or whose host stops, causes no outage.
     """
     losses = _contact_losses(tree_links, contacts, uptime, end)
-    seconds, outcomes = losses["seconds"].to_numpy(float, copy=True), np.full(len(losses), "returned", dtype=object)
+    seconds = losses["seconds"].to_numpy(float, copy=True)
+    outcomes = np.full(len(losses), "returned", dtype=object)
     working = intersect(overlapping(tree_links, contacts, ["i", "j"]))
     lost = losses["lost"].tolist()
     for row, t, outcome in _follow(losses[np.isnan(seconds)], contacts, working, end):
-        seconds[row], outcomes[row] = t - lost[row], outcome
+        seconds[row] = t - lost[row]
+        outcomes[row] = outcome
     return losses.assign(seconds=seconds, outcome=outcomes).sort_values(["lost", "link"], ignore_index=True)
 
 
@@ -63,7 +65,8 @@ def _follow(
     losses: pd.DataFrame, contacts: pd.DataFrame, working: pd.DataFrame, end: float
 ) -> Iterator[tuple[int, float, str]]:
     """Replay all changes of the radio and of the `working` tree links. Yield (row, time, outcome) for each loss."""
-    radio, tree = _Multigraph(), _Multigraph()
+    radio = _Multigraph()
+    tree = _Multigraph()
     ends = dict(zip(losses.index, iter_rows(losses, "i", "j"), strict=True))
     changes = [(lost, _OUTAGE, tree, ends[row], row) for row, lost in losses["lost"].items()]
     for graph, intervals in ((radio, contacts), (tree, working)):
@@ -110,7 +113,8 @@ class _Multigraph:
 
     def search(self, start: int) -> dict[int, int]:
         """Return the breadth-first predecessor of each host that `start` reaches."""
-        predecessors, queue = {start: start}, [start]
+        predecessors = {start: start}
+        queue = [start]
         for near in queue:
             for far in self._edges[near]:
                 if far not in predecessors:
@@ -120,7 +124,8 @@ class _Multigraph:
 
     def path(self, i: int, j: int) -> set[tuple[int, int]]:
         """Return the edges of a shortest path, each with its lower id first; empty if there is no path."""
-        predecessors, edges = self.search(i), set()
+        predecessors = self.search(i)
+        edges = set()
         while j != i and j in predecessors:
             edges.add((min(j, predecessors[j]), max(j, predecessors[j])))
             j = predecessors[j]

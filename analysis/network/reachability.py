@@ -30,7 +30,8 @@ class ContactGraph:
         """The arrays have the shape (links,). Host ids are below `hosts`."""
         order = np.argsort(head, kind="stable")  # so that `reduceat` can take the minimum per head
         self._tail, self._head = tail[order].astype(np.int64), head[order].astype(np.int64)
-        self._up, down = up[order].astype(float), down[order].astype(float)
+        self._up = up[order].astype(float)
+        down = down[order].astype(float)
         self._last = np.nextafter(down, -np.inf)
         self._timeline = Timeline(self._up, down)
         self._hosts = hosts
@@ -71,11 +72,14 @@ class ContactGraph:
 
     def _search(self, rows: np.ndarray, source: int, start: float, end: float) -> Arrivals:
         """Run Bellman-Ford over the links in `rows`, relaxing all of them at once in each round."""
-        time, hops = np.full(self._hosts, np.inf), np.zeros(self._hosts, dtype=np.int64)
+        time = np.full(self._hosts, np.inf)
+        hops = np.zeros(self._hosts, dtype=np.int64)
         time[source] = start
         if not len(rows):
             return Arrivals(time, hops)
-        tail, head, up = self._tail[rows], self._head[rows], self._up[rows]
+        tail = self._tail[rows]
+        head = self._head[rows]
+        up = self._up[rows]
         last = np.minimum(self._last[rows], round_time(end))
         offsets = (head != np.concatenate(([-1], head[:-1]))).nonzero()[0]
         heads = head[offsets]

@@ -90,7 +90,8 @@ def _with_ends(
     opening: pd.DataFrame, closing: pd.DataFrame, key: list[str], uptime: pd.DataFrame, end: float
 ) -> Iterator[tuple[Any, float]]:
     """Yield each opening record with its end (s): the next record of its key, its host's stop or the run's end."""
-    stops, changes = defaultdict(list), defaultdict(list)
+    stops = defaultdict(list)
+    changes = defaultdict(list)
     for node, down in iter_rows(uptime, "node", "down"):
         stops[node].append(down)
     for records in (closing, opening):  # their order within one instant

@@ -26,14 +26,18 @@ class Timeline:
 
     def __init__(self, up: np.ndarray, down: np.ndarray) -> None:
         """`up` and `down` are in s, of shape (n,)."""
-        self._down, self._order = down, np.argsort(up, kind="stable")
+        self._down = down
+        self._order = np.argsort(up, kind="stable")
         self._ups = up[self._order]
-        position, active = 0, self._order[:0]
-        self._times, self._checkpoints = [-np.inf], [(position, active)]
+        position = 0
+        active = self._order[:0]
+        self._times = [-np.inf]
+        self._checkpoints = [(position, active)]
         # A stride as long as the previous list keeps all lists together within 2 n rows.
         while (following := position + max(STRIDE, len(active))) < len(up):
             rows = np.concatenate((active, self._order[position:following]))
-            position, active = following, rows[down[rows] >= self._ups[following]]
+            position = following
+            active = rows[down[rows] >= self._ups[following]]
             self._times.append(float(self._ups[position]))
             self._checkpoints.append((position, active))
 
@@ -75,5 +79,6 @@ def overlapping(left: pd.DataFrame, right: pd.DataFrame, on: list[str]) -> pd.Da
 
 def intersect(pairs: pd.DataFrame) -> pd.DataFrame:
     """Replace the two intervals in each row of `overlapping` with their intersection."""
-    up, down = np.maximum(pairs["up"], pairs["up2"]), np.minimum(pairs["down"], pairs["down2"])
+    up = np.maximum(pairs["up"], pairs["up2"])
+    down = np.minimum(pairs["down"], pairs["down2"])
     return pairs.drop(columns=["up2", "down2"]).assign(up=up, down=down)

@@ -81,7 +81,8 @@ def exchange_facts(ended: pd.DataFrame, started: int, enabled: bool) -> Exchange
     if ended.empty:
         return Exchanges(0, 0, 0, 0.0, 0, 0.0, started) if enabled or started else None
     attempts = ended[ended["initiator"]]
-    done, refused = attempts["outcome"] == "done", attempts["outcome"].isin(_REFUSED)
+    done = attempts["outcome"] == "done"
+    refused = attempts["outcome"].isin(_REFUSED)
     return Exchanges(
         done=int(attempts.loc[done, "n"].sum()),
         refused=int(attempts.loc[refused, "n"].sum()),
@@ -114,7 +115,8 @@ def sample_shape(
             batch, running, partitions, fragments, link_counts, strict=True
         ):
             cycles = link_count - (hosts - len(set(fragment.tolist())))
-            radio, tree = partition[up].tolist(), fragment[up].tolist()
+            radio = partition[up].tolist()
+            tree = fragment[up].tolist()
             sizes = Counter(radio).values(), Counter(zip(radio, tree, strict=True)).values()
             pairs = [sum(size * (size - 1) // 2 for size in group) for group in sizes]
             rows.append((t, len(radio), len(set(radio)), len(set(tree)), cycles, *pairs))
@@ -131,7 +133,8 @@ def _sample_times(end: float) -> np.ndarray:
 
 def _active(intervals: pd.DataFrame, times: np.ndarray) -> tuple[np.ndarray, ...]:
     """Return the index arrays (sample, row) of all combinations with up <= time < down."""
-    up, down = intervals["up"].to_numpy(float), intervals["down"].to_numpy(float)
+    up = intervals["up"].to_numpy(float)
+    down = intervals["down"].to_numpy(float)
     return np.nonzero((up <= times[:, None]) & (times[:, None] < down))
 
 

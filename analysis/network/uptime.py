@@ -63,7 +63,8 @@ def truncated_incarnations(run: Run, records: RecordSummary) -> pd.DataFrame:
     """
     tables = records.tables
     last_down = dict(sorted(iter_rows(tables["host_down"], "host", "t")))
-    changes, segments = defaultdict(list), defaultdict(list)
+    changes = defaultdict(list)
+    segments = defaultdict(list)
     for kind in ("node_started", "node_stopped"):
         for node, line, t, epoch in iter_rows(tables[kind], "node", "line", "t", "epoch"):
             changes[node].append((line, t, epoch, kind == "node_started"))

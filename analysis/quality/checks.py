@@ -32,7 +32,8 @@ SHUTDOWN_TIME = 0.5  # s in which a stopping node closes its links
 
 def check_run(result: RunResult) -> list[Diagnostic]:
     """Return all diagnostics of a run, except those whose codes are in run.ignore_warnings."""
-    run, records = result.run, result.ingest
+    run = result.run
+    records = result.ingest
     diagnostics = [
         *check_files(run),
         *check_lines(run, records),
@@ -170,8 +171,10 @@ def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
         )
         yield Diagnostic("safety-violation", "", message)
     # A client that unsubscribes when an event arrives, or when none does, biases the sample of pairs.
-    excluded, served = result.totals["left"], result.totals["left_served"]
-    expected, delivered = _count(result, "expected"), _count(result, "delivered")
+    excluded = result.totals["left"]
+    served = result.totals["left_served"]
+    expected = _count(result, "expected")
+    delivered = _count(result, "delivered")
     if excluded and expected:
         ratio = (delivered + served) / (expected + excluded)
         if abs(ratio - delivered / expected) >= MIN_RATIO_BIAS:
@@ -194,7 +197,8 @@ def _check_latencies(result: RunResult) -> Iterator[Diagnostic]:
     if early := _count(result, "early") + _count(result, "early", "local"):
         message = f"{early} deliveries are recorded before their publication: clocks are wrong, and so are latencies"
         yield Diagnostic("unaligned-clocks", "", message)
-    withheld, delivered = _count(result, "withheld"), _count(result, "delivered")
+    withheld = _count(result, "withheld")
+    delivered = _count(result, "delivered")
     if not withheld:
         return
     unbounded = [node for node, error in result.run.clocks.items() if math.isinf(error)]
@@ -211,7 +215,8 @@ def _check_latencies(result: RunResult) -> Iterator[Diagnostic]:
 
 
 def _check_outsiders(result: RunResult) -> Iterator[Diagnostic]:
-    run, outsiders = result.run, result.outsiders
+    run = result.run
+    outsiders = result.outsiders
     if names := list_names(outsiders.bystanders, run.hosts):
         message = f"hosts that run no node ({names}) are left out of the physical bound and of the tree's metrics"
         yield Diagnostic("hosts-without-node", "", message)

@@ -63,7 +63,8 @@ def check_coverage(result: RunResult) -> Iterator[Diagnostic]:
 
 
 def _missing_starts(result: RunResult) -> Iterator[str]:
-    run, records = result.run, result.ingest
+    run = result.run
+    records = result.ingest
     if not any(records.counts.values()):
         yield "the run left no records"
     elif empty := run.hosts.keys() - {*records.nodes, *run.missing_hosts, *run.manifest.get("never_up", ())}:
@@ -84,7 +85,8 @@ def _missing_starts(result: RunResult) -> Iterator[str]:
 
 
 def _missing_traffic(result: RunResult) -> Iterator[str]:
-    run, records = result.run, result.ingest
+    run = result.run
+    records = result.ingest
     if (hosts := records.nodes_without.get("traffic")) and not run.middleware:
         yield (
             f"{len(hosts)} hosts that left records did not report their traffic ({enumerate_briefly(hosts)}), so the "
@@ -114,7 +116,8 @@ def _missing_publications(result: RunResult) -> Iterator[str]:
 
 
 def _check_unclean_stops(result: RunResult) -> Iterator[Diagnostic]:
-    run, truncated = result.run, result.truncated
+    run = result.run
+    truncated = result.truncated
     early = truncated[(truncated["t"] < run.ended - END_TOLERANCE) | truncated["back"].notna()]
     if len(early):
         hosts = enumerate_briefly(
@@ -138,7 +141,8 @@ def _check_unclean_stops(result: RunResult) -> Iterator[Diagnostic]:
 
 
 def _check_early_ends(result: RunResult) -> Iterator[Diagnostic]:
-    run, records = result.run, result.ingest
+    run = result.run
+    records = result.ingest
     world_end = records.last_by_node.get(-1, math.inf)
     has_medium = run.world in WORLDS_WITH_MEDIUM or records.counts.get("radio_traffic")
     if has_medium and world_end < run.ended - MAX_WORLD_SILENCE:

@@ -41,7 +41,8 @@ def channel_series(tables: RunTables, duration: float) -> tuple[pd.DataFrame, fl
     if len(traffic := read("radio_traffic", "airtime", "overflowed")):
         traffic["seconds"] = np.diff(traffic["t"], prepend=0.0)
         sums = traffic.groupby("bin").sum()
-        series["airtime"], series["radio_drops"] = sums["airtime"] / sums["seconds"], sums["overflowed"]
+        series["airtime"] = sums["airtime"] / sums["seconds"]
+        series["radio_drops"] = sums["overflowed"]
         if len(load := read("radio_load", "load_mean", "load_max", "wait_max")):
             # An idle second has no record of this kind, so the mean is taken over the traffic records.
             series["load_mean"] = load.groupby("bin")["load_mean"].sum() / traffic.groupby("bin").size()

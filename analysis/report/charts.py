@@ -198,7 +198,8 @@ def channel_load(series: pd.DataFrame, width: float) -> Chart:
 
 def queueing(series: pd.DataFrame, width: float) -> Chart:
     """Draw the waits in `channel.channel_series`, and mark the bins in which queues dropped something."""
-    waits, drops = series.filter(like="_wait_s"), series.filter(like="_drops")
+    waits = series.filter(like="_wait_s")
+    drops = series.filter(like="_drops")
     factor, unit = (1000, "ms") if waits.max(axis=None) < 1 else (1, "s")
     with _axes("time (s)", f"longest wait ({unit})") as axes:
         for column, label, color in (("radio_wait_s", "in a radio", WARM), ("node_wait_s", "in a node", MAIN)):

@@ -101,7 +101,8 @@ def _write(
 def _draw_charts(groups: list[RunGroup]) -> Iterator[tuple[str, str, charts.Chart]]:
     """Yield the title, key and drawing of each chart that has data."""
     for key in PLOTTED:
-        metric, values = BY_KEY[key], {group.label: group.values(key) for group in groups}
+        metric = BY_KEY[key]
+        values = {group.label: group.values(key) for group in groups}
         if any(values.values()):
             yield metric.name.capitalize(), key, charts.metric_of_runs(metric.name, metric.form, values)
     windows = [t for group in groups for run in group.runs for t in run.keys.get("run.window", (0.0,))]

@@ -56,10 +56,13 @@ def conclusions(comparison: Comparison) -> list[str]:
 
 def as_text(comparison: Comparison) -> str:
     """Return the title, the aligned cells and the conclusions."""
-    rows, lines, section = cells(comparison), [], None
+    rows = cells(comparison)
+    lines = []
+    section = None
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        shown, section = ["" if row[0] == section else row[0], *row[1:]], row[0]
+        shown = ["" if row[0] == section else row[0], *row[1:]]
+        section = row[0]
         lines.append(
             "  ".join(f"{cell:{align}{width}}" for cell, align, width in zip(shown, "<<>>>><", widths)).rstrip()
         )

@@ -83,7 +83,8 @@ def _sample_losses(tables: RunTables) -> tuple[list[dict[str, Any]], int]:
     times = np.concatenate([[], *(batch["published"].to_numpy() for batch in lost(["published", "reason"]))])
     selected = np.zeros(len(times), dtype=bool)
     selected[np.argsort(times, kind="stable")[_even_order(len(times))[:MAX_LOSSES]]] = True
-    rows, offset = [], 0
+    rows = []
+    offset = 0
     for batch in lost(_LOSS_COLUMNS):
         rows += batch.filter(selected[offset : offset + len(batch)]).to_pylist()
         offset += len(batch)
@@ -203,7 +204,8 @@ def _even_order(count: int) -> np.ndarray:
 
 def _read(tables: RunTables, kind: str, columns: list[str], event_ids: Sequence[str]) -> Iterator[tuple[Any, ...]]:
     """Yield the event id and `columns` of the records about the given events."""
-    wanted, columns = pa.array(event_ids, pa.string()), ["event", *columns]
+    wanted = pa.array(event_ids, pa.string())
+    columns = ["event", *columns]
     for batch in tables.batches(kind, columns):
         rows = batch.filter(pc.is_in(batch["event"], wanted))
         yield from zip(*(rows[column].to_pylist() for column in columns), strict=True)

@@ -28,7 +28,9 @@ from roamcast.analysis.stats.confidence import difference, estimate
 from roamcast.util.atomic_write import check_destination, write_atomic
 
 COLUMN_WIDTH = 3.5  # inches
-MAX_LINES, MAX_CATEGORIES, MAX_TICKS = 8, 30, 8
+MAX_LINES = 8
+MAX_CATEGORIES = 30
+MAX_TICKS = 8
 LABEL_WIDTH = 24  # characters
 COLORS = ("#000000", "#0072B2", "#D55E00", "#009E73", "#7F3C8D", "#56B4E9", "#8C6D00", "#CC79A7")
 DASHES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (8, 2)), (0, (3, 1)), (0, (1, 1)))
@@ -283,7 +285,8 @@ def _scale(chart: Chart) -> tuple[float, str]:
     metric = chart.metric
     factor, unit, *_ = FORMS[metric.form]
     if metric.form == "seconds" and chart.points["mean"].abs().max() < 1:
-        factor, unit = 1000, "ms"
+        factor = 1000
+        unit = "ms"
     if metric.form == "share" and chart.against is not None:
         unit = "points"
     name = metric.name if chart.against is None else f"{metric.name}, difference from {chart.against}"

@@ -37,7 +37,9 @@ _OUTCOMES = {
 
 def render(result: RunResult) -> str:
     """Return the content of report.html. The run's outcomes and record tables must have been written."""
-    run, breakdown, summary = result.run, result.breakdown, Summary.of_run(result)
+    run = result.run
+    breakdown = result.breakdown
+    summary = Summary.of_run(result)
     [metrics] = summary.numbers
     sections, omitted_keys = run_details.scenario_sections(run)
     families = result.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
@@ -84,7 +86,9 @@ def render(result: RunResult) -> str:
 
 def _draw_charts(result: RunResult, channel: pd.DataFrame, width: float) -> dict[str, charts.Chart]:
     """Return the charts for which the run has data, by their name in the template."""
-    run, breakdown, drawn = result.run, result.breakdown, {}
+    run = result.run
+    breakdown = result.breakdown
+    drawn = {}
     if len(breakdown.bins):
         drawn["delivery"] = charts.delivery_over_time(breakdown.bins, breakdown.bin_width, run.window, _bound_name(run))
     latencies = breakdown.classes.loc[breakdown.classes["class"] == "counted", "percentiles"].dropna()

@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 MAX_INTERVALS = 300_000  # per layer
 MAX_WAYPOINTS = 1_000_000
 MAX_CORNERS = 200_000
-TIME_SCALE, LENGTH_SCALE = 100, 10  # units per s and per m
+TIME_SCALE = 100  # units per s
+LENGTH_SCALE = 10  # units per m
 
 
 class Playback(NamedTuple):
@@ -176,7 +177,8 @@ def _footprints(run: Run, table: dict[str, Any], origin: Origin | None, view: np
     with local_copy(run.path / FOOTPRINTS) as file:
         site = Obstacles.model_validate(table).model_copy(update={"file": str(file)}).site(origin)
     visible = [site.footprints[index] for index in np.flatnonzero(site.distances(view) == 0).tolist()]
-    rows, corners = [], 0
+    rows = []
+    corners = 0
     for footprint in sorted(visible, key=lambda footprint: not footprint.terrain):  # buildings are drawn on top
         outlines = [_round(outline * LENGTH_SCALE) for outline in footprint.outlines()]
         if (corners := corners + sum(map(len, outlines))) > MAX_CORNERS:

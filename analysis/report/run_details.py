@@ -32,7 +32,8 @@ def mininet_script(run: Run) -> str | None:
 
 def provenance(run: Run) -> dict[str, str]:
     """Return the versions, the machine and the source of the movement, as far as they are known."""
-    manifest, mobility = run.manifest, run.scenario.get("mobility", {})
+    manifest = run.manifest
+    mobility = run.scenario.get("mobility", {})
     commit = f", commit {manifest['commit']}" if manifest.get("commit") else ""
     source = _trace(run) or f"model {mobility.get('model', '')}{', drawn from the seed' if moves_by_seed(run) else ''}"
     rows = {

@@ -31,7 +31,8 @@ _HEADERS = {
     "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     "Cache-Control": "no-store",
 }
-_LIVE_PAGE, _LIVE_DATA = "live", "live.json"
+_LIVE_PAGE = "live"
+_LIVE_DATA = "live.json"
 _LIVE_HEADERS = {"Content-Security-Policy": _HEADERS["Content-Security-Policy"] + "; connect-src 'self'"}
 
 
@@ -81,7 +82,8 @@ class _Handler(BaseHTTPRequestHandler):
     timeout = 10.0  # s
 
     def do_GET(self) -> None:
-        content, path = self.server.content, unquote(urlsplit(self.path).path)
+        content = self.server.content
+        path = unquote(urlsplit(self.path).path)
         # The Host header reveals DNS rebinding. Its port may differ from ours, as through an SSH tunnel.
         if self.headers.get("Host", "").partition(":")[0] not in (HOST, "localhost"):
             self.send_error(HTTPStatus.FORBIDDEN, explain=f"Use http://{HOST}:{self.server.port}/")
@@ -180,9 +182,11 @@ def _read_entry(folder: Path, name: str) -> RunEntry:
         return RunEntry(name, "running", True, run.name, run.world, str(run.seed), date, link=link, is_live=True)
     has_report = _is_servable(path / _REPORT, folder)
     if marker is None:
-        state, ratio = "its analysis is out of date; analyse it again" if has_report else "not analysed", None
+        state = "its analysis is out of date; analyse it again" if has_report else "not analysed"
+        ratio = None
     else:
-        state, ratio = _state(run, marker["summary"]), marker["summary"]["numbers"]["ratio"]
+        state = _state(run, marker["summary"])
+        ratio = marker["summary"]["numbers"]["ratio"]
     link = quote(f"/{name}/{_REPORT}") if has_report else ""
     command = "" if has_report else f"roamcast analyse {shlex.quote(str(path))}"
     return RunEntry(name, state, state == "valid", run.name, run.world, str(run.seed), date, ratio, link, command)

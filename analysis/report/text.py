@@ -47,7 +47,9 @@ class Summary(Mapping[str, float]):
         seeds: Sequence[int] | None = None,
         invalid: Sequence[str] = (),
     ) -> None:
-        self.title, self.notes, self.reports = title, list(map(str, diagnostics)), list(reports)
+        self.title = title
+        self.notes = list(map(str, diagnostics))
+        self.reports = list(reports)
         self.diagnostics = list(diagnostics)
         self.invalid = list(invalid)  # why the numbers are about the machine, not about the network
         self.numbers = [dict(n) for n in numbers]
@@ -105,7 +107,8 @@ class Summary(Mapping[str, float]):
         losses.sort(key=lambda m: -self[m.key])
         if len(losses) <= MAX_LOSS_ROWS:
             return [*rows, *map(self._row, losses)]
-        frequent, rare = losses[: MAX_LOSS_ROWS - 1], losses[MAX_LOSS_ROWS - 1 :]
+        frequent = losses[: MAX_LOSS_ROWS - 1]
+        rare = losses[MAX_LOSS_ROWS - 1 :]
         rest = estimate(sum(numbers[m.key] for m in rare) for numbers in self.numbers)
         return [
             *rows,
@@ -145,7 +148,8 @@ class Summary(Mapping[str, float]):
         rows = self.brief_rows() if brief else self.rows()
         label = max((len(r[1]) for r in rows), default=0)
         value = max((len(r[2]) for r in rows), default=0)
-        lines, section = [self.title], None
+        lines = [self.title]
+        section = None
         for part, name, shown, note in rows:
             head = part if part != section else ""
             section = part

@@ -31,7 +31,8 @@ def summarize(spark: SparkSession, sets: Sequence[CaptureSet], max_events: int |
             return table.persist(StorageLevel.MEMORY_AND_DISK)
 
         frames = tables.annotate(persist(tables.read_frames(spark, sets)))
-        transmissions, receptions = persist(tables.transmissions(frames)), persist(tables.receptions(frames))
+        transmissions = persist(tables.transmissions(frames))
+        receptions = persist(tables.receptions(frames))
         events = tables.events(transmissions, receptions)
         if max_events is not None:
             rank = "row_number() OVER (PARTITION BY run_id ORDER BY first NULLS LAST, event) AS rank"

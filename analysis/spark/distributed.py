@@ -117,7 +117,8 @@ def _apply_to_groups(rows: DataFrame, function: Callable[[int, list[Any]], Any],
     """Call `function` with each key and its values. Return the results under the key 0, in the order of their keys."""
 
     def apply(group: pa.Table) -> pa.Table:
-        key, order = group["key"][0].as_py(), group["position"].to_numpy().argsort()
+        key = group["key"][0].as_py()
+        order = group["position"].to_numpy().argsort()
         values = [pickle.loads(group["value"][row].as_buffer()) for row in order]
         return pa.Table.from_batches([_row(0, key, function(key, values))])
 

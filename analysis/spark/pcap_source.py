@@ -67,10 +67,13 @@ class PcapReader(DataSourceReader):
 
     def __init__(self, scans: Sequence[Scan], schema: pa.Schema, parallelism: int, secrets: Secrets = ()) -> None:
         self._secrets = secrets
-        self._scans, self._schema, self._parallelism = scans, schema, parallelism
+        self._scans = scans
+        self._schema = schema
+        self._parallelism = parallelism
 
     def partitions(self) -> list[InputPartition]:
-        splits, sizes = [], []
+        splits = []
+        sizes = []
         for index, scan in enumerate(self._scans):
             for name, location in scan.paths.items():
                 path = as_path(location)
@@ -90,7 +93,8 @@ class PcapReader(DataSourceReader):
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         decoded = pa.schema([field for field in self._schema if field.name != "run_id"])
         for index, name, split in partition.value:
-            scan, packets = self._scans[index], pcap.read_packets(split)
+            scan = self._scans[index]
+            packets = pcap.read_packets(split)
             if scan.sent_only:
                 packets = decode.drop_senders(packets, {host for host in scan.sent_only if str(host) != name})
             for batch in decode.decode_frames(packets, name, DefaultRates(*scan.rates), decoded, self._secrets):

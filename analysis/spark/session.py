@@ -144,9 +144,11 @@ def new_tag() -> str:
 def tagged(spark: SparkSession, tag: str) -> Iterator[None]:
     """Tag the jobs that this thread starts, for `cancel`."""
     if is_connect(spark):
-        add, remove = spark.addTag, spark.removeTag
+        add = spark.addTag
+        remove = spark.removeTag
     else:  # a classic session's own tags cannot be cancelled from another thread
-        add, remove = spark.sparkContext.addJobTag, spark.sparkContext.removeJobTag
+        add = spark.sparkContext.addJobTag
+        remove = spark.sparkContext.removeJobTag
     add(tag)
     try:
         yield
@@ -166,7 +168,8 @@ def cancel(spark: SparkSession, tag: str) -> None:
 
 @contextmanager
 def _log_progress(spark: SparkSession, interval: float) -> Iterator[None]:
-    started, finished = time.monotonic(), threading.Event()
+    started = time.monotonic()
+    finished = threading.Event()
     counts: list[tuple[int, int]] = []  # completed and total tasks of each active stage
 
     def on_progress(stages: Any, **_: Any) -> None:

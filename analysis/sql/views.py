@@ -38,7 +38,8 @@ class Views:
 
     def sql(self, query: str) -> DataFrame:
         """Return the result of a query, which stays bound to these runs. Raises AnalysisError or Spark's errors."""
-        query, known = query.strip().rstrip(";"), [*NAMES, *records.schemas()]
+        query = query.strip().rstrip(";")
+        known = [*NAMES, *records.schemas()]
         code = _COMMENT_OR_STRING.sub(" ", query).replace("`", "").lower().strip()
         if code.split() == ["show", "tables"]:
             return self.spark.createDataFrame(pa.table({"name": known}))

@@ -28,7 +28,8 @@ def probe_sets(filters: Mapping[str, Constraints], pairs: Iterable[tuple[str, st
     shared = {name: sorted(values)[:: 1 + len(values) // MAX_SHARED_VALUES] for name, values in mentioned.items()}
     probes = {probe for constraints in filters.values() for probe in _probes(constraints, shared)}
     probes.update(probe for first, second in pairs for probe in _probes([*filters[first], *filters[second]], {}))
-    index, sets = FilterIndex(filters), dict.fromkeys(filters, 0)
+    index = FilterIndex(filters)
+    sets = dict.fromkeys(filters, 0)
     for bit, probe in enumerate(probes):
         for hash_ in index.matching(_attributes(probe)):
             sets[hash_] |= 1 << bit
@@ -40,7 +41,8 @@ def _probes(constraints: Constraints, shared: Mapping[str, list[Value]]) -> Iter
     accepted = {}
     for name in {constraint["name"] for constraint in constraints}:
         relevant = [constraint for constraint in constraints if constraint["name"] == name]
-        index, candidates = FilterIndex({name: relevant}), [*_boundary_values(relevant), *shared.get(name, ())]
+        index = FilterIndex({name: relevant})
+        candidates = [*_boundary_values(relevant), *shared.get(name, ())]
         accepted[name] = [value for value in candidates if index.matching(_attributes([(name, value)]))]
     if all(accepted.values()):
         base = {name: values[0] for name, values in accepted.items()}

@@ -29,13 +29,11 @@ EPISODE_GAP = 1.0  # s; faults that follow each other this closely form one epis
 MAX_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time
 MAX_PAIRS = 10_000  # of a distinct subscription and a distinct advertisement
 LATENT = {"flags", "clocks"}  # their damage shows in the tables only later
-HEALED, LATE, NEVER, INCONCLUSIVE, HARMLESS = (
-    "healed",
-    "BOUND EXCEEDED",
-    "never healed",
-    "cannot be judged",
-    "no effect",
-)
+HEALED = "healed"
+LATE = "BOUND EXCEEDED"
+NEVER = "never healed"
+INCONCLUSIVE = "cannot be judged"
+HARMLESS = "no effect"
 
 
 class Audit(NamedTuple):
@@ -70,10 +68,12 @@ def audit_tables(run: Run, records: RecordSummary, intervals: Intervals) -> Audi
         return Audit("nothing was corrupted")
     node = config.defaults() | run.scenario.get("node", {})
     filters = {entry["hash"]: entry["constraints"] for added in tables["table_changed"]["added"] for entry in added}
-    subscribed, sources = tables["subscribed"], tables["source_changed"]
+    subscribed = tables["subscribed"]
+    sources = tables["source_changed"]
     for table in (subscribed, sources):
         filters.update(zip(table["hash"], table["constraints"], strict=True))
-    wanted, offered = set(subscribed["hash"]), {row.hash for row in sources.itertuples() if row.advertised}
+    wanted = set(subscribed["hash"])
+    offered = {row.hash for row in sources.itertuples() if row.advertised}
     if len(filters) > MAX_FILTERS:
         return Audit(f"the tables hold {len(filters):,} distinct filters, and the limit is {MAX_FILTERS:,}")
     if (pairs := len(wanted) * len(offered)) > MAX_PAIRS:
@@ -81,10 +81,8 @@ def audit_tables(run: Run, records: RecordSummary, intervals: Intervals) -> Audi
     brokers = {*records.nodes, *intervals.tree_ends["far"]} - set(run.roaming)
     if skip_reason := why_unmeasurable(node) or _incomplete(run, records, intervals, brokers):
         return Audit(skip_reason)
-    probes_by_filter, bound = (
-        probes.probe_sets(filters, product(wanted, offered)),
-        stabilization.bound(node, len(brokers)),
-    )
+    probes_by_filter = probes.probe_sets(filters, product(wanted, offered))
+    bound = stabilization.bound(node, len(brokers))
     lag = PROPAGATION_TIME + (bound.seconds if bound else node["unsubscription_timer"] + node["subscription_timer"])
     errors = find_errors(tables, intervals, Routing(node, probes_by_filter), lag, run.ended)
     return Audit(
@@ -109,7 +107,8 @@ def _incomplete(run: Run, records: RecordSummary, intervals: Intervals, brokers:
 
 def evaluate_faults(run: Run, corrupted: pd.DataFrame, audit: Audit, error_times: Sequence[float]) -> list[Episode]:
     """Group the `corrupted` records into episodes, each with a verdict. `error_times` is from `EventTotals`."""
-    groups, episodes = _group_faults(corrupted), []
+    groups = _group_faults(corrupted)
+    episodes = []
     for index, episode in enumerate(groups):
         until = next((later.first for later in groups[index + 1 :] if later.changes), run.ended)
         episode = _with_verdict(episode, audit, until, interrupted=until < run.ended)
@@ -166,7 +165,8 @@ def _with_verdict(episode: Episode, audit: Audit, until: float, interrupted: boo
             explanation=f"no damage was seen by the time {ending}, but it may have been missed; {bound_text}"
         )
     else:
-        verdict, duration = HEALED if correct_at <= due else LATE, correct_at - episode.last
+        verdict = HEALED if correct_at <= due else LATE
+        duration = correct_at - episode.last
         if duration and any(0 <= correct_at - down <= TABLE_POLL for down in audit.downs):
             bound_text = f"a host or link went down just then, which may have removed the damage; {bound_text}"
         episode = episode._replace(

@@ -58,7 +58,8 @@ class Routing:
         )
         expected = {hop: ExpectedRoutes(probes, probes) for hop, probes in behind.items()}
         for link, near, far in directions if self._advertised else ():
-            wanted, offered = behind[TableHop(near, link)], behind[TableHop(far, link, advertised=True)]
+            wanted = behind[TableHop(near, link)]
+            offered = behind[TableHop(far, link, advertised=True)]
             expected[TableHop(near, link)] = ExpectedRoutes(wanted & offered, wanted)
         return expected
 

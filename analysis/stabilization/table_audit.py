@@ -66,7 +66,8 @@ def find_errors(
     `routing` starts out empty. `lag`: how long (s) a table may take to follow an ordinary change.
     """
     replay = TableReplay(routing)
-    watched, first_fault = tables["table_watched"]["t"].min(), tables["corrupted"]["t"].min()
+    watched = tables["table_watched"]["t"].min()
+    first_fault = tables["corrupted"]["t"].min()
     steps = sorted((step for step in _steps(replay, tables, intervals) if step[0] < end), key=lambda step: step[0])
     for (at, injected), simultaneous in groupby(steps, key=lambda step: step[:2]):
         for _, _, change in simultaneous:
@@ -161,7 +162,9 @@ class TableReplay:
     def check(self, at: float, injected: bool) -> None:
         """Open and close errors after the changes of one instant."""
         if self._outdated:
-            before, self._expected, self._outdated = self._expected, self.routing.expected(), False
+            before = self._expected
+            self._expected = self.routing.expected()
+            self._outdated = False
             for hop, _ in before.items() ^ self._expected.items():
                 old, new = before.get(hop, ExpectedRoutes()), self._expected.get(hop, ExpectedRoutes())
                 self._settling |= (old.needed ^ new.needed) | (old.allowed ^ new.allowed)
@@ -181,7 +184,8 @@ class TableReplay:
     def _compare(self, hop: TableHop, at: float, excused: int) -> None:
         actual = _union(self.routing.probes_by_filter[key] for key in self._entries[hop])
         expected = self._expected.get(hop, ExpectedRoutes())
-        wrong, remaining = {True: expected.needed & ~actual, False: actual & ~expected.allowed}, []  # by `missing`
+        wrong = {True: expected.needed & ~actual, False: actual & ~expected.allowed}  # by `missing`
+        remaining = []
         for error in self._open.pop(hop, ()):
             if fixed := error.probes & ~wrong[error.missing]:
                 self._closed.append(error._replace(probes=fixed, down=at))

@@ -20,7 +20,8 @@ from roamcast.topologies.errors import describe_key
 def chart_runs(runs: Runs, metric: str, x: str | None, by: Sequence[str], against: str | None) -> Chart:
     """Return a metric against `x`, which is a scenario key or a measured metric. Raises AnalysisError."""
     frame = pd.DataFrame([run.metrics for run in runs]).assign(seed=[run.seed for run in runs])
-    position, xlabel = x if x in BY_KEY else None, None
+    position = x if x in BY_KEY else None
+    xlabel = None
     keys = _x_keys(runs, x, by)
     name = keys[0] if len(keys) == 1 else "setting"
     if position is None and _is_numeric(runs, name):

@@ -18,7 +18,12 @@ from roamcast.analysis.stats.groups import RunGroup, Runs, factors, format_value
 from roamcast.diagnostics import Diagnostic
 
 ALPHA = 1 - CONFIDENCE
-DIFFERS, UNCLEAR, NOISE, EQUAL, CONSTANT, UNTESTED = "differs", "unclear", "noise", "equal", "constant", "-"
+DIFFERS = "differs"
+UNCLEAR = "unclear"
+NOISE = "noise"
+EQUAL = "equal"
+CONSTANT = "constant"
+UNTESTED = "-"
 Pair = tuple[RunGroup, RunGroup]
 
 
@@ -77,7 +82,8 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
         raise AnalysisError(
             "these runs have only one setting; add runs of another, or give the second side with `other=`"
         )
-    pairs, unpaired = [], []
+    pairs = []
+    unpaired = []
     labels = {
         run.run_id: group.label for group in group_runs(runs, [*keys, *factors(runs, keys)]) for run in group.runs
     }
@@ -121,7 +127,8 @@ def compare(pairs: Sequence[Pair]) -> list[Comparison]:
         paired = shared == {*left.seeds, *right.seeds} or (bool(left.runs[0].setting) and len(shared) > 1)
         comparisons.append(Comparison(left, right, paired, list(_differences(left, right, paired))))
     p_values = holm([row.difference.p for comparison in comparisons for row in comparison.rows])
-    test_count, adjusted = sum(not math.isnan(p) for p in p_values), iter(p_values)
+    test_count = sum(not math.isnan(p) for p in p_values)
+    adjusted = iter(p_values)
     return [
         replace(
             comparison, rows=[row._replace(p_holm=next(adjusted)) for row in comparison.rows], test_count=test_count
@@ -133,7 +140,8 @@ def compare(pairs: Sequence[Pair]) -> list[Comparison]:
 def _differences(left: RunGroup, right: RunGroup, paired: bool) -> Iterator[MetricDifference]:
     for metric in (metric for metric in METRICS if metric.compared):
         a, b = left.values(metric.key), right.values(metric.key)
-        values, shared = [*a.values(), *b.values()], a.keys() & b.keys()
+        values = [*a.values(), *b.values()]
+        shared = a.keys() & b.keys()
         if not values or (metric.shown in ("some", "never") and not any(values)):
             continue
         if paired and shared:  # the means must cover the same seeds as their difference

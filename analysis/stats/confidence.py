@@ -57,7 +57,8 @@ def difference(left: Mapping[int, float], right: Mapping[int, float], paired: bo
     if not a or not b:
         return Difference(math.nan, math.nan, math.nan, math.nan)
     samples = [np.subtract(b, a)] if paired else [np.array(a), np.array(b)]
-    mean, size = float(np.mean(b) - np.mean(a)), float(np.abs([*a, *b]).max())
+    mean = float(np.mean(b) - np.mean(a))
+    size = float(np.abs([*a, *b]).max())
     if min(len(a), len(b)) < 2:
         return Difference(mean, math.nan, math.nan, math.nan)
     if all(np.ptp(sample) <= _TOLERANCE * size for sample in samples):
@@ -78,7 +79,8 @@ def holm(p: Sequence[float]) -> list[float]:
     Source: Holm, "A simple sequentially rejective multiple test procedure", 1979.
     """
     order = sorted((i for i, value in enumerate(p) if not math.isnan(value)), key=lambda i: p[i])
-    adjusted, floor = [math.nan] * len(p), 0.0
+    adjusted = [math.nan] * len(p)
+    floor = 0.0
     for rank, i in enumerate(order):
         floor = max(floor, min(1.0, (len(order) - rank) * p[i]))
         adjusted[i] = floor

@@ -50,7 +50,8 @@ class RunGroup:
 
 def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
     """Return the dotted keys for names such as `churn.uptime`, `churn_uptime` or `uptime`. Raises AnalysisError."""
-    known, keys = ["setting", "label", *_all_keys(runs)], []
+    known = ["setting", "label", *_all_keys(runs)]
+    keys = []
     for name in [names] if isinstance(names, str) else names:
         matches = [key for key in known if name in (key, column_name(key))]
         matches = matches or [key for key in known if key.endswith(f".{name}")]
@@ -160,7 +161,9 @@ def _all_keys(runs: Runs) -> list[str]:
 
 
 def _describe(run: RunSummary, key: str) -> str:
-    value, section, name = run.value(key), key.partition(".")[0], key.rpartition(".")[2]
+    value = run.value(key)
+    section = key.partition(".")[0]
+    name = key.rpartition(".")[2]
     if isinstance(value, str) and value[:1].isalpha() and section != "sha256":
         return value
     if value is None and any(other.startswith(f"{key}[") for other in run.keys):

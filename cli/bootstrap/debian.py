@@ -48,7 +48,8 @@ def fetch(packages: list[str], into: Path, architecture: str | None = None) -> N
     """
     into.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="apt-", dir=into) as scratch:
-        lists, cache = Path(scratch, "lists"), Path(scratch, "cache")
+        lists = Path(scratch, "lists")
+        cache = Path(scratch, "cache")
         (lists / "partial").mkdir(parents=True)
         (cache / "archives/partial").mkdir(parents=True)
         private = ["-o", f"Dir::State::Lists={lists}", "-o", f"Dir::Cache={cache}", "-o", "Acquire::Languages=none"]

@@ -70,7 +70,8 @@ def _check_device(args: Arguments) -> int:
     path = args.config or (NODE_FILE if NODE_FILE.exists() else None)
     file = settings.read(path) if path else None
     keys: dict[str, Any] = dict(file.keys) if file else {}
-    network, results = file.network if file else None, list[checks.Check]()
+    network = file.network if file else None
+    results = list[checks.Check]()
     names = [args.interface or keys.get("interface") or [*checks.radios(), "wlan0"][0]]
     names += () if args.interface else keys.get("more_interfaces", ())
     if "address" in keys and not args.interface:

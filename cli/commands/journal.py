@@ -92,7 +92,8 @@ def _find_skipped_restart(journal: Path, until: float) -> str | None:
     """Return the position of the first restart that resets the clock to before `until`, as field nodes do."""
     from roamcast.node.host.journal_replay import JournalError, read_lines
 
-    header, past = None, False
+    header = None
+    past = False
     with contextlib.suppress(JournalError):  # the replay reports the error
         for position, line in read_lines(journal, "a line of a journal") if journal.is_file() else ():
             if "journal" in line:
@@ -116,7 +117,8 @@ class _RecordFile:
 
     def __init__(self, path: Path, epochs: list[object] | None) -> None:
         self._epochs = epochs  # of a rotated journal; the records of other incarnations are skipped
-        self.path, self.position = path, str(path)
+        self.path = path
+        self.position = str(path)
         self.gaps: set[str] = set()
         self.records = self._read()
 

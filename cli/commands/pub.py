@@ -250,7 +250,8 @@ def parse_attributes(words: list[str]) -> Attributes:
 
 def _parse_assignment(word: str) -> Attributes:
     name, equals, text = word.partition("=")
-    typed, name = name.endswith(":"), name.removesuffix(":")
+    typed = name.endswith(":")
+    name = name.removesuffix(":")
     if not equals or not name:
         example = _shorten(word.strip("=:") if not name else word) or "name"
         raise UserError(f"{_shorten(word)}: not an attribute; write {example}=TEXT or {example}:=NUMBER")

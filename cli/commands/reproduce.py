@@ -216,7 +216,8 @@ def _parse_assignments(parameters: list[str]) -> dict[str, object]:
 def _format_result(result: dict[str, Any]) -> str:
     from roamcast.emulation.reproduction.papers.dynamic_topology import cost
 
-    parameters, changes = result["parameters"], result["reconfigurations"]
+    parameters = result["parameters"]
+    changes = result["reconfigurations"]
     heading = "per reconfiguration" if changes else f"from {parameters['first']:g} s on"
     lines = [
         f"{parameters['protocol']}, {parameters['dispatchers']} dispatchers, seed {parameters['seed']}: "

@@ -251,7 +251,8 @@ def _run_once(args: Arguments) -> int:
     else:
         path = _record(args, scenario, out)
     manifest: Manifest = json.loads((path / "manifest.json").read_text())
-    outcome, fidelity = manifest["outcome"], manifest["fidelity"]
+    outcome = manifest["outcome"]
+    fidelity = manifest["fidelity"]
     print(_describe_outcome(path, manifest), flush=True)
     if fidelity.get("invalid_because") and outcome != "failed":
         print_error("THIS RUN IS NOT VALID: its numbers reflect the machine, not the network.")

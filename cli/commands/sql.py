@@ -58,7 +58,8 @@ def _print_table(names: Sequence[str], rows: Sequence[Sequence[object]]) -> None
     columns = []
     for name, *values in zip(names, *rows[:MAX_ROWS], strict=True):
         cells = [name, *map(_format_cell, values)]
-        align, width = ">" if any(isinstance(value, Number) for value in values) else "<", max(map(len, cells))
+        align = ">" if any(isinstance(value, Number) for value in values) else "<"
+        width = max(map(len, cells))
         columns.append([f"{cell:{align}{width}}" for cell in cells])
     print_lines("  ".join(line).rstrip() for line in zip(*columns, strict=True))
     if len(rows) > MAX_ROWS:

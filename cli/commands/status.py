@@ -84,7 +84,9 @@ def _print(status: Mapping[str, Any], args: Arguments) -> None:
 
 def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     """Yield the lines that show the result of `Client.status`."""
-    counters, drops, subscriptions = status["counters"], status["drops"], status["subscriptions"]
+    counters = status["counters"]
+    drops = status["drops"]
+    subscriptions = status["subscriptions"]
     yield f"node {status['node']}, version {status['version']}, up {timedelta(seconds=round(status['uptime']))}"
     yield f"tree       {_describe_tree(status)}"
     if position := status["position"]:

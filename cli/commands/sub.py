@@ -67,7 +67,8 @@ def run(args: Arguments) -> int:
     from roamcast.node.client import Client, ClientError
     from roamcast.node.filters import parse, why_unsatisfiable
 
-    lost, expired = 0, False
+    lost = 0
+    expired = False
 
     def report_loss(events: int) -> None:
         nonlocal lost
@@ -84,7 +85,8 @@ def run(args: Arguments) -> int:
                 print(f"subscribed: {normalized}", file=sys.stderr, flush=True)
                 if reason := why_unsatisfiable(parse(text)):
                     warn(f"no event can ever match {normalized}: {reason}")
-            received, deadline = 0, math.inf if args.seconds is None else time.monotonic() + args.seconds
+            received = 0
+            deadline = math.inf if args.seconds is None else time.monotonic() + args.seconds
             while has_reader() and (args.count is None or received < args.count):
                 event = _receive(client, deadline, args)
                 if event is None or time.monotonic() > deadline:
@@ -112,7 +114,8 @@ def run(args: Arguments) -> int:
 def _receive(client: Client, deadline: float, args: Arguments) -> Received | None:
     """Return the next event, or None at the deadline. Report when the node goes away and returns."""
     while True:
-        connected, reconnects = client.connected, client.reconnects
+        connected = client.connected
+        reconnects = client.reconnects
         event = client.receive(min(deadline - time.monotonic(), POLL_INTERVAL))
         if not client.connected and run_has_ended(args):
             raise UserError(f"{args.live}: the node went away, because the run has ended")

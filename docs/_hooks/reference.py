@@ -83,7 +83,8 @@ def _values(field: dict[str, Any]) -> str:
 
 
 def _keys(model: type[BaseModel]) -> str:
-    table, rows = model.model_json_schema(), []
+    table = model.model_json_schema()
+    rows = []
     for name, field in table["properties"].items():
         required = name in table.get("required", ()) and "by default" not in field["description"]
         default = "required" if required else _literal(field.get("default"))

@@ -119,7 +119,8 @@ class _Head(Field[int, int]):
 
     def __init__(self, code: int, head: bytes) -> None:
         super().__init__("code", code)
-        self._code, self._head = code, head
+        self._code = code
+        self._head = head
 
     def getfield(self, pkt: Packet, s: bytes) -> tuple[bytes, int]:
         return s[len(self._head) :], self._code
@@ -276,7 +277,8 @@ def datagram_summary(payload: bytes) -> str | None:
 
 def wireshark_lua() -> str:
     """Return the Lua source of the dissector, for `tshark -X lua_script:FILE` or Wireshark's plug-in folder."""
-    offset, header = 0, []
+    offset = 0
+    header = []
     for name, form, doc in _HEADER.fields:
         size = int(form[:-1]) if form.endswith("s") else {"B": 1, "H": 2, "I": 4, "Q": 8}[form]
         header.append(

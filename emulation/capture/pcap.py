@@ -29,7 +29,10 @@ _HEADERS = struct.Struct("!6s6sH BBHHHBBHII HHH")  # Ethernet, IPv4, and UDP up 
 _BROADCAST_IP = int(addresses.IPV4_BROADCAST)
 _BROADCAST_MAC = b"\xff" * 6
 _FIRST = int(addresses.ipv4(0))
-_IPV4, _DO_NOT_FRAGMENT, _TTL, _PROTOCOL_UDP = 0x0800, 0x4000, 1, 17
+_IPV4 = 0x0800
+_DO_NOT_FRAGMENT = 0x4000
+_TTL = 1
+_PROTOCOL_UDP = 17
 
 
 def file_header(link_type: int) -> bytes:
@@ -131,7 +134,8 @@ class Captures:
         return self._files
 
     def _record(self, time: float, data: bytes) -> bytes:
-        ns, size = self._epoch_ns + round(time * 1e9), len(data)
+        ns = self._epoch_ns + round(time * 1e9)
+        size = len(data)
         return _RECORD_HEADER.pack(ns // 1_000_000_000, ns % 1_000_000_000, size, size) + data
 
 

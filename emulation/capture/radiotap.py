@@ -28,7 +28,8 @@ def is_beacon_copy(data: bytes) -> bool:
 
     hwsim also reports the beacon once it is sent, so a monitor sees it twice (ieee80211_beacon_get_tim).
     """
-    size, fields = int.from_bytes(data[2:4], "little"), int.from_bytes(data[4:8], "little")
+    size = int.from_bytes(data[2:4], "little")
+    fields = int.from_bytes(data[4:8], "little")
     return fields >> RETRIES == 1 and data[size - 1 : size + 1] == b"\x01\x80"  # its last field, then the frame's type
 
 

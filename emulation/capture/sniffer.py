@@ -21,18 +21,32 @@ from roamcast.emulation.records import AppendOnlyFile
 from roamcast.errors import RoamcastError
 from roamcast.node.host.network.netlink import attribute
 
-SOL_PACKET, PACKET_RX_RING, PACKET_STATISTICS, PACKET_VERSION, TPACKET_V3 = 263, 5, 6, 10, 2
+SOL_PACKET = 263
+PACKET_RX_RING = 5
+PACKET_STATISTICS = 6
+PACKET_VERSION = 10
+TPACKET_V3 = 2
 ETH_P_ALL = 0x0003
 BLOCK, BLOCKS = 1 << 18, 16  # bytes; 4 MiB in all
 FRAME = 2048  # bytes that the kernel expects; longer ones fit as well
 BLOCK_TIMEOUT = 50  # ms after which the kernel releases a partly filled block
 TP_STATUS_USER = 1
 LINK_TYPES = {1: ETHERNET, 772: ETHERNET, 803: RADIOTAP}  # of ARPHRD_: Ethernet, loopback, radiotap
-SIOCGIFHWADDR, SIOCSIFFLAGS, IFF_UP = 0x8927, 0x8914, 1
+SIOCGIFHWADDR = 0x8927
+SIOCSIFFLAGS = 0x8914
+IFF_UP = 1
 REOPEN_INTERVAL = 0.5  # s between attempts to reopen a missing interface
 
-NL80211, NEW_INTERFACE, DEL_INTERFACE = "nl80211", 7, 8
-IFINDEX, IFNAME, IFTYPE, FLAGS, MONITOR, CONTROL, OTHER_BSS = 3, 4, 5, 23, 6, 3, 4
+NL80211 = "nl80211"
+NEW_INTERFACE = 7
+DEL_INTERFACE = 8
+IFINDEX = 3
+IFNAME = 4
+IFTYPE = 5
+FLAGS = 23
+MONITOR = 6
+CONTROL = 3
+OTHER_BSS = 4
 
 _BLOCK_HEAD = struct.Struct("=IIIII")  # tpacket_block_desc: version, private offset, status, frames, first offset
 _FRAME_HEAD = struct.Struct("=I16sIH")  # tpacket3_hdr: next offset, pcap record header, status, data offset
@@ -86,7 +100,8 @@ class Ring:
     def __init__(self, sock: socket.socket, blocks: int = BLOCKS) -> None:
         self.socket = sock
         self.dropped = 0
-        self._blocks, self._block = blocks, 0
+        self._blocks = blocks
+        self._block = 0
         self._memory = mmap.mmap(sock.fileno(), BLOCK * blocks)
 
     def records(self) -> Iterator[tuple[bytes, bytes]]:
@@ -198,7 +213,8 @@ class Monitor:
     """Context manager that adds a monitor interface to a radio and yields its name."""
 
     def __init__(self, interface: str, name: str | None = None) -> None:
-        self._interface, self._name = interface, name
+        self._interface = interface
+        self._name = name
 
     def __enter__(self) -> str:
         return self.add()

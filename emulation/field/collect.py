@@ -246,7 +246,8 @@ class _Timing:
             self.suspensions.correct(name, observed)
 
     def _add(self, name: IncarnationId, record: Record) -> None:
-        observed, t = self.observations[name], record["t"]
+        observed = self.observations[name]
+        t = record["t"]
         observed.first, observed.last = min(observed.first, t), max(observed.last, t)
         match record["kind"]:
             case "clock":
@@ -255,7 +256,8 @@ class _Timing:
                 if len(offsets) > 1 and (step := offsets[-1] - offsets[-2]) > MIN_JUMP:
                     self._jumps.setdefault(name, []).append(Jump(t, step))
             case "machine_clock":
-                observed.machine, observed.zero = record["machine"], record["monotonic_start"]
+                observed.machine = record["machine"]
+                observed.zero = record["monotonic_start"]
             case "datagram_sent":
                 observed.sent[record["counter"]] = t
             case "datagram_heard":

@@ -43,19 +43,23 @@ def observe(histories: Sequence[History], config: NodeConfig, duration: float) -
     """Return the links of a walk, or None if none was recorded or roaming clients, which send no beacons, took part."""
     if any(history.records("device_attached", "session_opened") for history in histories):
         return None
-    interval, recorded = beacon_interval(config), {history.node for history in histories}
+    interval = beacon_interval(config)
+    recorded = {history.node for history in histories}
     heard: Links = defaultdict(list)
     for history in histories:
         for sender, first, last in _receptions(history, config):
             if sender <= MAX_NODE_ID and sender != history.node:
-                up, down = max(first - MARGIN * interval, 0.0), min(last + MARGIN * interval, duration)
+                up = max(first - MARGIN * interval, 0.0)
+                down = min(last + MARGIN * interval, duration)
                 heard[sender, history.node].append((round(up, 6), round(down, 6)))
     unrecorded = sorted({sender for sender, _ in heard} - recorded)
     heard |= {(receiver, sender): spans for (sender, receiver), spans in heard.items() if sender in unrecorded}
-    links, two_way = {}, {}
+    links = {}
+    two_way = {}
     for a, b in sorted({(min(pair), max(pair)) for pair in heard}):
         both = two_way[a, b] = union(_two_way(union(heard[a, b]), union(heard[b, a]), MAX_SILENCE * interval))
-        links[a, b], links[b, a] = union(heard[a, b] + both), union(heard[b, a] + both)
+        links[a, b] = union(heard[a, b] + both)
+        links[b, a] = union(heard[b, a] + both)
     return Contacts(links, two_way, unrecorded) if any(two_way.values()) else None
 
 

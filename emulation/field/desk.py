@@ -39,7 +39,9 @@ def schedules(scenario: Scenario, nodes: Sequence[NodeId]) -> dict[NodeId, Conta
     """Return each node's schedule, in which `nodes[k]` plays the scenario's host k. Raises DeskError."""
     for problem in _unsupported(scenario, len(nodes)):
         raise DeskError(problem)
-    radio, duration, clock = scenario.radio, scenario.run.duration, VirtualClock()
+    radio = scenario.radio
+    duration = scenario.run.duration
+    clock = VirtualClock()
     assert isinstance(radio, UnitDiskRadio)
     result = {
         node: ContactSchedule(host, duration, {other: [] for other in nodes if other != node})
@@ -60,7 +62,8 @@ def schedules(scenario: Scenario, nodes: Sequence[NodeId]) -> dict[NodeId, Conta
 
 
 def _unsupported(scenario: Scenario, devices: int) -> Iterator[str]:
-    radio, hosts = scenario.radio, len(scenario.names)
+    radio = scenario.radio
+    hosts = len(scenario.names)
     in_range = "but in a desk replay a host is either in range or not"
     if hosts != devices:
         yield f"hosts: found {hosts} hosts for {devices} devices; a desk replay needs one device per host"

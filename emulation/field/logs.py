@@ -152,7 +152,8 @@ class NodeLog:
 
 def scan(path: Path, node: NodeId) -> NodeLog:
     """Index the log of `node`. Raises OSError."""
-    log, copies = NodeLog(node, path), DuplicateDetector[int]()
+    log = NodeLog(node, path)
+    copies = DuplicateDetector[int]()
     for number, line in enumerate(read(path, log._add_checksum_failure)):
         if (reason := log._add(number, line)) is not None:
             log.skipped[number] = reason
@@ -177,7 +178,9 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
     seen: set[bytes] = set()
     previous = 0  # number of the preceding segment
     for segment in [*rotated_files(path), path]:
-        header_lines, header_time, consecutive = 0, 0.0, False
+        header_lines = 0
+        header_time = 0.0
+        consecutive = False
         for line in _parse_file(segment):
             record = line.record or {"kind": ""}
             kind = record["kind"]
@@ -187,7 +190,8 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
                 continue
             checker.add(kind, line.text)
             if kind == "segment_started":
-                header_lines, header_time = record["repeated_lines"], record["t"]
+                header_lines = record["repeated_lines"]
+                header_time = record["t"]
                 consecutive = record["segment"] == previous + 1
             elif header_lines and kind in STATE_RECORDS and record["t"] <= header_time:
                 header_lines -= 1
@@ -243,7 +247,8 @@ def _parse_record(raw: bytes) -> Record | None:
         return None
     if not isinstance(record, dict) or not isinstance(record.get("kind"), str):
         return None
-    t, node = record.get("t", math.inf), record.get("node")
+    t = record.get("t", math.inf)
+    node = record.get("node")
     if type(t) not in (int, float) or abs(t) > MAX_UPTIME or type(node) is not int or not 0 <= node <= ID[1]:
         return None
     if record["kind"] not in schema.records():

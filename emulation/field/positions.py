@@ -47,7 +47,8 @@ def locate(histories: Sequence[History], tracks: Mapping[NodeId, np.ndarray]) ->
     meters = _fixes(histories, "x", "y")
     origin = _recorded_origin(histories)
     if degrees and origin is None:  # nothing relates positions in meters to those in degrees
-        origin, meters = origin_of(*np.concatenate(list(degrees.values()))[:, 1:].T), {}
+        origin = origin_of(*np.concatenate(list(degrees.values()))[:, 1:].T)
+        meters = {}
     paths = {node: Trajectory(rows[:, 0], rows[:, 1:]) for node, rows in meters.items()}
     if origin is not None:
         paths |= {node: Trajectory(rows[:, 0], origin.to_meters(*rows[:, 1:].T)) for node, rows in degrees.items()}

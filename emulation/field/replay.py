@@ -37,7 +37,8 @@ def write_inputs(
 
     `settings` has the tables [run] and [node]. Raises ScenarioError if the walk cannot be simulated, or TraceError.
     """
-    tables, duration = copy.deepcopy(settings), settings["run"]["duration"]
+    tables = copy.deepcopy(settings)
+    duration = settings["run"]["duration"]
     hosts = {node: host for host, node in enumerate(sorted(names))}
     rows = [(hosts[a], hosts[b], *span) for (a, b), spans in contacts.two_way.items() for span in spans]
     trace = mobility.Movement.of_contacts(list(map(str, hosts.values())), np.array(rows, dtype=CONTACT), duration)

@@ -61,7 +61,8 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
     if fleet.scenario.node.signatures:
         keys["signing_key"] = "signing.key", _signing_key(fleet, device)
         keys["roster"] = "roster", fleet.keys.with_suffix(".roster")
-    settings, defaults = fleet.scenario.node.model_dump(exclude={"secret"}), NodeConfig()
+    settings = fleet.scenario.node.model_dump(exclude={"secret"})
+    defaults = NodeConfig()
     node_file = {
         "id": device.id,
         "control": root + str(agent.CONTROL),

@@ -44,7 +44,8 @@ def download(session: Session, run: str) -> dict[Device, str]:
 
 
 def _download_device(copies: Path, connection: Connection) -> str:
-    run, folder = copies.name, copies / str(connection.device.id)
+    run = copies.name
+    folder = copies / str(connection.device.id)
     sizes = {name: n for name, n in connection.call(agent.list_files, run).items() if agent.RUN_FILES.fullmatch(name)}
     if not sizes.get(f"{connection.device.id}.jsonl"):
         return f"has no records of run {run} under this id"
@@ -77,7 +78,8 @@ def merge(session: Session, run: str, out: Path, tracks: Sequence[Path], walk: i
 
     Raises FleetError, and the errors of `collect`.
     """
-    fleet, copies = session.fleet, records_folder(session.fleet) / run
+    fleet = session.fleet
+    copies = records_folder(session.fleet) / run
     if out.exists() and not ((out / MARKER).is_file() and (out / MARKER).read_text() == run):
         raise FleetError(f"{out}: exists already, and does not hold run {run}; choose another with --out")
     logs = sorted(path for path in copies.glob("*/*.jsonl") if path.stem == path.parent.name and path.stat().st_size)

@@ -15,7 +15,8 @@ from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection
 from roamcast.emulation.fleet.wheelhouse import Platform
 
-LEAD, DESK_LEAD = 2.0, 8.0  # s until the scenario begins; on a desk, the tree must first adapt to the trace
+LEAD = 2.0  # s until the scenario begins
+DESK_LEAD = 8.0  # on a desk, the tree must first adapt to the trace
 
 
 class Started(NamedTuple):
@@ -40,7 +41,8 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
     archive = wheelhouse.source_archive()
 
     def step(connection: Connection) -> str:
-        device, state = connection.device, connection.call(agent.state)
+        device = connection.device
+        state = connection.call(agent.state)
         wheels = wheelhouse.wheels(fleet.wheelhouse, platforms[device])
         release = wheelhouse.release_name(wheels)
         if is_outdated := state["release"] != release or status.version_error(state):

@@ -22,7 +22,8 @@ class Session:
         self.fleet = fleet
         self.errors: dict[Device, str] = {}
         self._connections: dict[Device, Connection] = {}
-        self._ask_password, self._prompt_lock = cache(ask_password), threading.Lock()
+        self._ask_password = cache(ask_password)
+        self._prompt_lock = threading.Lock()
 
     def __enter__(self) -> Self:
         return self

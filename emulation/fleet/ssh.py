@@ -58,7 +58,8 @@ class Connection:
             stderr=subprocess.STDOUT,
         )
         assert self._process.stdin and self._process.stdout
-        self._stdin, self._stdout = self._process.stdin, self._process.stdout
+        self._stdin = self._process.stdin
+        self._stdout = self._process.stdout
 
     def log_in(self, ask_password: PasswordSource) -> None:
         """Wait for the connection, and start the agent."""
@@ -90,7 +91,9 @@ class Connection:
         """
         samples = []
         for _ in range(CLOCK_SAMPLES):
-            sent, remote, received = time.time(), self.call(agent.clock), time.time()
+            sent = time.time()
+            remote = self.call(agent.clock)
+            received = time.time()
             samples.append((remote - (sent + received) / 2, (received - sent) / 2))
         return min(samples, key=lambda sample: sample[1])
 
@@ -117,7 +120,8 @@ class Connection:
         raise FleetError(self._explain_exit())
 
     def _explain_exit(self) -> str:
-        output, last = "\n".join(self._output), self._output[-1].rstrip(".") if self._output else "connection lost"
+        output = "\n".join(self._output)
+        last = self._output[-1].rstrip(".") if self._output else "connection lost"
         if "IDENTIFICATION HAS CHANGED" in output:
             command = re.search(r"ssh-keygen -f .*", output)
             fix = command[0] if command else f"ssh-keygen -R {self.device.host.rpartition('@')[2]}"

@@ -14,7 +14,8 @@ from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection, PasswordSource, prompt_for_password
 from roamcast.node import __version__
 
-POLL_INTERVAL, RECONNECT_DELAY = 1.0, 5.0  # s
+POLL_INTERVAL = 1.0  # s
+RECONNECT_DELAY = 5.0  # s
 
 
 class DeviceStatus(NamedTuple):
@@ -41,7 +42,8 @@ def version_error(state: Mapping[str, Any]) -> str | None:
 
 def query(connection: Connection, check_services: bool = True) -> DeviceStatus:
     """Return a device's state. Raises FleetError if the connection fails."""
-    state, node = connection.call(agent.state), connection.call(agent.node_status)
+    state = connection.call(agent.state)
+    node = connection.call(agent.node_status)
     error = version_error(state)
     if state["free"] < agent.MIN_FREE:
         error = agent.describe_full_card(state["free"])
@@ -78,7 +80,8 @@ class Monitor:
     """Polls all devices in the background, and reconnects to those that were away. Use it in a `with` statement."""
 
     def __init__(self, fleet: Fleet, ask_password: PasswordSource = prompt_for_password) -> None:
-        self._session, self._closed = Session(fleet, ask_password), threading.Event()
+        self._session = Session(fleet, ask_password)
+        self._closed = threading.Event()
         self._latest = {device: DeviceStatus(device, error="connecting") for device in fleet.devices}
 
     def __enter__(self) -> Self:
@@ -98,8 +101,10 @@ class Monitor:
         delay = 0.0
         while not self._closed.wait(delay):
             try:
-                self._latest[device], delay = query(self._session.connect(device), False), POLL_INTERVAL
+                self._latest[device] = query(self._session.connect(device), False)
+                delay = POLL_INTERVAL
             except FleetError as error:
-                self._latest[device], delay = DeviceStatus(device, error=str(error)), RECONNECT_DELAY
+                self._latest[device] = DeviceStatus(device, error=str(error))
+                delay = RECONNECT_DELAY
                 self._session.disconnect(device)
         self._session.disconnect(device)

@@ -70,7 +70,8 @@ def _pin(name: str) -> str:
 @cache
 def _sources() -> dict[str, bytes]:
     """Return the files of the running Roamcast, by their path in site-packages."""
-    top, packages = Path(roamcast.__file__).parent, Path(roamcast.node.__file__).parent.parent
+    top = Path(roamcast.__file__).parent
+    packages = Path(roamcast.node.__file__).parent.parent
     files = {}
     for base, folder in [(top, top), *((packages, packages / name) for name in PACKAGES)]:
         for parent, folders, names in os.walk(folder):

@@ -23,7 +23,8 @@ def encode(scenario: Scenario, host: int, desk: bool = False) -> bytes:
 
     On a `desk`, a workload with areas gets its positions from the scenario's movement.
     """
-    clock, run = Clock(), scenario.run
+    clock = Clock()
+    run = scenario.run
     recorder = _Recorder(clock)
     Driver(
         clock,

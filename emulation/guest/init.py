@@ -38,7 +38,8 @@ MOUNTS = (
 )
 LINKS = {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}  # in /dev, to /proc/self
 STUBS = "/dev/.bin"  # first on the PATH; not in /run, which the worlds mount anew
-SIOCSIFFLAGS, IFF_UP = 0x8914, 1
+SIOCSIFFLAGS = 0x8914
+IFF_UP = 1
 FILES = 1 << 16  # that a process may have open
 
 
@@ -72,7 +73,8 @@ def main(scratch: Path) -> None:
     os.makedirs(setup.folder, exist_ok=True)  # it may be in /run or /dev/shm
     os.chdir(setup.folder)
     job = setup.job and _fork(partial(os.execve, setup.job[0], setup.job, setup.environment | overrides))
-    clock, connections = os.open(scratch / "clock", os.O_WRONLY), Mailbox(scratch, "connect")
+    clock = os.open(scratch / "clock", os.O_WRONLY)
+    connections = Mailbox(scratch, "connect")
     while True:  # until the guest is ended from outside
         os.pwrite(clock, CLOCK.pack(time.monotonic()), 0)
         for number, target in connections.received():

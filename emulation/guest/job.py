@@ -33,7 +33,8 @@ class Status(NamedTuple):
 
 def main(scratch: Path) -> None:
     """Execute the run. `scratch` is the folder shared with the caller."""
-    requests, updates = Mailbox(scratch, "requests"), Mailbox(scratch, "updates")
+    requests = Mailbox(scratch, "requests")
+    updates = Mailbox(scratch, "updates")
     scenario, movement, path = next(requests.received())
     runner.check(scenario)  # loads the plug-ins
     world = worlds.named(scenario.run.world)

@@ -51,7 +51,8 @@ class Machine:
         self._watchdog = watchdog
         self._process: subprocess.Popen[bytes] | None = None
         self._listeners = selectors.DefaultSelector()
-        self._connections, self._count = Mailbox(scratch, "connect"), 0
+        self._connections = Mailbox(scratch, "connect")
+        self._count = 0
         self._relays: list[threading.Thread] = []
         self._stopped = threading.Event()
         self._clock = self._ahead = self._stalled = 0.0  # s
@@ -63,7 +64,8 @@ class Machine:
 
     def boot(self, shares: Sequence[Path], job: list[str] | None, memory: int, date: int) -> None:
         """Start the guest with these writable folders; `memory` and `date` as in uml.command. Raises GuestError."""
-        scratch, folder = self.scratch, str(current_folder())
+        scratch = self.scratch
+        folder = str(current_folder())
         check_visible(__file__, sys.prefix, sys.executable)
         writable = [share.resolve() for share in shares]
         hidden = programs.search_folders_under(Path(folder), "/run", "/dev/shm")
@@ -144,9 +146,12 @@ class Machine:
             raise GuestError(
                 f"the guest stopped unexpectedly ({self.error_summary(self._process.returncode)}); {self._hint()}"
             )
-        (clock,), now = init.CLOCK.unpack((self.scratch / "clock").read_bytes()), time.monotonic()
-        virtual, real = clock - self._clock, now - self._last_poll
-        self._clock, self._last_poll = clock, now
+        (clock,) = init.CLOCK.unpack((self.scratch / "clock").read_bytes())
+        now = time.monotonic()
+        virtual = clock - self._clock
+        real = now - self._last_poll
+        self._clock = clock
+        self._last_poll = now
         self._stalled = 0.0 if virtual else self._stalled + min(real, 1.0)  # we may have been suspended ourselves
         if self._stalled > STALL_TIMEOUT:
             raise GuestError(

@@ -18,7 +18,8 @@ from roamcast.emulation.guest import GuestError
 from roamcast.emulation.records import is_disk_full
 
 TIMEOUT = 30.0  # s without data
-AR_MAGIC, AR_HEADER = 8, 60  # bytes
+AR_MAGIC = 8  # bytes
+AR_HEADER = 60  # bytes
 
 Step = Callable[[str, float], None]  # progress callback: the activity, and the fraction completed (0 to 1)
 

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Any
 
 POLL = 0.02  # s
-CHUNK, WINDOW = 1 << 16, 16  # bytes per message of a connection, and its unread messages before the sender waits
+CHUNK = 1 << 16  # bytes per message of a connection
+WINDOW = 16  # unread messages before the sender waits
 
 
 class Mailbox:

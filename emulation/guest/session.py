@@ -152,7 +152,9 @@ def _start(request: Request) -> tuple[int, int, dict[int, int]]:
             termios.tcsetwinsize(0, request.terminal)
             _exec(request)
         return pid, os.dup(terminal), {terminal: 1}
-    stdin, stdout, stderr = os.pipe(), os.pipe(), os.pipe()
+    stdin = os.pipe()
+    stdout = os.pipe()
+    stderr = os.pipe()
     child_ends = stdin[0], stdout[1], stderr[1]
     if (pid := os.fork()) == 0:
         os.setsid()

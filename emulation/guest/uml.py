@@ -88,7 +88,8 @@ def build(sources: Sequence[Path], work: Path, out: Path, step: Step) -> None:
 def _unpack(source: Path, tree: Path, step: Step) -> None:
     step("unpacking", 0.0)
     with tempfile.TemporaryDirectory(dir=tree.parent) as temporary:
-        partial, tarball = Path(temporary), source.absolute()
+        partial = Path(temporary)
+        tarball = source.absolute()
         if source.suffix == ".deb":
             tarball = partial / "source.tar.xz"
             for name, content in packages.files(source):

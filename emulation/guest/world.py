@@ -44,7 +44,8 @@ class GuestWorld:
     """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages."""
 
     def __init__(self, name: str, reason: str) -> None:
-        self._name, self._reason = name, reason
+        self._name = name
+        self._reason = reason
 
     def missing(self) -> list[str]:
         """Return a message, with its fix, for each missing prerequisite. The guest uses this machine's software."""
@@ -147,7 +148,8 @@ class GuestRun:
         requests.send(job.Job(self._scenario, self._movement, path))
         command = guest.python_command(job)
         guest.boot([path], command, machine.MEMORY + MEMORY_PER_HOST * len(self._movement), int(EPOCH))
-        code, stop_sent = None, False
+        code = None
+        stop_sent = False
         while code is None:
             if self.stopping and not stop_sent:
                 stop_sent = True

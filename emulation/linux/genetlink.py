@@ -12,8 +12,12 @@ from roamcast.node.host.network import netlink
 from roamcast.node.host.network.netlink import HEADER, NLMSG_ERROR, REQUEST, attribute
 
 NETLINK_GENERIC = 16
-SOL_NETLINK, NETLINK_CAP_ACK = 270, 10
-CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 3, 1, 2
+SOL_NETLINK = 270
+NETLINK_CAP_ACK = 10
+CONTROLLER = 16
+GET_FAMILY = 3
+FAMILY_ID = 1
+FAMILY_NAME = 2
 GENERIC = struct.Struct("=BBH")  # command, version, reserved
 HEADERS_BYTES = HEADER.size + GENERIC.size
 MAX_REPLY_BYTES = 16384

@@ -15,11 +15,21 @@ import struct
 from collections.abc import Callable
 from pathlib import Path
 
-CLONE_NEWNS, CLONE_NEWUSER, CLONE_NEWPID, CLONE_NEWNET = 0x20000, 0x10000000, 0x20000000, 0x40000000
-MS_RDONLY, MS_REMOUNT, MS_BIND, MS_REC, MS_PRIVATE = 0x1, 0x20, 0x1000, 0x4000, 0x40000
-PR_SET_PDEATHSIG, PR_SET_TIMERSLACK = 1, 29
-TUNSETIFF, TUNSETIFINDEX = 0x400454CA, 0x400454DA
-IFF_TAP, IFF_NO_PI = 0x0002, 0x1000
+CLONE_NEWNS = 0x20000
+CLONE_NEWUSER = 0x10000000
+CLONE_NEWPID = 0x20000000
+CLONE_NEWNET = 0x40000000
+MS_RDONLY = 0x1
+MS_REMOUNT = 0x20
+MS_BIND = 0x1000
+MS_REC = 0x4000
+MS_PRIVATE = 0x40000
+PR_SET_PDEATHSIG = 1
+PR_SET_TIMERSLACK = 29
+TUNSETIFF = 0x400454CA
+TUNSETIFINDEX = 0x400454DA
+IFF_TAP = 0x0002
+IFF_NO_PI = 0x1000
 NICE = -10  # of nodes
 PRIORITY = 10  # of the medium among real-time processes (1 to 99)
 TUN = "/dev/net/tun"
@@ -115,7 +125,8 @@ def enter_namespaces() -> None:
             raise Unsupported(
                 f'this kernel cannot create pid namespaces ({error.strerror}); use `run.world="sim"`'
             ) from None
-    user, group = os.geteuid(), os.getegid()
+    user = os.geteuid()
+    group = os.getegid()
     try:
         unshare(CLONE_NEWUSER | CLONE_NEWPID)
         Path("/proc/self/setgroups").write_text("deny")

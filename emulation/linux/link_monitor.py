@@ -118,7 +118,8 @@ class LinkMonitor:
         if index != self.index:
             return None
         if kind == netlink.RTM_DELLINK:
-            self.link, self.index = None, GONE
+            self.link = None
+            self.index = GONE
             return Change("gone")
         both = netlink.IFF_UP | netlink.IFF_LOWER_UP
         self.link = Link(name, flags & both == both, fields.get(netlink.IFLA_ADDRESS, b""))

@@ -15,16 +15,34 @@ from collections.abc import Iterable, Iterator
 from roamcast.emulation import addresses
 from roamcast.node.host.network.netlink import DUMP, HEADER, NLMSG_ERROR, REQUEST, attribute
 
-RTM_NEWLINK, RTM_DELLINK, RTM_GETLINK = 16, 17, 18
-RTM_NEWADDR, RTM_DELADDR, RTM_GETADDR, RTM_NEWNEIGH = 20, 21, 22, 28
-ACKNOWLEDGE, CREATE, REPLACE = 4, 0x400, 0x100
+RTM_NEWLINK = 16
+RTM_DELLINK = 17
+RTM_GETLINK = 18
+RTM_NEWADDR = 20
+RTM_DELADDR = 21
+RTM_GETADDR = 22
+RTM_NEWNEIGH = 28
+ACKNOWLEDGE = 4
+CREATE = 0x400
+REPLACE = 0x100
 LINKS, IPV4, IPV6 = 0x1, 0x10, 0x100  # multicast groups
 IFF_UP, IFF_LOWER_UP = 1, 0x10000
-IFLA_ADDRESS, IFLA_AF_SPEC, IFLA_INET6_ADDR_GEN_MODE, MODE_NONE = 1, 26, 8, 1
-IFLA_IFNAME, IFLA_MTU = 3, 4
-IFA_ADDRESS, IFA_LOCAL, IFA_BROADCAST, IFA_FLAGS, IFA_F_NODAD = 1, 2, 4, 8, 2
-NDA_DST, NDA_LLADDR, NUD_PERMANENT = 1, 2, 0x80
-LINK_SCOPE, UNIVERSE = 253, 0
+IFLA_ADDRESS = 1
+IFLA_AF_SPEC = 26
+IFLA_INET6_ADDR_GEN_MODE = 8
+MODE_NONE = 1
+IFLA_IFNAME = 3
+IFLA_MTU = 4
+IFA_ADDRESS = 1
+IFA_LOCAL = 2
+IFA_BROADCAST = 4
+IFA_FLAGS = 8
+IFA_F_NODAD = 2
+NDA_DST = 1
+NDA_LLADDR = 2
+NUD_PERMANENT = 0x80
+LINK_SCOPE = 253
+UNIVERSE = 0
 LOOPBACK = 1  # the index of `lo` in every namespace
 BATCH = 32768  # bytes of messages sent at once
 
@@ -101,7 +119,8 @@ def _batches(messages: bytes) -> Iterator[bytes]:
     """Split at message boundaries, and request an acknowledgement for the last message of each batch."""
     start = end = last = 0
     while end < len(messages):
-        last, end = end, end + int.from_bytes(messages[end : end + 4], sys.byteorder)
+        last = end
+        end = end + int.from_bytes(messages[end : end + 4], sys.byteorder)
         if end - start >= BATCH or end >= len(messages):
             batch = bytearray(messages[start:end])
             length, kind, flags, sequence, port = HEADER.unpack_from(batch, last - start)

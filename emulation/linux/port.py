@@ -10,7 +10,10 @@ import struct
 
 from roamcast.emulation.linux.kernel import Unsupported
 
-SOL_PACKET, PACKET_ADD_MEMBERSHIP, PACKET_IGNORE_OUTGOING, PROMISCUOUS = 263, 1, 23, 1
+SOL_PACKET = 263
+PACKET_ADD_MEMBERSHIP = 1
+PACKET_IGNORE_OUTGOING = 23
+PROMISCUOUS = 1
 ALL_PROTOCOLS = 0x0003
 MAX_FRAME_BYTES = 1518  # for an MTU of 1500; longer frames come from receive offloading (GRO)
 

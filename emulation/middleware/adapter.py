@@ -59,7 +59,8 @@ class Host:
 
         The daemon stops, crashes and freezes with the host. If it exits by itself, the run is invalid.
         """
-        name, command = Path(program).name, [programs.which(program) or program, *arguments]
+        name = Path(program).name
+        command = [programs.which(program) or program, *arguments]
         with (self.folder / f"{name}.log").open("ab") as log:
             self.daemons.append((name, subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)))
 

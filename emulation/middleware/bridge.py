@@ -47,8 +47,11 @@ class Bridge:
     ) -> None:
         """`attribute` holds the topic, `append` writes a record, and `delivered` has earlier epochs' event ids."""
         self.calls: SimpleQueue[Callable[[Adapter], None] | None] = SimpleQueue()  # None ends them
-        self._host, self._epoch, self._attribute = host, epoch, attribute
-        self._now, self._append = now, append
+        self._host = host
+        self._epoch = epoch
+        self._attribute = attribute
+        self._now = now
+        self._append = append
         self._delivered = set(delivered)
         self._on_delivery: Callable[[object], None] = lambda event: None
         self._filters: set[Filter] = set()
@@ -68,7 +71,8 @@ class Bridge:
         with self._lock:
             if (subscription := parse(text)) not in self._filters:
                 self._filters.add(subscription)
-                key, constraints = subscription.hash.hex(), subscription.as_record()
+                key = subscription.hash.hex()
+                constraints = subscription.as_record()
                 self.record("subscribed", client=client, filter=str(subscription), hash=key, constraints=constraints)
                 self._update_topics()
 
@@ -111,7 +115,9 @@ class Bridge:
         wanted = {topic for subscription in self._filters for topic in topics_of(subscription, self._attribute)}
         if None in wanted:
             wanted = {None}  # overlapping subscriptions could cost the system a second copy
-        added, removed, self._topics = wanted - self._topics, self._topics - wanted, wanted
+        added = wanted - self._topics
+        removed = self._topics - wanted
+        self._topics = wanted
 
         def update(adapter: Adapter) -> None:
             for topic in sorted(added, key=str):

@@ -44,7 +44,8 @@ class Mqtt(Adapter):
         from paho.mqtt.client import Client
         from paho.mqtt.enums import CallbackAPIVersion
 
-        host, settings = self.host, self.settings
+        host = self.host
+        settings = self.settings
         if host.id == settings.broker:
             (host.folder / "mosquitto.conf").write_text(BROKER_CONFIG)
             host.spawn("mosquitto", "-c", "mosquitto.conf")

@@ -56,7 +56,8 @@ def selected(scenario: Scenario) -> System | None:
     """Return the system of [middleware], or None without that table. Raises WorkloadError and PluginError."""
     if scenario.middleware is None:
         return None
-    name, installed = scenario.middleware.system, {plugin.name: plugin for plugin in plugins.discover(ADAPTERS)}
+    name = scenario.middleware.system
+    installed = {plugin.name: plugin for plugin in plugins.discover(ADAPTERS)}
     if plugin := installed.get(name):
         adapter = plugin.value
         if not (isinstance(adapter, type) and issubclass(adapter, Adapter)) or inspect.isabstract(adapter):

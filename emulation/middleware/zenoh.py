@@ -97,7 +97,9 @@ class Zenoh(Adapter):
         )
 
     def _config(self) -> dict[str, Any]:
-        host, mode, scouting = self.host, self.settings.mode, self.settings.scouting
+        host = self.host
+        mode = self.settings.mode
+        scouting = self.settings.scouting
         endpoints = [f"{self.settings.transport}/{address}:{PORT}" for address in host.addresses]
         return {
             "mode": mode,

@@ -16,11 +16,13 @@ class Backoff:
     __slots__ = ("_count_from", "_difs", "_slot", "_slots", "end")
 
     def __init__(self, phy: Phy) -> None:
-        self._slot, self._difs = phy.slot, phy.difs
+        self._slot = phy.slot
+        self._difs = phy.difs
         self.start(0.0, 0)
 
     def start(self, count_from: float, slots: int) -> None:
-        self._count_from, self._slots = count_from, slots
+        self._count_from = count_from
+        self._slots = slots
         self.end = count_from + slots * self._slot
 
     def freeze(self, now: float, until: float) -> None:

@@ -51,7 +51,8 @@ class DiskChannel(Channel):
         count = len(neighborhood.of)
         self._neighborhood = neighborhood
         self._backoffs = backoffs
-        self._slot, self._difs = radio.phy.slot, radio.phy.difs
+        self._slot = radio.phy.slot
+        self._difs = radio.phy.difs
         self._data_rate = radio.data_rate
         self._carrier_sense = radio.carrier_sense
         silence = Transmission(Frame(-1, None, b""), -1.0, -1.0, ())
@@ -69,10 +70,14 @@ class DiskChannel(Channel):
         return self._data_rate
 
     def start(self, transmission: Transmission, airtime: float) -> None:
-        sender, now, end = transmission.frame.sender, transmission.start, transmission.end
+        sender = transmission.frame.sender
+        now = transmission.start
+        end = transmission.end
         self._sent[sender] += end - now
         receivers = transmission.receivers if self._carrier_sense else ()
-        on_air, busy_since, idle_before = self._on_air, self._busy_since, now - self._difs + ROUNDING
+        on_air = self._on_air
+        busy_since = self._busy_since
+        idle_before = now - self._difs + ROUNDING
         for host in (sender,) + receivers:
             heard = on_air[host]
             if heard.end <= idle_before:

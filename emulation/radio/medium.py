@@ -232,7 +232,8 @@ class Medium:
             queued_max=self._longest_queue,
             congested=[host for host, wait in enumerate(self._longest_waits) if wait >= CONGESTED_WAIT],
         )
-        self._total_wait, self._longest_waits = 0.0, [0.0] * len(self._radios)
+        self._total_wait = 0.0
+        self._longest_waits = [0.0] * len(self._radios)
         self._longest_queue = max(len(radio.waiting) for radio in self._radios)
 
     # ---- access to the channel -----------------------------------------------------------------
@@ -262,7 +263,9 @@ class Medium:
 
     # ---- on the air ----------------------------------------------------------------------------
     def _send(self, radio: _Radio, frame: Frame, now: float) -> None:
-        host, to, size = radio.host, frame.destination, len(frame.payload)
+        host = radio.host
+        to = frame.destination
+        size = len(frame.payload)
         rate = frame.bitrate = self._base_rate if to is None else self._channel.unicast_rate(host, to, frame.tries, now)
         frame.tries += 1
         airtime = self._airtimes.get((rate, size))

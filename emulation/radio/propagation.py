@@ -39,13 +39,16 @@ class Locator:
 
     def position(self, host: int, time: float) -> tuple[float, ...]:
         """Return (x, y, z) in m. A host stands still before its first waypoint and after its last."""
-        times, points, k = self._times[host], self._points[host], self._cursor[host]
+        times = self._times[host]
+        points = self._points[host]
+        k = self._cursor[host]
         if not (times[k] <= time and (k + 1 == len(times) or time < times[k + 1])):
             k = self._cursor[host] = max(0, bisect_right(times, time) - 1)
         if k + 1 == len(times) or time <= times[k]:
             return points[k]
         fraction = (time - times[k]) / (times[k + 1] - times[k])
-        (x, y, z), (to_x, to_y, to_z) = points[k], points[k + 1]
+        (x, y, z) = points[k]
+        (to_x, to_y, to_z) = points[k + 1]
         return x + (to_x - x) * fraction, y + (to_y - y) * fraction, z + (to_z - z) * fraction
 
     def positions(self, time: float) -> np.ndarray:
@@ -91,7 +94,8 @@ class ObstacleLoss:
             scale = 10.0 ** (-loss / self._slope)
             outward, inward = ((loss > 0) & (distance[others] > self._reach[k] * scale) for k in ([a], others))
             for other, decibels, out, back in zip(others, loss.tolist(), outward.tolist(), inward.tolist()):
-                cache[a, other], cache[other, a] = Obstruction(decibels, out), Obstruction(decibels, back)
+                cache[a, other] = Obstruction(decibels, out)
+                cache[other, a] = Obstruction(decibels, back)
         return cache[sender, receiver]
 
     def _start_step(self, step: int) -> None:
@@ -232,7 +236,8 @@ class LogDistance:
         if self.obstacles is not None:
             obstructions = (self.obstacles.between(sender, other, time) for other in receivers)
             power -= [math.inf if blocked else loss for loss, blocked in obstructions]
-        row.time, row.powers[row.indices] = time, 10.0 ** (power / 10)
+        row.time = time
+        row.powers[row.indices] = 10.0 ** (power / 10)
         return row.powers
 
 

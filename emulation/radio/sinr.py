@@ -53,7 +53,8 @@ class SinrChannel(Channel):
         self._propagation = propagation
         self._neighborhood = neighborhood
         self._backoffs = backoffs
-        self._slot, self._difs = radio.phy.slot, radio.phy.difs
+        self._slot = radio.phy.slot
+        self._difs = radio.phy.difs
         self._carrier_sense = radio.carrier_sense
         self._noise = _linear(radio.noise_floor)
         self._sensitivity = _linear(radio.sensitivity)
@@ -83,7 +84,8 @@ class SinrChannel(Channel):
         return self._rates[max(0, fastest - failures // TRIES_PER_RATE)]
 
     def start(self, transmission: Transmission, airtime: float) -> None:
-        sender, now = transmission.frame.sender, transmission.start
+        sender = transmission.frame.sender
+        now = transmission.start
         self._latest[sender] = self._emit(sender, now, now + airtime, transmission.end)
 
     def finish(self, transmission: Transmission) -> Sequence[int]:

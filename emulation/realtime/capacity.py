@@ -45,7 +45,8 @@ class Forecast(NamedTuple):
 
 def forecast(scenario: Scenario, movement: Movement, speed: float | None = None) -> Forecast:
     """Return the expected load. `speed` is relative to the reference machine, and is measured by default."""
-    hosts, node = len(movement), scenario.node
+    hosts = len(movement)
+    node = scenario.node
     beacons = 1.0 / (node.hello_interval * node.time_scale)
     nodes = sum(scenario.hosts.runs_node(host) for host in range(hosts))
     sent = nodes * (

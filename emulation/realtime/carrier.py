@@ -61,7 +61,8 @@ class RadioModel:
     """A `Carrier` with one simulated medium for the self-check and another for the run."""
 
     def __init__(self, context: CarrierContext, make_devices: Callable[[CarrierContext, Power], Devices]) -> None:
-        plan, self._context = context.plan, context
+        plan = context.plan
+        self._context = context
         self._scheduler = context.scheduler
         self._poll = plan.poll
         self._hosts = {descriptor: host for host, descriptor in enumerate(context.endpoints)}
@@ -71,7 +72,8 @@ class RadioModel:
         if plan.scenario.run.capture:
             self._captures = self._devices.captures(plan.path / "captures", plan.scenario.run.capture_limit)
             self._frame_log = FrameLog(plan.path / "captures" / "medium.jsonl")
-        scheduler, stats = self._scheduler, plan.medium
+        scheduler = self._scheduler
+        stats = plan.medium
         scheduler.late = lambda seconds: stats.late(seconds, scheduler.time)
         devices = self._devices
         self.air = Medium(
@@ -102,7 +104,8 @@ class RadioModel:
         return self._active.power(sender, receiver)
 
     def self_check(self, scheduler: RealTimeScheduler) -> None:
-        plan, devices = self._context.plan, self._devices
+        plan = self._context.plan
+        devices = self._devices
         self._active = Medium(
             scheduler,
             probe.freeze(plan.movement),
@@ -132,7 +135,9 @@ class RadioModel:
                 continue
 
     def read(self, descriptor: int) -> None:
-        host, frame_of, queue = self._hosts[descriptor], self._devices.frame, self._active.queue
+        host = self._hosts[descriptor]
+        frame_of = self._devices.frame
+        queue = self._active.queue
         try:
             for _ in range(BATCH):
                 frame = frame_of(host, read(descriptor, READ_BYTES))

@@ -46,7 +46,8 @@ class Client:
     """
 
     def __init__(self, plan: Plan, host: int, downtime: Spans) -> None:
-        scenario, self.host = plan.scenario, host
+        scenario = plan.scenario
+        self.host = host
         self._clock = Clock()
         self._running: dict[int, Broker | Device] = {}  # the host's node, while it is up
         changes = [change for change in plan.churn.host_changes() if change.host == host]

@@ -39,7 +39,10 @@ class RealTimeScheduler:
 
     def advance(self, until: float | None = None) -> None:
         """Run all due actions in order, and advance now() to the actual time or to `until`, whichever is earlier."""
-        heap, clock, began, late = self._heap, time.monotonic, self.began, self.late
+        heap = self._heap
+        clock = time.monotonic
+        began = self.began
+        late = self.late
         real = clock() - began
         limit = real if until is None else min(real, until)
         while heap and heap[0][0] <= limit:

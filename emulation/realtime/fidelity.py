@@ -21,10 +21,13 @@ _PER_LOG = 1.0 / math.log(GROWTH)
 
 _WORST, _WORST_FROM = BUCKETS, BUCKETS + 1  # ns: the maximum lateness, and its scheduled time
 PUBLISHED, DELIVERED, RECORDS_LOST, UNSENT, NEIGHBORS = range(BUCKETS + 2, BUCKETS + 7)
-SETUP_CPU, THAWED = BUCKETS + 7, BUCKETS + 8  # ns of processor time; ns of the run when it was thawed
+SETUP_CPU = BUCKETS + 7  # ns of processor time
+THAWED = BUCKETS + 8  # ns of the run when it was thawed
 LAST_HEARTBEAT = BUCKETS + 9  # ns of run time
-BROADCASTS_SENT, BROADCASTS_READ = BUCKETS + 10, BUCKETS + 11  # by the node; by the medium
-INTERFACE_RECEIVED, NODE_RECEIVED = BUCKETS + 12, BUCKETS + 13  # datagrams
+BROADCASTS_SENT = BUCKETS + 10  # by the node
+BROADCASTS_READ = BUCKETS + 11  # by the medium
+INTERFACE_RECEIVED = BUCKETS + 12  # datagrams
+NODE_RECEIVED = BUCKETS + 13  # datagrams
 REFUSED = BUCKETS + 14  # datagrams that the kernel did not take of a node
 _SIZE = BUCKETS + 15
 LOSS_TOLERANCE = 20, 0.05  # datagrams per epoch, plus a fraction of all
@@ -47,7 +50,8 @@ class ProcessStats:
         counters[min(int(math.log(seconds / RESOLUTION) * _PER_LOG), BUCKETS - 1)] += 1
         nanoseconds = int(seconds * 1e9)
         if nanoseconds > counters[_WORST]:
-            counters[_WORST], counters[_WORST_FROM] = nanoseconds, int(max(due, 0.0) * 1e9)
+            counters[_WORST] = nanoseconds
+            counters[_WORST_FROM] = int(max(due, 0.0) * 1e9)
 
     def late_at(self, now: float, seconds: float) -> None:
         """Record a lateness observed at `now`, excluding the time that the scenario kept the host frozen."""
@@ -136,7 +140,8 @@ def violations(
         [reason for part in parts for reason in _process_violations(part, limits)], "hosts were as late", MAX_REPORTED
     )
     for name, label in LABELS.items():
-        p99, limit = measured[name]["p99"], getattr(limits, name)
+        p99 = measured[name]["p99"]
+        limit = getattr(limits, name)
         if p99 is not None and p99 > limit:
             reasons.append(
                 f"the 99th percentile of how late {label} ran is {p99 * 1e3:.4g} ms, more than "

@@ -22,7 +22,9 @@ class FrameLog:
 
     def tried(self, transmission: Transmission, arrived: Sequence[int]) -> None:
         frame = transmission.frame
-        to, receivers, collided = frame.destination, transmission.receivers, transmission.collided or ()
+        to = frame.destination
+        receivers = transmission.receivers
+        collided = transmission.collided or ()
         addressed = receivers if to is None else (to,) if to in receivers else ()
         failed = [host for host in addressed if host not in arrived] if len(arrived) < len(addressed) else ()
         line = {

@@ -45,7 +45,10 @@ class Interfaces:
     def __init__(
         self, plan: Plan, notify: Callable[..., None], now: Callable[[], float], scheduled_up: Callable[[int], bool]
     ) -> None:
-        self._plan, self._notify, self._now, self._scheduled_up = plan, notify, now, scheduled_up
+        self._plan = plan
+        self._notify = notify
+        self._now = now
+        self._scheduled_up = scheduled_up
         self._monitors: dict[int, LinkMonitor] = {}
         self._states: dict[int, _State] = {}
         self._disturbances: list[str] = []
@@ -65,7 +68,8 @@ class Interfaces:
 
     def handle_changes(self, host: int) -> None:
         """Process a host's pending notifications."""
-        monitor, name = self._monitors[host], self._name(host)
+        monitor = self._monitors[host]
+        name = self._name(host)
         for change in monitor.read():
             if change.kind in ("link", "gone", "missed"):
                 self._on_link(host, monitor.link)
@@ -111,8 +115,10 @@ class Interfaces:
 
     # ---- link changes ------------------------------------------------------------------------------
     def _on_link(self, host: int, link: Link | None) -> None:
-        state, name = self._states[host], self._name(host)
-        before, state.link = state.link, link
+        state = self._states[host]
+        name = self._name(host)
+        before = state.link
+        state.link = link
         if before is None:
             return  # another interface in its place, which is not on the air
         if link is None:
@@ -131,7 +137,8 @@ class Interfaces:
             self._notify(host, "name", name=link.name)
 
     def _on_down(self, host: int) -> None:
-        self._states[host].down, self._states[host].disturbed = self._now(), True
+        self._states[host].down = self._now()
+        self._states[host].disturbed = True
         self._record(host, "unplug", "down")
 
     def _on_up(self, host: int) -> None:
@@ -146,7 +153,8 @@ class Interfaces:
         self._record(host, "plug", "up")
 
     def _restore(self, host: int) -> None:
-        monitor, assigned = self._monitors[host], self._states[host].assigned
+        monitor = self._monitors[host]
+        assigned = self._states[host].assigned
         for address, message in zip(_ipv6(host), netlink.ipv6_addresses(host, monitor.index), strict=True):
             if address.packed in assigned:
                 monitor.send(message)
@@ -159,14 +167,16 @@ class Interfaces:
         state = self._states[host]
         if state.down is not None and self._now() - state.down > SETTLE_TIME:  # a removal takes the link down first
             self._note(host, f"{name} was down from {state.down:.2f} s on")
-        state.down, state.disturbed = None, True
+        state.down = None
+        state.disturbed = True
         state.missing_since.clear()
         self._note(host, f"{name} was removed at {self._timestamp()}: the host had no radio from then on")
         self._record(host, "unplug", "gone")
 
     def _on_mac_change(self, host: int, link: Link) -> None:
         mac = link.mac
-        address, name = mac.hex(":"), self._name(host)
+        address = mac.hex(":")
+        name = self._name(host)
         owners = [
             other
             for other, state in self._states.items()
@@ -197,7 +207,8 @@ class Interfaces:
 
     # ---- addresses ---------------------------------------------------------------------------------
     def _check_addresses(self, host: int) -> None:
-        state, monitor = self._states[host], self._monitors[host]
+        state = self._states[host]
+        monitor = self._monitors[host]
         if monitor.link is None or not monitor.link.up:
             state.missing_since.clear()  # they are restored when the link comes up
             return

@@ -61,7 +61,8 @@ class RealTimeWorld:
 
 def scenario_problems(scenario: Scenario) -> list[str]:
     """Return the scenario's needs that this machine does not meet, after raising the limit on open files."""
-    hosts, problems = len(scenario.names), missing_commands(scenario)
+    hosts = len(scenario.names)
+    problems = missing_commands(scenario)
     needed = hosts * FILES_PER_HOST + FILES
     if (allowed := kernel.allow_files(needed)) < needed:
         max_hosts = max((allowed - FILES) // FILES_PER_HOST, 0)
@@ -129,7 +130,10 @@ class RealTimeRun:
     def __init__(
         self, backend: Backend, scenario: Scenario, movement: Movement, expected: Forecast, progress: Report | None
     ) -> None:
-        self._backend, self._scenario, self._movement, self._expected = backend, scenario, movement, expected
+        self._backend = backend
+        self._scenario = scenario
+        self._movement = movement
+        self._expected = expected
         self._progress = progress
         self.stopping = False
         self._now = 0.0
@@ -221,7 +225,8 @@ class RealTimeRun:
                 return
 
     def _end(self, message: dict[str, Any]) -> None:
-        self._now, self._workload = message["ended"], message["workload"]
+        self._now = message["ended"]
+        self._workload = message["workload"]
         self._fidelity = {
             **message["fidelity"],
             "hosts_made_seconds": self._creation_seconds,

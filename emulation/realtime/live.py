@@ -46,7 +46,9 @@ class LiveRun:
         self.path = path
         try:
             live = json.loads((path / "live.json").read_text())
-            self._pid, self._start, self._namespaces = live["pid"], live["start"], live["spaces"]
+            self._pid = live["pid"]
+            self._start = live["start"]
+            self._namespaces = live["spaces"]
             self._interfaces = live.get("interfaces", {})
         except (OSError, ValueError, KeyError, TypeError):
             manifest = path / "manifest.json"

@@ -23,7 +23,8 @@ from roamcast.topologies.schema.faults import LinkFault
 
 MAX_SLEEP = 0.5  # s
 # In a large run, one wake-up serves several timers. Frames still wake the medium at once, and keep their airtimes.
-MIN_SLEEP_PER_HOST, MAX_COALESCING = 2e-6, 0.001  # s
+MIN_SLEEP_PER_HOST = 2e-6  # s
+MAX_COALESCING = 0.001  # s
 MAX_READY = 32  # devices read between two looks at the timers
 TICK = 1.0  # s between two records of the traffic
 FLUSH = 0.01  # s between flushes, one file at a time
@@ -77,7 +78,8 @@ class MediumProcess:
 
         It starts at monotonic time `began`, which is `epoch` in Unix seconds. Raises DiskFull.
         """
-        scheduler, carrier = self.scheduler, self.carrier
+        scheduler = self.scheduler
+        carrier = self.carrier
         scheduler.call_at(0.0, self._start)
         carrier.begin(epoch)
         scheduler.call_at(FLUSH, partial(self._flush, 0))
@@ -93,7 +95,8 @@ class MediumProcess:
 
     def report(self) -> dict[str, Any]:
         """Return the final report for the supervisor."""
-        now, before = self._count_drops(), self._initial_drops
+        now = self._count_drops()
+        before = self._initial_drops
         sockets, devices = (
             [max(count - first, 0) for count, first in zip(*both, strict=True)]
             for both in zip(now, before, strict=True)
@@ -136,7 +139,9 @@ class MediumProcess:
     def _event_loop(self, scheduler: RealTimeScheduler, until: float) -> None:
         """Process input and timers until `until` seconds, or until the supervisor asks to end."""
         self._running = True
-        poll, channel, read = self._plan.poll, self._channel.fileno(), self.carrier.read
+        poll = self._plan.poll
+        channel = self._channel.fileno()
+        read = self.carrier.read
         descriptors = [poll.fileno()]  # select() takes microseconds, epoll's own wait only milliseconds
         min_sleep = min(MIN_SLEEP_PER_HOST * self._plan.hosts, MAX_COALESCING)
         while self._running and scheduler.time < until:
@@ -158,14 +163,16 @@ class MediumProcess:
         if request is None or "end" in request:
             self._running = False
             return
-        host, fields = request["host"], request["fields"]
+        host = request["host"]
+        fields = request["fields"]
         if "record" in request:  # record the cause before its effects, as the simulator does
             self._record(request["record"], host=host, **fields)
         self._apply(request["do"], host, fields)
 
     def _apply(self, action: str, host: int, fields: dict[str, Any]) -> None:
         """A radio is on while the scenario has its host up and its interface is not down."""
-        stations, air = self.stations, self.carrier.air
+        stations = self.stations
+        air = self.carrier.air
         if action == "station":
             stations.set_mac(host, bytes.fromhex(fields["address"].replace(":", "")))
         elif action == "name":

@@ -32,7 +32,8 @@ from roamcast.emulation.workload.driver import Driver
 from roamcast.node.host.logs import RecordLog
 
 END_SIGNAL = signal.SIGUSR1  # the run is over
-ADAPTER_STOP_TIMEOUT, DAEMON_STOP_TIMEOUT = 0.5, 0.2  # s
+ADAPTER_STOP_TIMEOUT = 0.5  # s
+DAEMON_STOP_TIMEOUT = 0.2  # s
 SETTLE_TIME = 2.0  # s after `Adapter.start` in which daemons are still starting
 
 
@@ -47,12 +48,17 @@ def run(plan: Plan, host: int, namespace: int, epoch: int, channel: Channel) -> 
 
 class _Process:
     def __init__(self, plan: Plan, host: int, epoch: int) -> None:
-        table, system = plan.scenario.middleware, registry.selected(plan.scenario)
+        table = plan.scenario.middleware
+        system = registry.selected(plan.scenario)
         assert table is not None and system is not None
-        self._plan, self._epoch, self._system, self._stats = plan, epoch, system, plan.nodes[host]
+        self._plan = plan
+        self._epoch = epoch
+        self._system = system
+        self._stats = plan.nodes[host]
         self._began = math.inf  # the run's start on the monotonic clock
         self._ready = math.inf  # the run time from which lateness counts
-        path, folder = Path("nodes", f"{host}.jsonl"), plan.path / "programs" / str(host)
+        path = Path("nodes", f"{host}.jsonl")
+        folder = plan.path / "programs" / str(host)
         folder.mkdir(exist_ok=True)
         self._records = RecordLog(path, host)
         delivered = (record["event"] for record in records.read(path) if record["kind"] == "delivered")
@@ -96,7 +102,9 @@ class _Process:
         adapter.stop()
 
     def _start_workload(self) -> None:
-        plan, scenario, host = self._plan, self._plan.scenario, self._host.id
+        plan = self._plan
+        scenario = self._plan.scenario
+        host = self._host.id
         start = plan.churn.last_start(host, self._now())
         running: dict[int, Bridge] = {}
         workload = Driver(
@@ -128,7 +136,8 @@ class _Process:
 
     async def _monitor(self) -> None:
         """Update the shared counters. Exit if the adapter or a daemon has failed, which the supervisor reports."""
-        counters, host = self._stats.counters, self._host
+        counters = self._stats.counters
+        host = self._host
         lost_before = counters[RECORDS_LOST]
         while True:
             counters[LAST_HEARTBEAT] = int(self._now() * 1e9)

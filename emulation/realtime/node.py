@@ -55,8 +55,11 @@ class Node:
         self, plan: Plan, config: NodeConfig, client: Client, namespace: int, epoch: int, began: float | None
     ) -> None:
         host = client.host
-        self.host, self.epoch, self.closed = host, epoch, trio.Event()
-        self._client, self._stats = client, plan.nodes[host]
+        self.host = host
+        self.epoch = epoch
+        self.closed = trio.Event()
+        self._client = client
+        self._stats = plan.nodes[host]
         self._previous = self._stats.counters.tolist()  # totals of earlier epochs
         settings = Settings(
             node=host,
@@ -150,7 +153,8 @@ class Node:
         self._env.call_later(COUNTER_INTERVAL, self._heartbeat)
 
     def _count(self) -> None:
-        counters, transport = self._stats.counters, self._transport
+        counters = self._stats.counters
+        transport = self._transport
         ended = self._journal is not None and self._journal.ended  # with a line that could not be written
         for k, count in (
             (RECORDS_LOST, self._env.records.lost + ended),

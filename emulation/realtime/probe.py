@@ -101,7 +101,8 @@ def reception(
     if movement.links is None:
         result = _by_distance(places(movement), propagation, edge)
     else:
-        links, result = _first_links(movement.links), np.zeros((len(movement), len(movement)))
+        links = _first_links(movement.links)
+        result = np.zeros((len(movement), len(movement)))
         result[links.i, links.j] = result[links.j, links.i] = 1.0
     loss = np.full(result.shape, radio.loss)
     for link in radio.links:
@@ -134,7 +135,8 @@ def disagreement(heard: Sequence[set[int]], expected: np.ndarray) -> str | None:
     missed = np.argwhere(~observed & (expected >= MIN_RELIABLE)).tolist()
     if not unexpected and not missed:
         return None
-    (sender, receiver), rest = (unexpected or missed)[0], len(unexpected) + len(missed) - 1
+    (sender, receiver) = (unexpected or missed)[0]
+    rest = len(unexpected) + len(missed) - 1
     mismatch = (
         f"host {receiver} hears host {sender}, which is out of its range"
         if unexpected

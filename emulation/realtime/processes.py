@@ -192,7 +192,8 @@ class Hosts:
             self._start_worker(process, [number for number in process.hosts if number not in late])
         for host in self.all:
             if host.number not in late:
-                host.epoch, host.up = 1, True
+                host.epoch = 1
+                host.up = True
                 self._start_programs(host)
         for number, channel in self._waiting:
             _expect(number, channel, "prepared")
@@ -214,7 +215,8 @@ class Hosts:
         if host.stopping is not None:
             host.deferred = [self.start]
         elif not host.up:
-            host.up, host.since = True, self._now()
+            host.up = True
+            host.since = self._now()
             host.epoch += 1
             self._notify(number, "up", "host_up", epoch=host.epoch)
             self.started(number)
@@ -309,7 +311,8 @@ class Hosts:
             for action in deferred:
                 action(host.number)
         elif host.node is not None:
-            host.node, host.up = None, False
+            host.node = None
+            host.up = False
             cause = (
                 f"was killed externally (signal {-code})" if code < 0 else f"ended (exit code {code}; see hosts.log)"
             )
@@ -328,7 +331,8 @@ class Hosts:
         """Account for processes that are still stalled at the end, and so cannot report their own lateness."""
         for number, pid in list(self._suspended):
             self._on_resume(number, pid, "the end")
-        now, max_stall = self._now(), self._plan.scenario.run.fidelity.stall
+        now = self._now()
+        max_stall = self._plan.scenario.run.fidelity.stall
         for host in self.all:
             if host.stopping is not None and now - host.stop_time > max_stall:
                 self.disturbances.append(
@@ -404,7 +408,8 @@ class Hosts:
 
     def _start_programs(self, host: Host) -> None:
         """Fork the processes that the host needs in its new epoch."""
-        plan, number = self._plan, host.number
+        plan = self._plan
+        number = host.number
         if host.worker is not None:
             if host.worker.pid is None:  # it was killed externally
                 self._start_worker(host.worker, [])

@@ -42,7 +42,8 @@ REPORT_TIMEOUT = 60.0  # s
 GRACE = 1.0  # s for commands to exit after SIGTERM
 MAX_WATCHED_HOSTS = 1000  # larger runs report no per-host progress
 TICK = 1.0  # s between two reports of progress
-MAX_NOTES, MAX_LISTED_HOSTS = 40, 10
+MAX_NOTES = 40
+MAX_LISTED_HOSTS = 10
 
 
 class Supervisor:
@@ -73,7 +74,8 @@ class Supervisor:
         self._plan.backend.begin(self._plan)
         kernel.raise_priority()  # which the medium and the workers inherit
         probes = hosts.make()
-        taps, namespaces = [host.tap for host in hosts.all], [host.namespace for host in hosts.all]
+        taps = [host.tap for host in hosts.all]
+        namespaces = [host.namespace for host in hosts.all]
         self._medium_pid, self._channel = fork(
             partial(medium.run, self._plan, taps, namespaces),
             keep=[*taps, *namespaces, self._plan.poll.fileno(), *self._network()],
@@ -122,7 +124,8 @@ class Supervisor:
 
     def _begin(self, launch_time: float) -> None:
         """Initialize the nodes, then announce a common start time."""
-        plan, hosts = self._plan, self._hosts
+        plan = self._plan
+        hosts = self._hosts
         hosts.prepare()
         self._from_medium("prepared")
         self._monitors = self._interfaces.begin({host.number: host.monitor for host in hosts.all if host.monitor >= 0})

@@ -62,7 +62,10 @@ def run(plan: Plan, namespaces: Mapping[int, int], initial: Sequence[int], exits
 
 class _Worker:
     def __init__(self, plan: Plan, namespaces: Mapping[int, int], exits: Channel, supervisor: Channel) -> None:
-        self._plan, self._namespaces, self._exits, self._supervisor = plan, namespaces, exits, supervisor
+        self._plan = plan
+        self._namespaces = namespaces
+        self._exits = exits
+        self._supervisor = supervisor
         self._config = NodeConfig(**plan.scenario.node.model_dump())
         downtime = plan.churn.down()
         self._clients = {host: Client(plan, host, downtime) for host in namespaces}

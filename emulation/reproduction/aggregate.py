@@ -40,7 +40,8 @@ class _Reader:
 
     def value(self, params: Params, quantity: str) -> Any:
         """Return a scalar or a time series of a run, or None if the run or the quantity is missing."""
-        key, quantities = store.key(params), self.evaluation.quantities
+        key = store.key(params)
+        quantities = self.evaluation.quantities
         if (key, quantity) not in self._values and self._usable.get(key, True) and (result := self._read(key, params)):
             try:
                 if quantity in quantities.over_time:
@@ -81,7 +82,9 @@ class _Reader:
 
 
 def _add_points(reader: _Reader, panel: Panel, series: Series, x: Swept, runs: list[Params]) -> None:
-    quantity, points, evaluation = series.quantity or panel.quantity, reader.tables.points, reader.evaluation
+    quantity = series.quantity or panel.quantity
+    points = reader.tables.points
+    evaluation = reader.evaluation
     if quantity in evaluation.quantities.over_time:
         bins: dict[float, list[float]] = {}
         for run in runs:

@@ -77,7 +77,8 @@ def _curves(axes: Axes, evaluation: Evaluation, panel: Panel, tables: Tables) ->
             continue
         protocol, _, rate = name.partition(" ") if over_time and name not in evaluation.styles else (name, "", "")
         style = evaluation.styles.get(protocol) or evaluation.styles.get(name) or Style("#111827")
-        xs, means = [x for x, _ in points], [point.mean for _, point in points]
+        xs = [x for x, _ in points]
+        means = [point.mean for _, point in points]
         label = (style.label or name) + (f", ρ = {rate}" if rate else "")
         dashes = "--" if rate == "3" else "-"
         axes.plot(
@@ -122,7 +123,8 @@ def _formulas(axes: Axes, panel: Panel, tables: Tables) -> None:
 
 def _bars(axes: Axes, panel: Panel, tables: Tables) -> None:
     """Figure 13: for each protocol two bars, messages and normalized cost, in layers by message type."""
-    ticks, labels = [], []
+    ticks = []
+    labels = []
     colors: dict[str, str] = {}
     at = 0.0
     for rule in panel.sweep[1]:

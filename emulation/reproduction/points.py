@@ -67,7 +67,8 @@ def mean(values: Sequence[float]) -> Point:
 
 def reduction(pairs: Sequence[tuple[float, float]]) -> Point:
     """Return the reduction (%) of the mean over (value, baseline) pairs, with the interval of the delta method."""
-    values, baselines = np.array([pair[0] for pair in pairs]), np.array([pair[1] for pair in pairs])
+    values = np.array([pair[0] for pair in pairs])
+    baselines = np.array([pair[1] for pair in pairs])
     if not len(pairs) or not baselines.mean():
         return MISSING
     ratio = values.mean() / baselines.mean()

@@ -123,7 +123,8 @@ def execute(
         nonlocal finished, failed
         key = store.key(params)
         store.write(folder / f"{key}.json", result | {"key": key})
-        finished, failed = finished + 1, failed + ("failed" in result)
+        finished = finished + 1
+        failed = failed + ("failed" in result)
         progress(finished, len(runs), failed)
 
     progress(0, len(runs), 0)
@@ -134,7 +135,8 @@ def execute(
 
 def _judge(evaluation: Evaluation, selected: tuple[Figure, ...], points: Tables) -> list[verdicts.Verdict]:
     """Judge the claims about the selected figures, and the general claims that their runs can decide."""
-    names, all_figures = set(map(str, selected)), set(map(str, evaluation.figures))
+    names = set(map(str, selected))
+    all_figures = set(map(str, evaluation.figures))
     return [
         verdict
         for verdict in verdicts.judge(evaluation.claims, points)

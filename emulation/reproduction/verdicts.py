@@ -37,7 +37,8 @@ def judge(claims: Iterable[Claim], tables: Tables) -> list[Verdict]:
         try:
             measured, verdict = check(tables)
         except Unmeasured as error:
-            measured, verdict = str(error), "unmeasured"
+            measured = str(error)
+            verdict = "unmeasured"
         verdicts.append(Verdict(figure, statement, measured, verdict))
     return verdicts
 
@@ -82,7 +83,8 @@ def format_point(point: Point, digits: int = 1) -> str:
 
 def near(stated: float, point: Point, percent: bool = False) -> str:
     """Return the verdict on a stated number."""
-    error, half = abs(stated - point.mean), point.high - point.mean
+    error = abs(stated - point.mean)
+    half = point.high - point.mean
     tight, loose = (5.0, 10.0) if percent else (0.1 * abs(point.mean), 0.25 * abs(point.mean))
     if error <= tight or error <= half <= loose:
         return "agrees"

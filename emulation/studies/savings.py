@@ -64,7 +64,8 @@ def describe(scenario: Scenario) -> str:
         result = estimate(scenario)
     except (NoEstimate, TraceError) as reason:
         return f"filtering: savings not estimated, because {reason}"
-    (unfiltered, events, control), saved = result, result.saved
+    (unfiltered, events, control) = result
+    saved = result.saved
     return (
         f"filtering: about {abs(saved):.0f} % {'fewer' if saved >= 0 else 'more'} messages than sending every event "
         f"over the whole tree ({events:,.1f} events and {control:,.1f} subscription messages per second, against "
@@ -98,7 +99,9 @@ def estimate(scenario: Scenario) -> Estimate:
 
 
 def _check(scenario: Scenario) -> None:
-    plan, hosts, duration = scenario.workload, len(scenario.names), scenario.run.duration
+    plan = scenario.workload
+    hosts = len(scenario.names)
+    duration = scenario.run.duration
     for key, covered in COVERED.items():
         if (value := getattr(scenario.node, key)) not in covered:
             raise NoEstimate(f'the model does not cover node.{key} = "{value}"')
@@ -124,7 +127,9 @@ def _limit(count: float, maximum: int, noun: str) -> None:
 
 def _subscription_periods(scenario: Scenario) -> Iterator[tuple[int, schedule.SubscriptionPeriod]]:
     """Each host's subscriptions, as the run will draw them."""
-    plan, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
+    plan = scenario.workload
+    seed = scenario.run.seed
+    end = scenario.run.duration
     all_hosts = range(len(scenario.names))
     for host in all_hosts if plan.hosts is None else plan.hosts:
         yield host, schedule.SubscriptionPeriod(plan.start, None, tuple(generate(plan, host, seed, end)[0]))
@@ -175,7 +180,8 @@ def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
     classes: dict[frozenset[int], Counter[int]] = defaultdict(Counter)
     for host, attributes in sample:
         classes[frozenset(cast("set[int]", index.match(cast(Attributes, attributes))))][host] += 1
-    matches, published = np.zeros((len(filters), len(classes))), np.zeros((len(scenario.names), len(classes)))
+    matches = np.zeros((len(filters), len(classes)))
+    published = np.zeros((len(scenario.names), len(classes)))
     for column, (rows, publishers) in enumerate(classes.items()):
         matches[list(rows), column] = 1
         published[list(publishers), column] = list(publishers.values())
@@ -184,11 +190,14 @@ def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
 
 def _trees(scenario: Scenario) -> Iterator[tuple[list[int], list[int]]]:
     """The hosts and `parents` of each connected part in each snapshot. As in `maodv`, the lowest id is the root."""
-    radio, movement, (low, high) = scenario.radio, scenario.movement(), scenario.run.window
+    radio = scenario.radio
+    movement = scenario.movement()
+    (low, high) = scenario.run.window
     radius = half_range(radio, radio.broadcast_sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
     for snapshot in range(SNAPSHOTS):
         adjacent = _in_range(movement, radius, low + (high - low) * (snapshot + 0.5) / SNAPSHOTS)
-        graph, unvisited = csr_array(adjacent, dtype=float), set(np.flatnonzero(adjacent.any(axis=0)).tolist())
+        graph = csr_array(adjacent, dtype=float)
+        unvisited = set(np.flatnonzero(adjacent.any(axis=0)).tolist())
         while unvisited:
             order, predecessors = breadth_first_order(graph, min(unvisited))
             numbers = {host: number for number, host in enumerate(order.tolist())}

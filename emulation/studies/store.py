@@ -147,7 +147,8 @@ def files_in(value: object) -> Iterator[str]:
 
 
 def _files(scenario: dict[str, Any]) -> Iterator[Path]:
-    mobility, obstacles = scenario["mobility"], scenario["radio"].get("obstacles", {})
+    mobility = scenario["mobility"]
+    obstacles = scenario["radio"].get("obstacles", {})
     if "trace" in mobility:
         yield from files_of(Path(mobility["trace"]))
     yield from map(Path, files_in([scenario["workload"].get("log"), obstacles.get("file")]))

@@ -73,7 +73,8 @@ class SweepResults(Results):
         self, folder: Path, outcome: Outcome, spark: SparkSession | None, master: str | None, remote: str | None
     ) -> None:
         super().__init__(*catalog.read_study(folder), spark, master, remote)
-        self.folder, self.outcome = folder, outcome
+        self.folder = folder
+        self.outcome = outcome
 
 
 def check(study: Study, keep: str = "tables") -> list[str]:
@@ -156,7 +157,8 @@ def ineffective_keys(table: study_table.Table) -> Iterator[str]:
     earlier: dict[str, list[study_table.Row]] = {}  # by numbers: a row of each setting
     pairs: dict[str, list[tuple[str, str]]] = {}  # by keys
     for rows in (rows for rows in runs.values() if not any(row.failed for row in rows)):
-        current, same = rows[0], earlier.setdefault(json.dumps([row.numbers for row in rows], sort_keys=True), [])
+        current = rows[0]
+        same = earlier.setdefault(json.dumps([row.numbers for row in rows], sort_keys=True), [])
         differences = [([key for key in current.values if current.values[key] != row.values[key]], row) for row in same]
         if differences:
             keys, nearest = min(differences, key=lambda first: len(first[0]))
@@ -171,8 +173,12 @@ class _Sweep:
     def __init__(
         self, study: Study, out: Path, folder: Path, progress: Progress, keep: str, engine_options: tuple[Any, ...]
     ) -> None:
-        self._study, self._out, self._folder, self._progress = study, out, folder, progress
-        self._keep, self._engine_options = keep, engine_options
+        self._study = study
+        self._out = out
+        self._folder = folder
+        self._progress = progress
+        self._keep = keep
+        self._engine_options = engine_options
         self._warehouse = Warehouse(out / study_table.WAREHOUSE)
         self._code = backends.ANALYSE.code
         self._results: dict[str, dict[str, Any]] = {}
@@ -182,7 +188,9 @@ class _Sweep:
 
     def outcome(self) -> Outcome:
         self._check_same_study()
-        seeds, stop, widest = self._study.seeds, self._study.stop, math.nan
+        seeds = self._study.seeds
+        stop = self._study.stop
+        widest = math.nan
         count = len(seeds) if stop is None else stop.least
         while True:
             planned = list(self._plan(seeds[:count]))
@@ -240,7 +248,8 @@ class _Sweep:
                 self._store_tables(params["run_id"], result.pop("files", {}))
             store.write(self._folder / f"{key}.json", result | {"key": key, "parameters": params["scenario"]})
             self._results[key] = result
-            ended, failed = ended + 1, failed + ("failed" in result)
+            ended = ended + 1
+            failed = failed + ("failed" in result)
             self._progress(ended, len(pending), failed)
 
         if pending:
@@ -296,8 +305,10 @@ class _Sweep:
         }
         rows = []
         for run in planned:
-            label, result = run.setting.label, self._results[run.key]
-            failure, warnings = one_line(result.get("failed", "")), "\n".join(map(one_line, result.get("notes", ())))
+            label = run.setting.label
+            result = self._results[run.key]
+            failure = one_line(result.get("failed", ""))
+            warnings = "\n".join(map(one_line, result.get("notes", ())))
             rows.append(
                 study_table.Row(label, values[label], run.seed, _numbers(result), failure, warnings, run.run_id)
             )
@@ -313,7 +324,8 @@ def _tables(scenario: Scenario) -> dict[str, Any]:
 
 def _key(scenario: dict[str, Any]) -> str:
     """Return the key of a run. Input files and plug-ins count by their content, not by their path."""
-    mobility, workload = dict(scenario["mobility"]), dict(scenario["workload"])
+    mobility = dict(scenario["mobility"])
+    workload = dict(scenario["workload"])
     if "trace" in mobility:
         mobility["trace"] = _digest(mobility["trace"], with_sidecars=True)
     if "log" in workload:

@@ -69,7 +69,8 @@ class Driver:
         """
         self.counts = LocalCounts() if counts is None else counts
         self._clock = clock
-        self._end, self._downtime = end, down or {}
+        self._end = end
+        self._downtime = down or {}
         self._broker_of = broker_of
         driven = range(hosts) if only is None else only
         self._filters: dict[int, dict[Filter, tuple[str, float]]] = {host: {} for host in driven}  # text, start time

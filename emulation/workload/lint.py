@@ -79,7 +79,8 @@ def _check_destinations(scenario: Scenario, paths: Sequence[Trajectory]) -> Iter
     extents = [Rectangle(*path.points.min(axis=0)[:2], *path.points.max(axis=0)[:2]) for path in paths]
     for index, table in enumerate(scenario.workload.publish):
         if table.area is not None and not any(map(Rectangle(*table.area).intersects, extents)):
-            key, hint = f"workload.publish[{index}].area", "give the area in the meters of the movement"
+            key = f"workload.publish[{index}].area"
+            hint = "give the area in the meters of the movement"
             yield Diagnostic("unmeasured-events", key, "no host ever enters this area", hint)
 
 
@@ -94,7 +95,8 @@ def _retained_sources(scenario: Scenario) -> set[str]:
 
 
 def _check_sources(scenario: Scenario, measured: set[str]) -> Iterator[Diagnostic]:
-    workload, run = scenario.workload, scenario.run
+    workload = scenario.workload
+    run = scenario.run
     sources = [f"workload.publish[{index}]" for index in range(len(workload.publish))]
     if workload.kinds and workload.publish_interval and not scenario.has_external_programs:
         sources.append("workload")
@@ -108,11 +110,13 @@ def _check_sources(scenario: Scenario, measured: set[str]) -> Iterator[Diagnosti
 
 
 def _check_subscriptions(scenario: Scenario, downtime: Spans, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
-    run, tables = scenario.run, scenario.workload.subscribe
+    run = scenario.run
+    tables = scenario.workload.subscribe
     if sum(len(table.all_filters) for table in tables) * len(events) > MAX_COMPARISONS:
         return
     for index, table in enumerate(tables):
-        key, filters = f"workload.subscribe[{index}]", {text: parse(text) for text in table.all_filters}
+        key = f"workload.subscribe[{index}]"
+        filters = {text: parse(text) for text in table.all_filters}
         matches = {text: [event for event in events if filters[text].matches(event.attributes)] for text in filters}
         if not any(matches.values()):
             first = filters[table.all_filters[0]]
@@ -133,7 +137,8 @@ def _expects_delivery(
     scenario: Scenario, downtime: Spans, index: int, matches: Mapping[str, Sequence[_Publication]]
 ) -> bool:
     """Return whether a delivery counts for workload.subscribe[index], or True if that takes too long to decide."""
-    run, table = scenario.run, scenario.workload.subscribe[index]
+    run = scenario.run
+    table = scenario.workload.subscribe[index]
     hosts = table.hosts or range(len(scenario.names))
     candidates = (
         (host, period, event)
@@ -171,7 +176,8 @@ def _check_simultaneous(scenario: Scenario, events: Sequence[_Publication]) -> I
 def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
     if not events:
         return
-    node, largest = scenario.node, max(events, key=lambda event: event.payload_size + len(str(event.attributes)))
+    node = scenario.node
+    largest = max(events, key=lambda event: event.payload_size + len(str(event.attributes)))
     event = wire.Event(largest.host, 1, len(events), 0.0, 1, largest.attributes, bytes(largest.payload_size))
     if node.signatures:
         event = event._replace(signature=bytes(SIGNATURE_BYTES))

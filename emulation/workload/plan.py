@@ -52,32 +52,27 @@ def _generate_events(workload: Workload, host: int, seed: int, rng: random.Rando
     if not workload.publish_interval:
         return
     first = time = workload.start + rng.random() * workload.publish_interval
-    sample_attributes, attribute_rng = (
-        sampling.event_sampler(workload.event),
-        keyed_random.stream(seed, "workload.values/generator", host),
-    )
-    names, count, payload_rng = (
-        kind_names(workload.kinds),
-        1,
-        keyed_random.stream(seed, "workload.payload/generator", host),
-    )
+    sample_attributes = sampling.event_sampler(workload.event)
+    attribute_rng = keyed_random.stream(seed, "workload.values/generator", host)
+    names = kind_names(workload.kinds)
+    count = 1
+    payload_rng = keyed_random.stream(seed, "workload.payload/generator", host)
     destination = destination_attributes(radius=workload.radius)
     while time < stop:
         attributes = {"kind": rng.choice(names), **sample_attributes(attribute_rng), **destination}
         payload = payload_rng.randbytes(workload.payload)
         shift = workload.publish_jitter * (2.0 * rng.random() - 1.0)
         yield Event(time, attributes, payload)
-        time, count = first + (count + shift) * workload.publish_interval, count + 1
+        time = first + (count + shift) * workload.publish_interval
+        count = count + 1
 
 
 def table_events(
     table: Publish, index: int, host: int, rank: int, hosts: int, seed: int, end: float
 ) -> Iterator[Event]:
     """Return a host's events from workload.publish[index]. The arguments are those of `schedule.publication_times`."""
-    sample_attributes, rng = (
-        sampling.event_sampler(table.event),
-        keyed_random.stream(seed, f"workload.values/{index}/{host}"),
-    )
+    sample_attributes = sampling.event_sampler(table.event)
+    rng = keyed_random.stream(seed, f"workload.values/{index}/{host}")
     destination = destination_attributes(table.area, table.radius)
     options = EventOptions(table.lifetime, table.retain, table.clear)
     times = schedule.publication_times(table, index, host, rank, hosts, seed, end)
@@ -94,8 +89,11 @@ def logged_event(row: Publication) -> Event:
 
 def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:
     """Yield (scenario key of the source, publisher, event) for a run without downtime, grouped by source and host."""
-    workload, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
-    all_hosts, runs_node = range(len(scenario.names)), scenario.hosts.runs_node
+    workload = scenario.workload
+    seed = scenario.run.seed
+    end = scenario.run.duration
+    all_hosts = range(len(scenario.names))
+    runs_node = scenario.hosts.runs_node
     for host in filter(runs_node, workload.hosts or all_hosts):
         for event in generate(workload, host, seed, end)[1]:
             yield "workload", host, event

@@ -24,7 +24,10 @@ class PositionSource:
     """Updates the position until `end` (s). `node()` returns the broker or device, or None while the host is down."""
 
     def __init__(self, clock: Scheduler, trajectory: Trajectory, end: float, node: Callable[[], Any]) -> None:
-        self._clock, self._trajectory, self._end, self._node = clock, trajectory, end, node
+        self._clock = clock
+        self._trajectory = trajectory
+        self._end = end
+        self._node = node
         clock.call_at(0.0, self._step)
 
     def update(self, node: Any) -> None:
@@ -35,7 +38,9 @@ class PositionSource:
     def _step(self) -> None:
         if (node := self._node()) is not None:
             self.update(node)
-        now, times, points = self._clock.now(), self._trajectory.times, self._trajectory.points
+        now = self._clock.now()
+        times = self._trajectory.times
+        points = self._trajectory.points
         following = int(times.searchsorted(now, "right"))  # the next waypoint
         if following == len(times):
             return

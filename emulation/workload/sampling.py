@@ -34,7 +34,8 @@ def sampler(value: Scalar | Distribution) -> Sampler:
     if isinstance(value, Exponential):
         return lambda rng: rng.expovariate(1.0 / value.exponential)
     if isinstance(value, Zipf | Choice):
-        values, cumulative = value.values, value.cumulative()
+        values = value.values
+        cumulative = value.cumulative()
         return lambda rng: values[min(bisect_right(cumulative, rng.random() * cumulative[-1]), len(values) - 1)]
     return lambda rng: value
 

@@ -32,10 +32,13 @@ def on_periods(
         yield begin, end
         return
     rng = keyed_random.stream(seed, f"workload.on/{key}")
-    sample_on, sample_off = sampling.number_sampler(on), sampling.number_sampler(off)
-    time, first = begin, True
+    sample_on = sampling.number_sampler(on)
+    sample_off = sampling.number_sampler(off)
+    time = begin
+    first = True
     while time < end:
-        up, down = max(sample_on(rng), MIN_INTERVAL), max(sample_off(rng), MIN_INTERVAL)
+        up = max(sample_on(rng), MIN_INTERVAL)
+        down = max(sample_off(rng), MIN_INTERVAL)
         if first and random_phase:
             up, down = _length_biased_cycle(rng, on, off, up, down)
             time -= rng.random() * (up + down)
@@ -52,15 +55,14 @@ def _length_biased_cycle(rng: random.Random, on: Amount, off: Amount, up: float,
     candidate `up`, `down`. Without the bias, too many hosts would be on at the start.
     """
     on, off = (span.mean() if isinstance(span, Walk) else span for span in (on, off))
-    sample_on, sample_off, longest = (
-        sampling.number_sampler(on),
-        sampling.number_sampler(off),
-        _upper_quantile(on) + _upper_quantile(off),
-    )
+    sample_on = sampling.number_sampler(on)
+    sample_off = sampling.number_sampler(off)
+    longest = _upper_quantile(on) + _upper_quantile(off)
     for _ in range(MAX_REJECTIONS):
         if up + down >= longest or rng.random() * longest < up + down:
             break
-        up, down = max(sample_on(rng), MIN_INTERVAL), max(sample_off(rng), MIN_INTERVAL)
+        up = max(sample_on(rng), MIN_INTERVAL)
+        down = max(sample_off(rng), MIN_INTERVAL)
     return up, down
 
 
@@ -108,7 +110,10 @@ def _arrival_times(table: Publish, key: str, rank: int, hosts: int, seed: int, s
     wait = rng.random() * table.every if random_phase else 0.0
     stationary = table.on is None and table.day is None
     periods = iter(()) if stationary else on_periods(seed, key, table.on, table.off, begin, stop, random_phase)
-    time, count, span, elapsed = begin + wait, 0, (0.0, 0.0), 0.0
+    time = begin + wait
+    count = 0
+    span = (0.0, 0.0)
+    elapsed = 0.0
     if table.process == "poisson":
         time = begin + rng.expovariate(1.0 / table.every)
     first = time
@@ -168,6 +173,7 @@ def subscription_periods(
 
 def payloads(table: Publish, index: int, host: int, seed: int) -> Iterator[bytes]:
     """Yield the payload of each of a host's events, without end."""
-    rng, size = keyed_random.stream(seed, f"workload.payload/{index}/{host}"), sampling.number_sampler(table.payload)
+    rng = keyed_random.stream(seed, f"workload.payload/{index}/{host}")
+    size = sampling.number_sampler(table.payload)
     while True:
         yield rng.randbytes(min(max(round(size(rng)), 0), MAX_PAYLOAD)) if table.payload != 0 else b""

@@ -17,7 +17,8 @@ from roamcast.mobility.io.textfile import Truncated, open_bytes
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
-HEAD_BYTES, HEAD_LINES = 1 << 16, 40
+HEAD_BYTES = 1 << 16
+HEAD_LINES = 40
 Files = Mapping[Path, str | bytes]
 
 

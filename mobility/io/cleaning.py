@@ -68,7 +68,8 @@ def _apply_dimensions(movement: Movement, source: Source, gps: bool) -> Movement
 
 def _place_hosts(movement: Movement, source: Source) -> Movement:
     """Apply `unplaced`. By default, a host that moves starts at 0, 0 as in ns-2, and any other is left out."""
-    unplaced, choice = source.unplaced, source.options.unplaced
+    unplaced = source.unplaced
+    choice = source.options.unplaced
     if not unplaced:
         return movement
     trajectories = dict(zip(movement.names, movement.trajectories))
@@ -93,13 +94,18 @@ def _place_hosts(movement: Movement, source: Source) -> Movement:
 
 def _apply_absent(movement: Movement, source: Source) -> Movement:
     """Apply `absent` to hosts whose records begin late or end early. By default, the reader's choice stands."""
-    trajectories, first, choice = list(movement.trajectories), _first_time(movement), source.options.absent
+    trajectories = list(movement.trajectories)
+    first = _first_time(movement)
+    choice = source.options.absent
     last = max(trajectory.times[-1] for trajectory in trajectories)
     for host, trajectory in enumerate(trajectories):
         if not len(trajectory.presence):
             continue
-        begin, end, presence = float(trajectory.times[0]), after(trajectory.times[-1]), trajectory.presence.copy()
-        late, early = presence[0, 0] == begin, presence[-1, 1] == end
+        begin = float(trajectory.times[0])
+        end = after(trajectory.times[-1])
+        presence = trajectory.presence.copy()
+        late = presence[0, 0] == begin
+        early = presence[-1, 1] == end
         if choice == "down":
             late |= presence[0, 0] < begin > first
             early |= presence[-1, 1] > end <= last and len(trajectory.times) > 1
@@ -130,14 +136,16 @@ def _start_down(movement: Movement) -> Movement:
 
 def _legs(trajectory: Trajectory) -> tuple[np.ndarray, np.ndarray]:
     """Return the duration (s) and length (m) of each leg; both are 0 while the host is absent."""
-    durations, steps = trajectory.times[1:] - trajectory.times[:-1], trajectory.points[1:] - trajectory.points[:-1]
+    durations = trajectory.times[1:] - trajectory.times[:-1]
+    steps = trajectory.points[1:] - trajectory.points[:-1]
     present = trajectory.always_present or present_at(trajectory, trajectory.times[:-1] + durations / 2)
     return durations * present, np.sqrt((steps * steps).sum(axis=1)) * present
 
 
 def _bridge_gaps(movement: Movement, source: Source) -> Movement:
     """Apply `gaps`. By default, gaps are interpolated, but a GPS receiver that is silent for over an hour is down."""
-    options, trajectories = source.options, list(movement.trajectories)
+    options = source.options
+    trajectories = list(movement.trajectories)
     legs = [_legs(trajectory) for trajectory in trajectories]
     steps = np.concatenate([durations[durations > 0] for durations, _ in legs])
     if not len(steps):
@@ -177,7 +185,9 @@ def _sampling_interval(durations: np.ndarray, median: float) -> float:
 
 def _bridge_teleports(movement: Movement, source: Source) -> Movement:
     """Apply `teleports`. An instantaneous jump is deliberate, and stays."""
-    options, trajectories, example = source.options, [], ""
+    options = source.options
+    trajectories = []
+    example = ""
     limit = options.max_speed or MAX_SPEED
     choice = options.teleports or ("down" if options.max_speed else "line")
     for name, trajectory in zip(movement.names, movement.trajectories):
@@ -231,7 +241,8 @@ def _trim_idle_years(movement: Movement) -> Movement:
     """Begin a trace in Unix time at its first change: ns-2 places hosts at 0 s, however late they move."""
     if _first_time(movement) != 0 or all(trajectory.times[-1] < _UNIX_TIME for trajectory in movement.trajectories):
         return movement
-    first, trajectories = min(map(_first_change, movement.trajectories)), []
+    first = min(map(_first_change, movement.trajectories))
+    trajectories = []
     if not _UNIX_TIME <= first < np.inf:
         return movement
     for trajectory in movement.trajectories:
@@ -246,7 +257,8 @@ def _trim_idle_years(movement: Movement) -> Movement:
 
 def _apply_time_zero(movement: Movement, source: Source) -> Movement:
     """Apply `time_zero`. By default, keep a warm-up at negative times, and an ordinary wait for the first contact."""
-    first, choice = _first_time(movement), source.options.time_zero
+    first = _first_time(movement)
+    choice = source.options.time_zero
     max_wait = 0.0 if movement.links is None else max(_HOUR, movement.duration / 2)
     if first == 0 or choice == "file" or choice is None and first <= max_wait and movement.duration >= 0:
         if first < 0:

@@ -47,7 +47,8 @@ class Loss:
 
 def fit(movement: Movement, format: Format, target: Target, radius: float | None) -> tuple[Movement, list[Loss]]:
     """Return the movement as the format can store it, and the losses. Raises TraceError."""
-    capabilities, losses = format.capabilities, list[Loss]()
+    capabilities = format.capabilities
+    losses = list[Loss]()
     _check_writable(movement, format, target, radius)
     if movement.links is None and not capabilities.after_end and 0 < movement.duration < (first := extent(movement)[0]):
         movement = movement.replace(duration=first + movement.duration)  # it can only count from the first record
@@ -183,7 +184,8 @@ def _fit_absences(movement: Movement, capabilities: Capabilities, losses: list[L
         losses.append(Loss("absences", "absences in 3D are written as comments, which only Roamcast understands"))
     if capabilities.absences == "any":
         return movement
-    trajectories, changed = list(movement.trajectories), 0
+    trajectories = list(movement.trajectories)
+    changed = 0
     for host, trajectory in enumerate(trajectories):
         if not trajectory.always_present and (capabilities.absences == "none" or len(trajectory.presence) != 1):
             ends = (
@@ -191,7 +193,8 @@ def _fit_absences(movement: Movement, capabilities: Capabilities, losses: list[L
                 if capabilities.absences == "ends" and len(trajectory.presence)
                 else ()
             )
-            trajectories[host], changed = Trajectory(trajectory.times, trajectory.points, *ends), changed + 1
+            trajectories[host] = Trajectory(trajectory.times, trajectory.points, *ends)
+            changed = changed + 1
     if changed:
         when = "throughout" if capabilities.absences == "none" else "from their first appearance to their last"
         losses.append(
@@ -201,7 +204,9 @@ def _fit_absences(movement: Movement, capabilities: Capabilities, losses: list[L
 
 
 def _contact_losses(movement: Movement, format: Format, target: Target) -> list[Loss]:
-    links, slot, losses = movement.links, format.capabilities.slot, []
+    links = movement.links
+    slot = format.capabilities.slot
+    losses = []
     assert links is not None
     if not format.capabilities.host_list:
         if not len(links):
@@ -249,7 +254,8 @@ def _freeze(movement: Movement, losses: list[Loss]) -> Movement:
 
 def _smooth_jumps(movement: Movement, losses: list[Loss]) -> Movement:
     """Replace each jump by a short leg that ends at the time of the jump."""
-    trajectories, count = [], 0
+    trajectories = []
+    count = 0
     for trajectory in movement.trajectories:
         times, firsts, repeats = np.unique(trajectory.times, return_index=True, return_counts=True)
         points = trajectory.points[firsts + repeats - 1]
@@ -257,7 +263,8 @@ def _smooth_jumps(movement: Movement, losses: list[Loss]) -> Movement:
         count += len(jumps)
         starts = times[jumps] - JUMP
         fits = starts > np.append(0.0, times)[jumps]  # otherwise the leg before is short enough
-        jumps, starts = jumps[fits], starts[fits]
+        jumps = jumps[fits]
+        starts = starts[fits]
         points = np.insert(points, jumps, points_at(trajectory, starts), axis=0)
         trajectories.append(Trajectory(np.insert(times, jumps, starts), points, trajectory.presence))
     if count:
@@ -267,8 +274,11 @@ def _smooth_jumps(movement: Movement, losses: list[Loss]) -> Movement:
 
 def _sampling_losses(movement: Movement, target: Target, capabilities: Capabilities) -> list[Loss]:
     """Report the exact error: two piecewise linear paths are farthest apart at a waypoint or a sample."""
-    grid, error, missed = sample_times(movement, target), 0.0, 0
-    arrivals, last = [], grid[-1 if capabilities.idle else 0]
+    grid = sample_times(movement, target)
+    error = 0.0
+    missed = 0
+    arrivals = []
+    last = grid[-1 if capabilities.idle else 0]
     for trajectory in movement.trajectories:
         times = grid[present_at(trajectory, grid)]
         if not len(times):
@@ -278,7 +288,8 @@ def _sampling_losses(movement: Movement, target: Target, capabilities: Capabilit
         last = max(last, times[-1])
         points = points_at(trajectory, times)
         if capabilities.motion == "steps":
-            times, points = np.repeat(times, 2)[1:], np.repeat(points, 2, axis=0)[:-1]
+            times = np.repeat(times, 2)[1:]
+            points = np.repeat(points, 2, axis=0)[:-1]
         at = np.concatenate((trajectory.times, times))
         at = np.concatenate((at, np.nextafter(at, -np.inf)))  # both sides of a jump
         at = at[(at >= times[0]) & (at <= times[-1]) & present_at(trajectory, at)]

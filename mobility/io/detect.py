@@ -69,7 +69,8 @@ def identify(path: Path, format: Format) -> tuple[str, str] | None:
 
 def split_folder(folder: Path, format: Format) -> tuple[list[Path], list[Path]]:
     """Return a folder's files of this format, and its other entries. Raises TraceError if no file matches."""
-    matches, others = list[Path](), _list_folder(folder, subfolders=True)
+    matches = list[Path]()
+    others = _list_folder(folder, subfolders=True)
     for file in _list_folder(folder):
         (matches if _has_ending(format, file) or format.recognize(Head(file)) is not Match.NO else others).append(file)
     if not matches:

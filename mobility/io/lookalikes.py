@@ -72,7 +72,8 @@ def identify_table(words: Sequence[Sequence[str]], start_times: Collection[float
     width = widths.pop()
     table = [[float(word) for word in row] for row in words]
     integral = [all(_is_integer(row[k]) for row in words) for k in range(width)]
-    same_start, several = len(start_times or {row[0] for row in table}) == 1, len(table) > 1
+    same_start = len(start_times or {row[0] for row in table}) == 1
+    several = len(table) > 1
     if width == 4 and all(abs(row[0]) <= 90 and abs(row[1]) <= 180 and row[3] > 1e8 for row in table):
         return "Cabspotting's GPS track, `latitude longitude occupied time`", 'give format = "cabspotting"'
     if (

@@ -10,7 +10,8 @@ from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
 SECONDS = {"s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9, "min": 60.0, "h": 3600.0}
 METERS = {"m": 1.0, "km": 1e3, "cm": 1e-2, "mm": 1e-3, "ft": 0.3048}
 MAX_SPEED = 350.0  # m/s, about the speed of sound
-GAP_STEPS, MIN_GAP = 10, 60.0  # median steps; s
+GAP_STEPS = 10  # median steps
+MIN_GAP = 60.0  # s
 Degrees = Annotated[
     tuple[Annotated[float, Field(ge=-90, le=90)], Annotated[float, Field(ge=-180, le=180)]],
     BeforeValidator(lambda value: tuple(value) if isinstance(value, list | tuple) else value),

@@ -19,11 +19,13 @@ from roamcast.mobility.trajectory import Trajectory
 
 OPTIONS = ("duplicates", "absent", "unplaced")  # of every format that uses `Samples`
 GAP_OPTIONS = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time between records is a gap, not a leg
-MAX_SAMPLES, MAX_NAME = 10_000_000, 256
+MAX_SAMPLES = 10_000_000
+MAX_NAME = 256
 _MAX_STRETCH = 0.01  # relative error of the projection
 _MAX_CONFLICTS = 0.25  # share of the records
 _GPS_ERROR = 30.0  # m by which ordinary fixes of one place differ
-_SPIKE_SPEED, _SPIKE_FACTOR = 15.0, 5.0  # a spike exceeds this many m/s, and this many times the host's median speed
+_SPIKE_SPEED = 15.0  # m/s that a spike exceeds
+_SPIKE_FACTOR = 5.0  # times the host's median speed, likewise
 _MAX_SPIKE_FIXES = 5
 NO_FIX = "records without a fix skipped"
 _LINE, _HOST, _KIND, _TIME, _X, _Y, _Z = range(7)
@@ -37,7 +39,8 @@ class Samples:
         self._source = source
         self._hosts: dict[str, int] = {}
         self._rows = array("d")
-        self._files, self._starts = [source.path], [0]
+        self._files = [source.path]
+        self._starts = [0]
 
     def __len__(self) -> int:
         return len(self._rows) // 7
@@ -98,7 +101,8 @@ class Samples:
             jumps: Two positions at one time are a jump instead of duplicates.
             recorded: The positions may be measurements, with null fixes and spikes.
         """
-        source, options = self._source, self._source.options
+        source = self._source
+        options = self._source.options
         table = np.frombuffer(self._rows).reshape(-1, 7)
         if not table[:, _KIND].any():
             raise FormatMismatch(source.path, None, "found no position with a time; give a trace that has some")
@@ -116,7 +120,8 @@ class Samples:
         if recorded and (degrees or options.max_speed) and not options.teleports:
             groups = [self._drop_spikes(rows) for rows in groups]
         first, last = span or (min(rows[0, _TIME] for rows in groups), max(rows[-1, _TIME] for rows in groups))
-        declared, trajectories = list(self._hosts), {}
+        declared = list(self._hosts)
+        trajectories = {}
         for rows in groups:
             if rows[:, _KIND].any():
                 fixed = recorded and not options.absent and len(rows) == 1 and rows[0, _TIME] == first
@@ -151,7 +156,8 @@ class Samples:
 
     def _drop_null_fixes(self, table: np.ndarray) -> np.ndarray:
         """Drop the 0, 0 of receivers without a fix, unless the trace comes within a degree of that point."""
-        present, offset = table[:, _KIND] != _ABSENT, np.abs(table[:, _X:_Z]).max(axis=1)
+        present = table[:, _KIND] != _ABSENT
+        offset = np.abs(table[:, _X:_Z]).max(axis=1)
         null = present & (offset == 0)
         if not null.any() or not offset.any() or offset[offset > 0].min() < 1:
             return table
@@ -167,7 +173,8 @@ class Samples:
 
     def _drop_duplicates(self, table: np.ndarray) -> np.ndarray:
         """Keep one position per host and time in a sorted table."""
-        present, keep = table[:, _KIND] != _ABSENT, self._source.options.duplicates
+        present = table[:, _KIND] != _ABSENT
+        keep = self._source.options.duplicates
         same = (np.diff(table[:, _TIME]) == 0) & (np.diff(table[:, _HOST]) == 0)
         repeats = np.flatnonzero(same & present[1:] & present[:-1]) + 1
         if not len(repeats):
@@ -246,7 +253,8 @@ def sort_numerically(names: list[str]) -> list[str]:
 
 def _waypoints(rows: np.ndarray, has_heights: bool, hold: bool) -> tuple[np.ndarray, np.ndarray]:
     """Return the times and points of one host."""
-    times, kinds = rows[:, _TIME], rows[:, _KIND]
+    times = rows[:, _TIME]
+    kinds = rows[:, _KIND]
     if has_heights and (known := kinds == _3D).any():
         rows[~known, _Z] = np.interp(times[~known], times[known], rows[known, _Z])
     present = kinds != _ABSENT

@@ -42,7 +42,9 @@ class TraceError(RoamcastError):
     """A trace that cannot be read or written: "file:line: what was found; what to do"."""
 
     def __init__(self, path: Path | str, line: int | None, problem: str) -> None:
-        self.path, self.line, self.problem = Path(path), line, problem
+        self.path = Path(path)
+        self.line = line
+        self.problem = problem
         super().__init__(f"{path}:{line}: {problem}" if line else f"{path}: {problem}")
 
 
@@ -58,10 +60,12 @@ class _XzReader(io.RawIOBase):
     """Unpacks xz. Unlike lzma.LZMAFile, it limits the memory that a header can ask for."""
 
     def __init__(self, file: io.BufferedReader) -> None:
-        self._file, self._xz = file, lzma.LZMADecompressor(lzma.FORMAT_XZ, XZ_MEMORY)
+        self._file = file
+        self._xz = lzma.LZMADecompressor(lzma.FORMAT_XZ, XZ_MEMORY)
 
     def readinto(self, buffer: WriteableBuffer) -> int:
-        view, data = memoryview(buffer), b""
+        view = memoryview(buffer)
+        data = b""
         while not data:
             packed = b""
             if self._xz.eof:  # padding and another stream may follow
@@ -81,7 +85,10 @@ class _BoundedReader(io.RawIOBase):
     """A stream of decompressed bytes that raises TraceError beyond the size limits."""
 
     def __init__(self, path: Path, stream: io.BufferedIOBase | _XzReader, packed: int | None) -> None:
-        self._path, self._stream, self._packed, self._read = path, stream, packed, 0
+        self._path = path
+        self._stream = stream
+        self._packed = packed
+        self._read = 0
         self._ratio = MAX_XZ_RATIO if isinstance(stream, _XzReader) else MAX_GZIP_RATIO
 
     def readable(self) -> bool:
@@ -119,7 +126,8 @@ def read_lines(path: Path, *, errors: str = "strict") -> Iterator[str]:
 def read_blocks(path: Path, size: int, errors: str = "strict") -> Iterator[list[str]]:
     """Yield the lines of `read_lines` in lists of about `size` characters."""
     with open_bytes(path) as stream:
-        text, count = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None), 0
+        text = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None)
+        count = 0
         try:
             while block := text.read(size):
                 lines = (block + text.readline(MAX_LINE + 1)).removesuffix("\n").split("\n")
@@ -225,7 +233,8 @@ def side_file_path(path: Path, ending: str, trace_ending: str) -> Path:
     It may also be x.movements.params. For a trace with another name, such as x.txt, it is x.txt.params or x.params,
     whichever exists, else x.params. Raises TraceError for several.
     """
-    name, full_name = base_name(path, trace_ending), base_name(path)
+    name = base_name(path, trace_ending)
+    full_name = base_name(path)
     names = [full_name + ending, (Path(name).stem if full_name == name else name) + ending]
     return find_side_file(path, names) or path.with_name(names[-1])
 

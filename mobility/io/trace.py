@@ -137,7 +137,8 @@ def _validate_options(path: Path, options: Mapping[str, object]) -> Options:
         return Options.model_validate({name: value for name, value in options.items() if value is not None})
     except ValidationError as error:
         first = error.errors()[0]
-        name, hint = str(first["loc"][0]), first["msg"].replace("Input should", "it should")
+        name = str(first["loc"][0])
+        hint = first["msg"].replace("Input should", "it should")
         if name not in Options.model_fields:
             hint = f"the options are {', '.join(Options.model_fields)}"
         raise TraceError(path, None, f"found {name} = {options[name]!r:.40}; {hint}") from None

@@ -11,7 +11,8 @@ from typing import Any
 from roamcast.mobility.io.textfile import MAX_MAGNITUDE, TraceError
 
 # Stricter than `datetime.fromisoformat`, which would read 20201218120010Z as 20:01 and 10:30.5 as 10:30:00.5.
-_DATE, _ZONE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)", r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
+_DATE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)"
+_ZONE = r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
 _ISO = re.compile(rf"{_DATE}([^\d.,]\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d\d\d){{1,3}})?)?)? ?({_ZONE})?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
 _LOCAL_DATE = re.compile(r"(\d{4}|\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d?),?[T ]+(.+)")

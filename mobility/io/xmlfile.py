@@ -15,7 +15,9 @@ from xml.parsers import expat
 from roamcast.mobility.io import values
 from roamcast.mobility.io.textfile import MAX_LINE, FormatMismatch, TraceError, Truncated, open_bytes
 
-MAX_DEPTH, MAX_NAMES, MAX_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
+MAX_DEPTH = 32  # elements
+MAX_NAMES = 10_000  # distinct tags and attributes
+MAX_TAG = 1 << 19  # bytes
 _CHUNK = 1 << 16
 
 
@@ -68,7 +70,8 @@ def elements(
 
 class _Parser:
     def __init__(self, path: Path, namespaces: str) -> None:
-        self._path, self._namespaces = path, re.compile(namespaces)
+        self._path = path
+        self._namespaces = re.compile(namespaces)
         self._scopes: list[tuple[int, dict[str, str]]] = []  # depth and attributes of open elements with an xmlns
         self._root_namespace = ""  # the root's namespace
         self._events: list[tuple[bool, Element]] = []
@@ -136,7 +139,8 @@ class _Parser:
         element = Element(self._path, self._expat.CurrentLineNumber, name, attributes, parent)
         self._open.append(element)
         self._events.append((True, element))
-        self._parts, self._length = [], 0
+        self._parts = []
+        self._length = 0
 
     def _end(self, tag: str) -> None:
         element = self._open.pop()

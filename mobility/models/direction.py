@@ -59,8 +59,10 @@ class RandomDirection(SpeedRangeModel):
         return (collect(self._path(stream), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
-        t, (x, y) = -self.ignore, random_position(stream, self.area)
-        heading, speed = stream.uniform(0.0, math.tau), steady_speed(stream, self.speed)
+        t = -self.ignore
+        (x, y) = random_position(stream, self.area)
+        heading = stream.uniform(0.0, math.tau)
+        speed = steady_speed(stream, self.speed)
         yield t, x, y
         while True:
             distance, x, y, normal = advance(self.area, x, y, heading, math.inf)
@@ -70,4 +72,5 @@ class RandomDirection(SpeedRangeModel):
             if pause := stream.uniform(*self.pause):
                 t += pause
                 yield t, x, y
-            heading, speed = normal + stream.uniform(-math.pi / 2, math.pi / 2), stream.uniform(*self.speed)
+            heading = normal + stream.uniform(-math.pi / 2, math.pi / 2)
+            speed = stream.uniform(*self.speed)

@@ -66,7 +66,8 @@ class GaussMarkov(SpeedRangeModel):
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
         here = (-self.ignore, *random_position(stream, self.area))
-        heading, speed = stream.uniform(0.0, math.tau), stream.uniform(*self.speed)
+        heading = stream.uniform(0.0, math.tau)
+        speed = stream.uniform(*self.speed)
         interval = self.updateFrequency * stream.random()  # hosts do not all turn at the same instants
         yield here
         while True:
@@ -78,7 +79,8 @@ class GaussMarkov(SpeedRangeModel):
                 heading = self._inward_heading(here[1], here[2], heading)
                 yield here
             heading = stream.gauss(heading, self.angleStdDev)
-            speed, interval = self._limit_speed(stream.gauss(speed, self.speedStdDev)), self.updateFrequency
+            speed = self._limit_speed(stream.gauss(speed, self.speedStdDev))
+            interval = self.updateFrequency
 
     def _inward_heading(self, x: float, y: float, heading: float) -> float:
         """Return the heading back to the area for a host outside it, otherwise `heading`."""

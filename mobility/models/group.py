@@ -39,7 +39,8 @@ class _Polyline:
     """A path with fast scalar lookups, which `Trajectory` does not offer."""
 
     def __init__(self, times: list[float], points: list[complex]) -> None:
-        self.times, self.points = times, points
+        self.times = times
+        self.points = points
 
     def at(self, t: float) -> complex:
         k = bisect_right(self.times, t)
@@ -101,14 +102,17 @@ class ReferencePointGroup(SpeedRangeModel):
         )
 
     def _path(self, stream: Random, group: _Polyline, groups: list[_Polyline]) -> Iterator[Waypoint]:
-        t, here = group.times[0], group.points[0] + self._offset(stream)
+        t = group.times[0]
+        here = group.points[0] + self._offset(stream)
         yield t, here.real, here.imag
         while (k := bisect_right(group.times, t)) < len(group.times):
             leg = _Polyline([t, group.times[k]], [here, self._target(stream, group, k, t, here)])
-            t, own = group.times[k], group
+            t = group.times[k]
+            own = group
             for other in self._candidates(stream, groups):
                 if other is not own and (met := self._meeting_time(leg, other)) <= t:
-                    t, group = met, other
+                    t = met
+                    group = other
             here = leg.at(t)
             yield t, here.real, here.imag
 
@@ -130,7 +134,8 @@ class ReferencePointGroup(SpeedRangeModel):
         if self.pGroupChange == 1:
             yield from groups
         elif self.pGroupChange:
-            rate, index = -math.log1p(-self.pGroupChange), 0
+            rate = -math.log1p(-self.pGroupChange)
+            index = 0
             while (gap := stream.expovariate(rate)) < len(groups) - index:
                 index += int(gap) + 1
                 yield groups[index - 1]

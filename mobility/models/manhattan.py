@@ -72,11 +72,13 @@ class ManhattanGrid(Model):
 
     def _path(self, stream: Random, duration: float) -> Iterator[Waypoint]:
         route = _Route(self, stream)
-        t, (left, speed, pause) = 0.0, self._first_stretch(stream)
+        t = 0.0
+        (left, speed, pause) = self._first_stretch(stream)
         yield t, *route.position()
         while t < duration:
             distance = min(left, route.ahead)
-            t, left = t + distance / speed, left - distance
+            t = t + distance / speed
+            left = left - distance
             if route.go(distance):
                 yield t, *route.position()
             if left > 0:
@@ -87,7 +89,8 @@ class ManhattanGrid(Model):
                     t += pause
                     yield t, *route.position()
                 speed = self._speed(stream)
-            left, pause = self.updateDist, self._update(stream)
+            left = self.updateDist
+            pause = self._update(stream)
         yield t, *route.position()
 
     def _speed(self, stream: Random) -> float:
@@ -107,7 +110,8 @@ class ManhattanGrid(Model):
         """Draw the remaining distance, speed and remaining pause at a random instant, by rejection sampling."""
         while True:
             speed = self._speed(stream) if self.speedChangeProb or self.pauseProb else self.meanSpeed
-            pause, elapsed = self._update(stream), stream.uniform(0.0, self._max_stretch_time())
+            pause = self._update(stream)
+            elapsed = stream.uniform(0.0, self._max_stretch_time())
             moving = self.updateDist / speed - elapsed
             if moving > 0:
                 return moving * speed, speed, pause
@@ -119,7 +123,8 @@ class _Route:
     """A host's place on the streets: `ahead` meters before its next crossing."""
 
     def __init__(self, grid: ManhattanGrid, stream: Random) -> None:
-        self._grid, self._stream = grid, stream
+        self._grid = grid
+        self._stream = stream
         self._blocks = blocks = grid.xblocks, grid.yblocks
         # the traffic of all streets along an axis, counted in border streets
         traffic = [2 + 2 * grid.turnProb * (blocks[1 - axis] - 1) for axis in (0, 1)]

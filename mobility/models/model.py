@@ -43,7 +43,9 @@ class ParameterError(ValueError):
 
     def __init__(self, key: str, found: str, hint: str) -> None:
         super().__init__(key, found, hint)
-        self.key, self.found, self.hint = key, found, hint
+        self.key = key
+        self.found = found
+        self.hint = hint
 
     def __str__(self) -> str:
         return f"{self.key}: found {self.found}; {self.hint}"

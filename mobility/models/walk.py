@@ -54,4 +54,5 @@ class RandomWalk(SpeedRangeModel):
         while True:
             heading = stream.uniform(0.0, math.tau)
             here, _ = yield from reflected_leg(self.area, here, heading, speed, left if timed else left / speed)
-            speed, left = stream.uniform(*self.speed), self.modeDelta
+            speed = stream.uniform(*self.speed)
+            left = self.modeDelta

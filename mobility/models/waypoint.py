@@ -137,24 +137,30 @@ def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, dura
     """Return one path from 0 to at least `duration`. The parameters are those of `random_waypoint`, unchecked."""
     target: Pair | None
     if start != "steady":
-        position, target, leg_speed = random_position(stream, area), None, 0.0
+        position = random_position(stream, area)
+        target = None
+        leg_speed = 0.0
         initial_pause = stream.uniform(*pause) if start == "setdest" else 0.0
     else:
         position, initial_pause, target, leg_speed = _steady_state(stream, area, speed, pause)
-    t, times, points = 0.0, [0.0], [position]
+    t = 0.0
+    times = [0.0]
+    points = [position]
     if initial_pause > 0:
         t += initial_pause
         times.append(t)
         points.append(position)
     while t < duration:
         if target is None:
-            target, leg_speed = random_position(stream, area), stream.uniform(*speed)
+            target = random_position(stream, area)
+            leg_speed = stream.uniform(*speed)
         if not leg_speed:
             break
         t += math.dist(position, target) / leg_speed
         times.append(t)
         points.append(target)
-        position, target = target, None
+        position = target
+        target = None
         pause_time = stream.uniform(*pause)
         if pause_time > 0:
             t += pause_time
@@ -174,7 +180,8 @@ def _steady_state(
         return random_position(stream, area), length * stream.random(), None, 0.0
     diagonal = math.hypot(*area)
     while True:  # likewise for legs, by rejection sampling
-        origin, target = random_position(stream, area), random_position(stream, area)
+        origin = random_position(stream, area)
+        target = random_position(stream, area)
         if stream.random() * diagonal < math.dist(origin, target):
             break
     along = stream.random()

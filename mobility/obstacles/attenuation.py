@@ -15,7 +15,8 @@ import shapely
 from shapely.geometry.polygon import orient
 
 MAX_BATCH = 1 << 20  # pairs of a line and a wall
-MERGE_DISTANCE, MERGE_ANGLE = 0.05, 0.02  # m and radians within which two walls are one; OSM rounds to 1 cm
+MERGE_DISTANCE = 0.05  # m and radians within which two walls are one
+MERGE_ANGLE = 0.02  # OSM rounds to 1 cm
 
 
 class Footprint(NamedTuple):
@@ -95,7 +96,8 @@ class WallIndex:
         angle = np.angle((self._head[wall] - self._tail[wall]) * at.conj()) % np.pi
         parallel = _clusters(line, angle, MERGE_ANGLE)
         same = _clusters(parallel, np.abs(at), MERGE_DISTANCE / np.sin(angle).clip(MERGE_ANGLE))
-        loss, free = self._wall_loss[wall], self._free[wall]
+        loss = self._wall_loss[wall]
+        free = self._free[wall]
         counts = np.bincount(same, loss * ~free)
         np.maximum.at(counts, same[free], loss[free])
         line_of_cluster = np.empty(len(counts), dtype=int)

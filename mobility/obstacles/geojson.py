@@ -51,7 +51,8 @@ def _tags(properties: dict[str, Any]) -> Tags:
 def _shapes(geometry: Any) -> Iterator[shapely.Geometry]:
     if geometry is None:
         return
-    kind, coordinates = _expect(dict, geometry).get("type"), geometry.get("coordinates")
+    kind = _expect(dict, geometry).get("type")
+    coordinates = geometry.get("coordinates")
     if kind == "GeometryCollection":
         for part in _expect(list, geometry.get("geometries")):
             yield from _shapes(part)

@@ -120,7 +120,8 @@ def _interior_faces(faces: list[shapely.Polygon]) -> list[shapely.Polygon]:
     for current, other, *_ in ((*numbers, _OUTSIDE) for numbers in sides.values()):
         neighbors[current].add(other)
         neighbors[other].add(current)
-    inside, queue = {_OUTSIDE: False}, [_OUTSIDE]
+    inside = {_OUTSIDE: False}
+    queue = [_OUTSIDE]
     for current in queue:
         for other in [other for other in neighbors[current] if other not in inside]:
             inside[other] = not inside[current]
@@ -135,7 +136,8 @@ def _parse(path: Path) -> tuple[dict[int, Point], dict[int, _Item], dict[int, _I
     item = _Item()
     for count, element in enumerate(element for opens, element in elements(path) if opens):
         _check(element, count)
-        tag, attributes = element.tag, element.attributes
+        tag = element.tag
+        attributes = element.attributes
         if tag == "tag":
             item.tags[element.require("k")] = element.require("v")
         elif tag == "nd" or (tag == "member" and attributes.get("type") == "way"):
@@ -163,7 +165,8 @@ def _id(element: Element, attribute: str) -> int:
 
 def _check(element: Element, count: int) -> None:
     """Raise TraceError unless the element, which follows `count` others, fits a complete map."""
-    path, line = element.path, element.line
+    path = element.path
+    line = element.line
     if count == 0 and element.tag != "osm":
         raise TraceError(path, line, f"found <{element.tag[:40]}>; expected <osm>")
     if count > MAX_ELEMENTS:

@@ -54,7 +54,8 @@ class Site:
 
     def distances(self, points: np.ndarray) -> np.ndarray:
         """Return the distance (m) from each footprint to the bounding box of `points` (k, 2)."""
-        (left, bottom), (right, top) = points.min(axis=0), points.max(axis=0)
+        (left, bottom) = points.min(axis=0)
+        (right, top) = points.max(axis=0)
         box = shapely.MultiPoint([(x, y) for x in (left, right) for y in (bottom, top)]).convex_hull  # may be flat
         return np.asarray(shapely.distance(box, [footprint.shape for footprint in self.footprints]))
 
@@ -74,7 +75,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     features, from_osm = _read_features(path)
     footprints: dict[_Key, Footprint] = {}
     linear: set[_Key] = set()
-    skipped, used_kinds = 0, set()
+    skipped = 0
+    used_kinds = set()
     for feature in features:
         tags = feature.tags
         is_built = not from_osm or _has_walls(tags)
@@ -112,7 +114,8 @@ def _read_features(path: Path) -> tuple[list[Feature], bool]:
         first = stream.read(4096).decode("utf-8-sig", "replace").lstrip()[:1]
     if first not in ("<", "{"):
         raise TraceError(path, None, "found neither GeoJSON nor OSM XML; export the map in one of these formats")
-    features, corners = [], 0
+    features = []
+    corners = 0
     for feature in osm.read(path) if first == "<" else geojson.read(path):
         features.append(feature)
         corners += max(1, shapely.count_coordinates(feature.shapes))

@@ -75,7 +75,9 @@ class _PeerState:
         window = update_window(self.counter, seen, counter, _MASK)
         if window is None:
             return False
-        (self.counter, self.seen), self.source, self.heard_at = window, source, now
+        (self.counter, self.seen) = window
+        self.source = source
+        self.heard_at = now
         old_counter, checkpoint_at = self.checkpoint
         if now - checkpoint_at >= MAX_REORDERING:  # close old gaps, which renewals would otherwise keep open
             self.seen |= _MASK << min(self.counter - old_counter, REPLAY_WINDOW) & _MASK
@@ -137,7 +139,8 @@ class Challenges:
         interval = MIN_BROADCAST_INTERVAL if self._rate_limited else BROADCAST_INTERVAL * self._scale
         if self._env.now() - self._broadcast.created_at >= interval:
             nonce = self._new_nonce()
-            self._broadcast, self._rate_limited = _BroadcastChallenge(nonce, self._env.now()), False
+            self._broadcast = _BroadcastChallenge(nonce, self._env.now())
+            self._rate_limited = False
             extra = (wire.Challenge(nonce), *extra)
         if not extra:
             return ()
@@ -150,7 +153,8 @@ class Challenges:
         if sender == self._endpoint.local:
             self._endpoint.dropped("own")
             return None
-        now, recent = self._env.now(), self._recently_heard(sender)
+        now = self._env.now()
+        recent = self._recently_heard(sender)
         state = recent if recent and now - recent.verified_at <= VERIFIED_LIFETIME * self._scale else None
         if state is not None and not state.accept(counter, source, now):
             if type(messages[-1]) is not wire.Addressed:  # else a second copy is normal
@@ -192,7 +196,8 @@ class Challenges:
         pending.backoff = min(2 * pending.backoff, MAX_BACKOFF) if backs_off else MIN_BACKOFF
         pending.sent_at = now
         if pending.nonce is None or now - pending.created_at > NONCE_REUSE:
-            pending.nonce, pending.created_at = self._new_nonce(), now
+            pending.nonce = self._new_nonce()
+            pending.created_at = now
         self._unicasts.put((node, source), pending)
         return (wire.Challenge(pending.nonce),)
 
@@ -218,8 +223,10 @@ class Challenges:
         nonces = [message.nonce for message in datagram.messages if type(message) is wire.Reply]
         if not nonces:
             return None
-        node, oldest = datagram.sender.node, self._env.now() - NONCE_LIFETIME
-        unicast, broadcast = self._unicasts.get((node, source)), self._broadcast
+        node = datagram.sender.node
+        oldest = self._env.now() - NONCE_LIFETIME
+        unicast = self._unicasts.get((node, source))
+        broadcast = self._broadcast
         if unicast is not None and unicast.nonce in nonces and unicast.created_at >= oldest:
             unicast.nonce = None
             return unicast.created_at
@@ -229,7 +236,8 @@ class Challenges:
 
     def _verify(self, sender: Peer, counter: int, source: bytes, challenged_at: float) -> _PeerState | None:
         """Start a replay window for a peer that has replied. Return None if another running node has the same id."""
-        now, known = self._env.now(), self._peers.get(sender.node)
+        now = self._env.now()
+        known = self._peers.get(sender.node)
         if sender.node == self._endpoint.local.node:
             self._record_conflict(sender, self._endpoint.local.epoch)
             return None

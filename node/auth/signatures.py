@@ -20,7 +20,8 @@ from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, record_fields, untagged
 from roamcast.node.wire.messages import CLASSES
 
-KEY_HINT_BYTES, SIGNATURE_BYTES = 2, 66
+KEY_HINT_BYTES = 2
+SIGNATURE_BYTES = 66
 MAX_VERIFIED = 4096  # cached results; with flooding, every neighbor sends a copy
 
 # The index of the nested message in each envelope. Roaming verifies the list of events in HANDED itself.
@@ -45,7 +46,8 @@ class Signatures:
             raise ValueError("signatures: found true without a group key; give the node one")
         signing.require_library()
         self._endpoint = endpoint
-        self._env, config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        config = endpoint.config
         self._max_age = config.replay_window + (0.0 if config.recovery == "none" else config.cache_lifetime)
         if config.carry != "none":
             self._max_age = math.inf  # an event may have any lifetime
@@ -89,7 +91,8 @@ class Signatures:
         if len(event.signature) != SIGNATURE_BYTES:
             return "unsigned"
         assert self._endpoint.keys is not None
-        key_hint, signature = event.signature[:KEY_HINT_BYTES], event.signature[KEY_HINT_BYTES:]
+        key_hint = event.signature[:KEY_HINT_BYTES]
+        signature = event.signature[KEY_HINT_BYTES:]
         group = self._endpoint.keys.get(key_hint[0])
         if group is None:
             return "unknown_group_key"

@@ -30,7 +30,8 @@ from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
 from roamcast.node.wire.options import options_of
 
-BATCH_EVENTS, BATCH_BYTES = 32, 16384  # of the events in one offer; a larger event goes alone
+BATCH_EVENTS = 32  # of the events in one offer
+BATCH_BYTES = 16384  # a larger event goes alone
 BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usually delivers them
 MAX_DISCARDED = 16384  # events that are no longer carried, and must not be fetched again
 
@@ -56,8 +57,10 @@ class Carrier(Component):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__()
-        self._ctx, self._store = ctx, ctx.store
-        self._env, self._config = env, config = ctx.endpoint.env, ctx.endpoint.config
+        self._ctx = ctx
+        self._store = ctx.store
+        self._env = env = ctx.endpoint.env
+        self._config = config = ctx.endpoint.config
         self._sprays = config.carry == "spray_and_wait"
         self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self)
         self.retained = RetainedValues(ctx.store, config.replay_window)
@@ -93,7 +96,8 @@ class Carrier(Component):
         """Return the latest matching events that fit in `max_bytes`, oldest first, without the retained ones."""
         entries = []
         for replica in reversed(self._replicas.values()):
-            entry, event = replica.entry, replica.entry.event
+            entry = replica.entry
+            event = replica.entry.event
             if entry.size > max_bytes or not self._store.holds(entry) or options_of(event).key is not None:
                 continue
             if any(subscription.matches(event.attributes) for subscription in filters):
@@ -111,12 +115,14 @@ class Carrier(Component):
 
     # ---- replicas
     def _take(self, event: AnyEvent, published_at: float, copies: int, previous_hop: Peer | None) -> None:
-        version, key = version_of(event), options_of(event).key
+        version = version_of(event)
+        key = options_of(event).key
         if self._has_carried(version):
             return
         if key is not None:
             old = self.retained.get(key)
-            entry, copies = self.retained.update(event, published_at), 0
+            entry = self.retained.update(event, published_at)
+            copies = 0
             if old is not None and self.retained.get(key) is not old:
                 self._discard(old.entry.event)
         elif self._config.carry == "epidemic" or self._sprays and copies:
@@ -206,7 +212,9 @@ class Carrier(Component):
         return messages
 
     def receive(self, peer: Peer, message: wire.Carried) -> None:
-        ctx, event, published_at = self._ctx, message.event, self._env.now() - message.age / 1000
+        ctx = self._ctx
+        event = message.event
+        published_at = self._env.now() - message.age / 1000
         if type(event) is not wire.Event:
             ctx.endpoint.dropped("misplaced")
             return

@@ -25,7 +25,9 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 MAX_CONTACTS = 16  # channels in each direction
 MAX_CURSORS = 1024  # neighbors whose progress is remembered
-RETRY_INTERVAL, IDLE_TIMEOUT, STALL_TIMEOUT = 0.4, 5.0, 20.0  # s
+RETRY_INTERVAL = 0.4  # s
+IDLE_TIMEOUT = 5.0  # s
+STALL_TIMEOUT = 20.0  # s
 OFFERS = Rate(burst=40, per_second=10)  # handshakes, and offers that the neighbor declined entirely
 DENSE_CELL = 8  # neighbors, beyond which that rate falls
 
@@ -70,8 +72,12 @@ class Contacts:
     """Opens, uses and closes the contacts of one node. Implements `ChannelOwner`."""
 
     def __init__(self, radio: Radio, neighbors: Neighborhood, channels: ChannelManager, events: Replicator) -> None:
-        self._radio, self._env, self._local = radio, radio.env, radio.local.node
-        self._neighbors, self._channels, self._events = neighbors, channels, events
+        self._radio = radio
+        self._env = radio.env
+        self._local = radio.local.node
+        self._neighbors = neighbors
+        self._channels = channels
+        self._events = events
         self._outgoing: dict[NodeId, _Contact] = {}
         self._incoming: dict[NodeId, _Contact] = {}
         self._cursors: BoundedDict[Peer, int] = BoundedDict(MAX_CURSORS)
@@ -79,7 +85,8 @@ class Contacts:
 
     def poll(self, peer: Peer) -> None:
         """Offer a two-way neighbor its next batch, if one is due. Regular calls also drive retries and timeouts."""
-        now, contact = self._env.now(), self._outgoing.get(peer.node)
+        now = self._env.now()
+        contact = self._outgoing.get(peer.node)
         if (incoming := self._incoming.get(peer.node)) and self._is_stalled(incoming):
             self._close(incoming)
         if contact is not None and contact.cursor is not None:
@@ -94,7 +101,9 @@ class Contacts:
             if contact is not None and (now - contact.active_at > IDLE_TIMEOUT or len(self._outgoing) >= MAX_CONTACTS):
                 self._close(contact)
         elif contact is not None and self._channels.is_open(contact.link):
-            contact.offered, contact.cursor, contact.active_at = batch, cursor, now
+            contact.offered = batch
+            contact.cursor = cursor
+            contact.active_at = now
             self._channels.send([contact.link], self._events.offer(batch))
         else:
             self._connect(peer, contact)
@@ -109,7 +118,8 @@ class Contacts:
         link = LinkId.between(self._local, sender.node, message.link_token)
         if self._neighbors.two_way.get(sender.node) != sender:
             return
-        outgoing, incoming = self._outgoing.get(sender.node), self._incoming.get(sender.node)
+        outgoing = self._outgoing.get(sender.node)
+        incoming = self._incoming.get(sender.node)
         if outgoing is not None and outgoing.link == link:
             if message.accepted and not self._channels.is_open(link):
                 self._channels.open(link, outgoing, self)
@@ -138,7 +148,8 @@ class Contacts:
     def _is_stalled(self, incoming: _Contact) -> bool:
         """Return whether nothing has arrived for a long time, perhaps because the sender's RESET was lost."""
         if (position := self._channels.received_position(incoming.link)) != incoming.received:
-            incoming.received, incoming.active_at = position, self._env.now()
+            incoming.received = position
+            incoming.active_at = self._env.now()
         return self._env.now() - incoming.active_at > STALL_TIMEOUT
 
     def _acknowledged(self, contact: _Contact) -> None:
@@ -161,7 +172,8 @@ class Contacts:
         elif type(message) is wire.Carried:
             self._events.receive(self._neighbors.two_way[node], message)
         elif type(message) is wire.CarryRequest and contact is not None and contact.link == link:
-            batch, contact.offered = contact.offered, []
+            batch = contact.offered
+            contact.offered = []
             for carried in self._events.hand_over(batch, message):
                 self._channels.send([link], carried)
             if not message.wanted:

@@ -29,7 +29,8 @@ class RetainedValues:
     """An index of the store by key. A replaced value stays stored for `keep_replaced` seconds, for backfill."""
 
     def __init__(self, store: EventStore, keep_replaced: float) -> None:
-        self._store, self._keep_replaced = store, keep_replaced
+        self._store = store
+        self._keep_replaced = keep_replaced
         self._values: dict[str | None, Value] = {}
         store.on_remove.append(self._removed)
 
@@ -77,7 +78,8 @@ class RetainedValues:
 
 def _replaces(event: AnyEvent, published_at: float, current: StoredEvent) -> bool:
     """Return whether an event is newer. Where ages are too close to tell, all nodes apply the same tie-break."""
-    old, later_by = current.event, published_at - current.published_at
+    old = current.event
+    later_by = published_at - current.published_at
     if key_of(event) == key_of(old):
         return False
     if event[:2] == old[:2] and abs(later_by) < SEQUENCE_HORIZON:

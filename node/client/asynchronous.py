@@ -165,4 +165,5 @@ class AsyncClient(BaseClient):
                     await trio.lowlevel.wait_readable(self._transport.socket)
         finally:
             self._polled.set()
-            self._polling, self._polled = None, trio.Event()
+            self._polling = None
+            self._polled = trio.Event()

@@ -96,7 +96,8 @@ class Session:
         self.lost = self.unrecorded = self.reconnects = 0
         self.congested = False
         self.denied: list[str] = []
-        self._reconnect, self._on_lost = reconnect, on_lost
+        self._reconnect = reconnect
+        self._on_lost = on_lost
         self._events: deque[Received] = deque()
         self._event_bytes = 0
         self._state: dict[tuple[str, str], Mapping[str, Any]] = {}  # requests to repeat, by operation and filter
@@ -135,7 +136,8 @@ class Session:
         return self._events.popleft()
 
     def close(self) -> None:
-        self.connected, self.ended = False, "the client is closed"
+        self.connected = False
+        self.ended = "the client is closed"
 
     # ---- the socket's side -----------------------------------------------------------------------------------------
     def check_open(self) -> None:
@@ -171,7 +173,8 @@ class Session:
 
     def connection_lost(self) -> None:
         """Prepare the next connection, which first restores the subscriptions and advertisements."""
-        request, self._in_flight = self._in_flight, None
+        request = self._in_flight
+        self._in_flight = None
         if request is not None and request.fields["do"] == "publish" and not self._outgoing:
             error = f"{self.path}: the node went away, and may or may not have published the event"
             request.reply = {"ok": False, "error": error}  # a repetition could duplicate the event
@@ -179,7 +182,9 @@ class Session:
             self._waiting.appendleft(request)
         restoring = [Request(fields, restores=True) for fields in self._state.values()]
         self._waiting = deque(restoring + [request for request in self._waiting if not request.restores])
-        self.connected, self._incoming, self._outgoing = False, bytearray(), b""
+        self.connected = False
+        self._incoming = bytearray()
+        self._outgoing = b""
         if not self._reconnect or not self.greeting:
             self.ended = self.ended or "the node went away"
 
@@ -213,13 +218,16 @@ class Session:
             self.ended = "not the control socket of a node of this version; use one version for node and client"
         else:
             self.reconnects += bool(self.greeting)
-            self.greeting, self.connected = line, True
+            self.greeting = line
+            self.connected = True
 
     def _on_reply(self, reply: dict[str, Any]) -> None:
-        request, self._in_flight = self._in_flight, None
+        request = self._in_flight
+        self._in_flight = None
         if request is None:  # a node at its connection limit refuses the reconnection
             return
-        request.reply, operation = reply, request.fields["do"]
+        request.reply = reply
+        operation = request.fields["do"]
         if not reply["ok"]:
             if request.restores:
                 log.warning("%s failed after reconnecting: %s", request.fields, reply["error"])
@@ -237,7 +245,8 @@ class Session:
         if len(self._events) >= MAX_QUEUED_EVENTS or self._event_bytes >= MAX_QUEUED_BYTES:
             self._count_lost(1)
             return
-        attributes, payload = line["attributes"], protocol.decode_bytes("payload", line["payload"])
+        attributes = line["attributes"]
+        payload = protocol.decode_bytes("payload", line["payload"])
         with contextlib.suppress(protocol.ProtocolError):  # a nested object that only resembles bytes
             attributes = protocol.decode_attributes(attributes)
         flags: dict[str, Any] = {

@@ -249,7 +249,9 @@ class RoamingClient:
         records = FieldRecordLog(settings.records, self.id, settings.disk * MEGABYTE, None)
         self._env = env = HostEnvironment(settings, self._transport, self._epoch, records)
         self._transport.record = env.record
-        token, keys, signing = self._session_token, settings.keys, settings.signing
+        token = self._session_token
+        keys = settings.keys
+        signing = settings.signing
         self._device = Device(self.id, self._epoch, settings.config, env, token=token, keys=keys, signing=signing)
         self._device.on_denied = lambda _, subscription: report_denied(self.denied, str(subscription))
         self._trio_token = trio.lowlevel.current_trio_token()

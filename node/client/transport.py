@@ -18,7 +18,8 @@ class Transport:
 
     def __init__(self, session: Session, before_close: Callable[[Socket], None] = lambda socket: None) -> None:
         self.socket: Socket | None = None
-        self._session, self._before_close = session, before_close
+        self._session = session
+        self._before_close = before_close
         self._retry_at = -math.inf
 
     def advance(self, now: float) -> bool:

@@ -32,8 +32,11 @@ class CycleLinks(NamedTuple):
 
 class Colors:
     def __init__(self, ctx: Context, links: CycleLinks) -> None:
-        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
-        self._channels, self._routing, self._links = ctx.channels, ctx.routing, links
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._channels = ctx.channels
+        self._routing = ctx.routing
+        self._links = links
         self.gray = False  # this side's SEPARATOR has passed on its way to the old link
         self.own_side_drained = False  # that SEPARATOR has returned, behind this side's last black event
         self.other_side_drained = False  # the other side's SEPARATOR has arrived
@@ -104,7 +107,9 @@ class Colors:
         """Route the queued events if the configured order allows it."""
         if self._must_queue():
             return
-        queue, self._queue, self._queue_bytes = self._queue, [], 0
+        queue = self._queue
+        self._queue = []
+        self._queue_bytes = 0
         for arrived_at, event in queue:
             self.queued += 1
             self.queued_seconds += self._env.now() - arrived_at

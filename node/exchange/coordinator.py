@@ -47,9 +47,14 @@ class Exchange:
     """Implements `interfaces.Exchanger`. The broker offers it every channel message, and reports lost links."""
 
     def __init__(self, ctx: Context) -> None:
-        self._ctx, self._endpoint, self._env = ctx, ctx.endpoint, ctx.endpoint.env
-        self._channels, self._tree, self._routing = ctx.channels, ctx.tree, ctx.routing
-        self._local, self._timeout = ctx.endpoint.local.node, ctx.endpoint.config.exchange_wait
+        self._ctx = ctx
+        self._endpoint = ctx.endpoint
+        self._env = ctx.endpoint.env
+        self._channels = ctx.channels
+        self._tree = ctx.tree
+        self._routing = ctx.routing
+        self._local = ctx.endpoint.local.node
+        self._timeout = ctx.endpoint.config.exchange_wait
         self.participant: Participant | None = None  # set while this broker is locked
         self._request: _Request | None = None  # set while this broker is an initiator
         self._closing: BoundedDict[LinkId, Timer] = BoundedDict(MAX_FINISHED)  # open channels outside the tree
@@ -68,7 +73,8 @@ class Exchange:
             self._env.call_later(0.0, lambda: done("busy"))
 
     def _attempt(self, request: _Request) -> None:
-        cycle, old = request.cycle, request.old
+        cycle = request.cycle
+        old = request.old
         request.attempts += 1
         if not _is_cycle(cycle, old) or cycle[0] != self._local:
             self._attempt_ended(request, "no_path")
@@ -132,7 +138,8 @@ class Exchange:
             self._endpoint.dropped("unknown_exchange")
 
     def _gray_received(self, link: LinkId, message: wire.Gray) -> None:
-        event, participant = message.message, self.participant
+        event = message.message
+        participant = self.participant
         if not isinstance(event, wire.AnyEvent):
             self._endpoint.dropped("misplaced")
         elif participant and message.link_token == participant.token and participant.is_on_cycle(link):
@@ -148,7 +155,9 @@ class Exchange:
 
     # ---- the lock ----
     def _lock_received(self, link: LinkId, message: wire.Lock) -> None:
-        cycle, token, sender = message.cycle, message.link_token, link.other_end(self._local)
+        cycle = message.cycle
+        token = message.link_token
+        sender = link.other_end(self._local)
         index = route_index(cycle, self._local, sender)
         if not index or not _is_cycle(cycle, message.old) or self._link_to(sender) != link:
             self._endpoint.dropped("bad_cycle")
@@ -182,7 +191,8 @@ class Exchange:
         return link if link in self._routing.links else None
 
     def _unlock(self, participant: Participant, outcome: str) -> None:
-        plan, links = participant.plan, participant.links
+        plan = participant.plan
+        links = participant.links
         self.participant = None
         if links.is_old_end and participant.committed:
             self._close_later(links.inward)

@@ -89,9 +89,14 @@ class MakeBeforeBreak(Component):
         exchanger: Exchanger,
     ) -> None:
         super().__init__()
-        self._endpoint, self._neighbors, self._source_router = endpoint, neighbors, source_router
-        self._tree, self._qualities, self._exchanger = tree, qualities, exchanger
-        self._env, self._local = endpoint.env, endpoint.local.node
+        self._endpoint = endpoint
+        self._neighbors = neighbors
+        self._source_router = source_router
+        self._tree = tree
+        self._qualities = qualities
+        self._exchanger = exchanger
+        self._env = endpoint.env
+        self._local = endpoint.local.node
         self._interval = endpoint.config.hello_interval
         self._backoffs: dict[LinkId, _Backoff] = {}  # the tree links at the last check
         self._search: _Search | None = None
@@ -112,7 +117,8 @@ class MakeBeforeBreak(Component):
         parent = self._tree.status().parent
         self._backoffs = {link: self._backoffs.get(link) or _Backoff() for link in self._tree.links.values()}
         for link, backoff in self._backoffs.items():
-            peer, quality = link.other_end(self._local), self._qualities.of_link(link)
+            peer = link.other_end(self._local)
+            quality = self._qualities.of_link(link)
             if quality.value >= HYSTERESIS and self._env.now() >= backoff.due + backoff.delay * self._interval:
                 backoff.delay = 1
             elif quality.value < 0 and peer == parent:
@@ -151,7 +157,9 @@ class MakeBeforeBreak(Component):
         self._env.call_later(REPLY_TIMEOUT * (1 + search.reach), lambda: self._select_spare(search))
 
     def _spare_received(self, route: Route, message: wire.Spare) -> None:
-        cycle, search, old = message.cycle, self._search, len(route) - 2
+        cycle = message.cycle
+        search = self._search
+        old = len(route) - 2
         if search is None or message.request != self._request:
             self._endpoint.dropped("late")
         elif (
@@ -190,7 +198,8 @@ class MakeBeforeBreak(Component):
 
     # ---- other nodes ----
     def _scout_received(self, sender: Peer, message: wire.Scout) -> None:
-        path, status = message.path, self._tree.status()
+        path = message.path
+        status = self._tree.status()
         if self._local in path[:2] or sender.node not in self._neighbors.two_way or status.repairing:
             return
         if not is_valid_route_record(path[::-1], -1, sender.node) or not message.below <= message.reach <= MAX_REACH:
@@ -201,14 +210,16 @@ class MakeBeforeBreak(Component):
             self._offer_spare(sender.node, message, status.depth)
 
     def _forward_scout(self, message: wire.Scout) -> None:
-        path, below = self._tree.root_path, message.below + 1
+        path = self._tree.root_path
+        below = message.below + 1
         in_reach = below <= message.reach and below + 1 < len(path)
         if in_reach and self._forwarded.add_if_new((path[below], message.request), self._env.now()):
             self._send_with_jitter(lambda: self._endpoint.broadcast(message._replace(path=path, below=below)))
 
     def _offer_spare(self, neighbor: NodeId, message: wire.Scout, depth: int) -> None:
         """Reply if the link to `neighbor` is good enough, and the cycle that it closes includes the weak link."""
-        prefix, cycle = message.path[: message.below + 2], tree_path(message.path, self._tree.root_path)
+        prefix = message.path[: message.below + 2]
+        cycle = tree_path(message.path, self._tree.root_path)
         if len(prefix) < message.below + 2 or cycle[: len(prefix)] != prefix or len(cycle) > MAX_CYCLE:
             return
         quality = self._qualities.of_neighbor(neighbor).value
@@ -223,7 +234,8 @@ class MakeBeforeBreak(Component):
             self._endpoint.dropped("scout_rate_limit")
 
     def _take_spare_received(self, route: Route, message: wire.TakeSpare) -> None:
-        cycle, old = message.cycle, len(route) - 1
+        cycle = message.cycle
+        old = len(route) - 1
         if cycle[: old + 1] != route[::-1] or len(cycle) < old + 2 or len(set(cycle)) != len(cycle):
             self._endpoint.dropped("bad_route")
         elif (route[0], message.request) not in self._forwarded:

@@ -84,10 +84,17 @@ class Participant:
     """Calls `on_end(participant, outcome)` once. Message handlers return False if the message is unexpected."""
 
     def __init__(self, ctx: Context, plan: Plan, links: CycleLinks, on_end: Callable[[Participant, str], None]) -> None:
-        self._endpoint, self._env = ctx.endpoint, ctx.endpoint.env
-        self._channels, self._interceptor, self._tree = ctx.channels, ctx.interceptor, ctx.tree
-        self._routing, self._table, self._listener = ctx.routing, ctx.table, ctx.listener
-        self.plan, self.links, self._on_end = plan, links, on_end
+        self._endpoint = ctx.endpoint
+        self._env = ctx.endpoint.env
+        self._channels = ctx.channels
+        self._interceptor = ctx.interceptor
+        self._tree = ctx.tree
+        self._routing = ctx.routing
+        self._table = ctx.table
+        self._listener = ctx.listener
+        self.plan = plan
+        self.links = links
+        self._on_end = on_end
         self.token = plan.new.link_token  # identifies the exchange
         self.phase = Phase.LOCKED
         self.committed = False
@@ -179,7 +186,8 @@ class Participant:
 
     # ---- LOCK (algorithm 2) and BEGIN (algorithm 3) ----
     def forward_lock(self) -> None:
-        plan, links = self.plan, self.links
+        plan = self.plan
+        links = self.links
         self._routing.reset_backfill(links.outward)
         if links.is_new_end:
             self._channels.open(plan.new)
@@ -245,7 +253,8 @@ class Participant:
 
     # ---- SEPARATOR (algorithm 4) and END (algorithm 5) ----
     def separator_received(self, link: LinkId, message: wire.Separator) -> bool:
-        links, colors = self.links, self.colors
+        links = self.links
+        colors = self.colors
         own_side = message.left == self.plan.left
         expects_other_side = not colors.other_side_drained and (links.is_old_end or self._relaying_ended)
         if self.phase is not Phase.RELAYED or link == links.new:
@@ -305,7 +314,8 @@ class Participant:
 
     # ---- UNLOCK (algorithm 6) ----
     def unlock_received(self, link: LinkId, message: wire.Unlock) -> bool:
-        links, colors = self.links, self.colors
+        links = self.links
+        colors = self.colors
         if link == links.new:
             expected = self._peer_ended and self._relaying_ended
         else:
@@ -363,7 +373,9 @@ class Participant:
 
     def abort(self, reason: str, in_link: LinkId | None = None) -> None:
         """End the exchange for a reason in FALLBACKS or REFUSALS. `in_link` delivered the ABORT, or was lost."""
-        links, routing, begun = self.links, self._routing, reason in FALLBACKS
+        links = self.links
+        routing = self._routing
+        begun = reason in FALLBACKS
         if self.committed and in_link == links.inward:
             return  # the brokers in that direction have unlocked, so the tree handles their failures
         if begun:

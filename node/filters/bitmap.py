@@ -67,7 +67,8 @@ class Block:
         else:
             slot = len(self._entries)
             self._entries.append(entry)
-        entry.block, entry.slot = self, slot
+        entry.block = self
+        entry.slot = slot
         self._all |= 1 << slot
         for key, constraint in self._split(entry):
             if key is None:
@@ -221,7 +222,8 @@ class _Bounds(_Column):
             self._insert_chunk(0, [bound], [slot])
             return
         chunk = min(bisect_left(self._ends, bound), len(self._ends) - 1)
-        bounds, slots = self._bounds[chunk], self._slots[chunk]
+        bounds = self._bounds[chunk]
+        slots = self._slots[chunk]
         index = bisect_right(bounds, bound)
         bounds.insert(index, bound)
         slots.insert(index, slot)
@@ -238,7 +240,8 @@ class _Bounds(_Column):
         chunk = bisect_left(self._ends, constraint.values[0])
         while not self._bits[chunk] >> slot & 1:  # equal bounds can span several chunks
             chunk += 1
-        bounds, slots = self._bounds[chunk], self._slots[chunk]
+        bounds = self._bounds[chunk]
+        slots = self._slots[chunk]
         index = slots.index(slot)
         del bounds[index], slots[index]
         self._ends[chunk] = bounds[-1] if bounds else self._ends[chunk]

@@ -17,7 +17,8 @@ class Cached(Generic[R]):
     """Caches results until their arguments take `max_bytes` encoded bytes, and then clears the cache."""
 
     def __init__(self, function: Callable[..., R], max_bytes: int) -> None:
-        self._function, self._max_bytes = function, max_bytes
+        self._function = function
+        self._max_bytes = max_bytes
         self._results: dict[tuple[Filter, ...], R] = {}
         self._size = 0
 
@@ -33,7 +34,8 @@ class Cached(Generic[R]):
         return result
 
     def clear(self) -> None:
-        self._results, self._size = {}, 0
+        self._results = {}
+        self._size = 0
 
 
 def cached(max_bytes: int) -> Callable[[Callable[..., R]], Cached[R]]:

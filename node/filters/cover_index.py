@@ -47,9 +47,11 @@ class CoverIndex:
     def add(self, f: Filter) -> None:
         if f.hash in self._locations:
             return
-        serial, sketch = next(self._serials), _sketch(f)
+        serial = next(self._serials)
+        sketch = _sketch(f)
         choice = _smallest_choice(sketch, self._wide)
-        self._filters[serial], self._locations[f.hash] = f, (serial, choice)
+        self._filters[serial] = f
+        self._locations[f.hash] = (serial, choice)
         if not choice:
             self._unindexed.add(serial)
         for bucket in choice:
@@ -98,7 +100,8 @@ class CoverIndex:
         sketch = _sketch(f)
         if not sketch.choices:
             return self._result(self._filters, 0)
-        found, scanned = set(self._unindexed), 0
+        found = set(self._unindexed)
+        scanned = 0
         for bucket, (low, high) in sketch.buckets.items():
             members = self._wide.get(bucket, [])
             scanned += 16 + len(members)
@@ -110,9 +113,11 @@ class CoverIndex:
         sketch = _sketch(f)
         if not sketch.choices:
             return self._result(self._filters, 0)
-        found, scanned = set(self._unindexed), 16 * len(sketch.buckets)
+        found = set(self._unindexed)
+        scanned = 16 * len(sketch.buckets)
         for bucket in _smallest_choice(sketch, self._narrow):
-            members, (low, high) = self._narrow.get(bucket, []), sketch.buckets[bucket]
+            members = self._narrow.get(bucket, [])
+            (low, high) = sketch.buckets[bucket]
             scanned += len(members)
             found.update([serial for serial, start, end in members if low <= start and end <= high])
         return self._result(found, scanned)
@@ -141,7 +146,9 @@ def _sketch(f: Filter) -> _Sketch:
     choices: list[tuple[Hashable, ...]] = []
     buckets: dict[Hashable, Bounds] = {}
     for constraint in f.constraints:
-        name, op, values = constraint.name, constraint.op, constraint.values
+        name = constraint.name
+        op = constraint.op
+        values = constraint.values
         low, high = buckets.get(name, UNBOUNDED)
         if all(type_of(value) == "number" for value in values):
             numbers = cast("tuple[float, ...]", values)

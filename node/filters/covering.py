@@ -238,7 +238,8 @@ _EMPTY = _Set("values", frozenset())
 @lru_cache(maxsize=256)  # a comparison needs each constraint up to 16 times
 def _sets(constraint: Constraint) -> Mapping[str, _Set]:
     """Return a constraint's non-empty value sets by type. Not defined for `exists`."""
-    op, values = constraint.op, constraint.values
+    op = constraint.op
+    values = constraint.values
     if op == "in":
         kinds = {kind: frozenset(value for value in values if type_of(value) == kind) for kind in _TYPES}
         return {kind: _Set("values", candidates) for kind, candidates in kinds.items() if candidates}

@@ -74,7 +74,8 @@ class Index:
     def match(self, attributes: Attributes) -> set[Hashable]:
         """Return the hops that have a filter matching these attributes."""
         hops: set[Hashable] = set()
-        topics, equal = self._topics, self._equal
+        topics = self._topics
+        equal = self._equal
         for name in topics if len(topics) < len(attributes) else attributes:
             if name in topics and name in attributes:
                 hops.update(topics[name].get(key_of(attributes[name]), ()))
@@ -89,7 +90,8 @@ class Index:
         return hops
 
     def _remove_topic(self, topic: Constraint, hop: Hashable) -> bool:
-        values, key = self._topics.get(topic.name, {}), key_of(topic.values[0])
+        values = self._topics.get(topic.name, {})
+        key = key_of(topic.values[0])
         if hop not in values.get(key, ()):
             return False
         del values[key][hop]
@@ -153,7 +155,8 @@ class _Cluster:
         else:
             self.linear[entry.filter] = entry
             if len(self.linear) > _MAX_LINEAR:
-                entries, self.linear = self.linear, None
+                entries = self.linear
+                self.linear = None
                 for one in entries.values():
                     self._group(one)
 
@@ -226,7 +229,8 @@ class _Group:
             return
         self.linear[entry.filter] = entry
         if len(self.linear) > _MAX_LINEAR:
-            entries, self.linear = self.linear, None
+            entries = self.linear
+            self.linear = None
             for one in entries.values():
                 self._add_to_block(one)
 

@@ -367,7 +367,8 @@ def _test(op: str, values: tuple[Value, ...]) -> Test:
         choices = frozenset((_TYPES[type(value)], value) for value in values)
         return lambda value: (_TYPES[type(value)], value) in choices
     operand = values[0]
-    kind, compare = type(operand), _COMPARISONS[op]
+    kind = type(operand)
+    compare = _COMPARISONS[op]
     if kind is int or kind is float:
         return lambda value: (type(value) is int or type(value) is float) and compare(value, operand)
     return lambda value: type(value) is kind and compare(value, operand)

@@ -61,13 +61,15 @@ class _SyntaxError(FilterError):
 
     def __init__(self, found: str, hint: str) -> None:
         super().__init__(f"{found}; {hint}")
-        self.found, self.hint = found, hint
+        self.found = found
+        self.hint = hint
 
 
 def _tokens(text: str) -> list[Token]:
     if len(text) > MAX_TEXT:
         raise FilterError(f"found a filter of {len(text)} characters; expected at most {MAX_TEXT}")
-    tokens, position = [], 0
+    tokens = []
+    position = 0
     while position < len(text):
         found = _TOKEN.match(text, position)
         if not found:

@@ -53,7 +53,8 @@ def measure_overlap(x: Zone, y: Zone, without: Zone = EMPTY_ZONE) -> Size:
     if not in_y:
         return 0.0
     # Cut the space along one attribute after another. Cells that the same filters still match are kept as one.
-    cells, cell_cost = {(1 << len(filters)) - 1: 1.0}, 1 + len(filters) // FILTERS_PER_STEP
+    cells = {(1 << len(filters)) - 1: 1.0}
+    cell_cost = 1 + len(filters) // FILTERS_PER_STEP
     for constraints in (yield from _by_attribute(filters)):
         slices, steps = yield from _slices(constraints, steps)
         steps = _spend(steps, len(slices) * len(cells) * cell_cost)

@@ -78,7 +78,8 @@ def check_radio(name: str, network: Network | None, set_up: str, iw: Callable[..
     yield _check("mode", is_right, found, set_up if phy.modes & set(modes) else "use a radio that has this mode")
 
     channel = next((channel.number for channel in phy.channels if channel.frequency == radio.frequency), None)
-    found, fix = f"{channel} ({radio.frequency} MHz)" if channel else "none", set_up
+    found = f"{channel} ({radio.frequency} MHz)" if channel else "none"
+    fix = set_up
     if network and channel != network.channel:
         found += f", but should be {network.channel}"
         try:

@@ -36,7 +36,8 @@ class ContactRecorder:
     """Passes datagrams to a receiver, and records `contact_up` and `contact_down` for the senders that it accepts."""
 
     def __init__(self, receiver: Receiver, env: Environment, config: NodeConfig) -> None:
-        self._receiver, self._env = receiver, env
+        self._receiver = receiver
+        self._env = env
         self._timeout = MAX_SILENCE * beacon_interval(config)
         self._heard_at: dict[NodeId, float] = {}
         self.is_established = receiver.is_established

@@ -181,7 +181,8 @@ def make_broker(
 ) -> Broker:
     """Return the node's broker, which journals its inputs if `journal` is given."""
     factory = Broker if journal is None else partial(JournaledBroker, journal)
-    keys, signing = settings.keys, settings.signing
+    keys = settings.keys
+    signing = settings.signing
     return factory(
         settings.node, env.epoch, settings.config, env, decode, keys=keys, signing=signing, work_budget=HOST_BUDGET
     )

@@ -124,7 +124,8 @@ class HostEnvironment:
     def _warn_operator(self, kind: str, fields: dict[str, Any]) -> None:
         """Print a warning if the record shows a problem that the operator has to fix."""
         if kind == "identity_conflict":
-            other, epochs = fields["peer"], " and ".join(map(str, fields["epochs"]))
+            other = fields["peer"]
+            epochs = " and ".join(map(str, fields["epochs"]))
             self._warn_once(
                 f"two running nodes have the id {other} (boot epochs {epochs}); give one of them another id"
             )

@@ -67,7 +67,8 @@ def _last_epoch(path: Path, node: NodeId) -> Epoch:
         return 0
     try:
         state = json.loads(path.read_bytes(), object_pairs_hook=unique_keys)
-        owner, epoch = state["node"], state["epoch"]
+        owner = state["node"]
+        epoch = state["epoch"]
         if not (type(epoch) is int and 0 < epoch < 2**32):
             raise ValueError
     except (ValueError, TypeError, KeyError):

@@ -60,7 +60,8 @@ class GpsdClient:
         if (parsed := parse_address(address)) is None:
             raise ValueError(f"gpsd: found {address!r}; expected HOST or HOST:PORT")
         self._host, self._port = parsed
-        self._origin, self._on_fix = origin, on_fix
+        self._origin = origin
+        self._on_fix = on_fix
         self._last_fix = -math.inf  # s
         self._working: bool | None = None
 

@@ -136,14 +136,17 @@ class _Incarnation:
     """A broker rebuilt from a header. Each input waits until the `untaken` lines after it have been read."""
 
     def __init__(self, where: str, header: dict[str, Any], keys: Keyring | None, warn: Warn) -> None:
-        self._where, self._keys = where, keys
+        self._where = where
+        self._keys = keys
         self._warn: Warn = lambda warning: warn(f"{self._where}: {warning}")
         self._pending: Callable[[], object] | None = None
         self._untaken: set[tuple[str, str]] = set()  # (client, event) of the pending input
         self._next_input = 0
         self._stopped = False
         self._check_code(header)
-        node, config, budget = header["node"], NodeConfig(**header["config"]), header["work_budget"]
+        node = header["node"]
+        config = NodeConfig(**header["config"])
+        budget = header["work_budget"]
         for name, found, expected in config.errors():
             raise JournalError(f"{name} of the config is {found}, and a node takes {expected}: {_RESTORE}")
         self._env = ReplayEnvironment(node, header["random"], float(header["t"]))
@@ -153,7 +156,8 @@ class _Incarnation:
         self._broker = Broker(node, header["epoch"], config, self._env, keys=keys, signing=signing, work_budget=budget)
 
     def read_input(self, where: str, line: dict[str, Any]) -> None:
-        self._where, self._stopped = where, line["in"] in ("stop", "flush")
+        self._where = where
+        self._stopped = line["in"] in ("stop", "flush")
         if (number := line["n"]) != self._next_input:
             self._warn(f"found input {number} in place of {self._next_input}: lines are missing, {_MAY_DIFFER}")
         self._next_input = number + 1
@@ -169,7 +173,9 @@ class _Incarnation:
         """Handle the pending input, and return its records."""
         if self._pending is not None:
             self._pending()
-        records, self._env.records, self._pending = self._env.records, [], None
+        records = self._env.records
+        self._env.records = []
+        self._pending = None
         self._untaken.clear()
         return records
 
@@ -181,7 +187,8 @@ class _Incarnation:
         """Compare the journal's format, settings, sources and plugins with this installation."""
         if header["journal"] != FORMAT:
             raise JournalError(f"journal format {header['journal']}, this version reads {FORMAT}")
-        version, digest = header["version"], header["code"]
+        version = header["version"]
+        digest = header["code"]
         if unknown := header["config"].keys() - {*defaults(), "parameters"}:
             raise JournalError(f"written by version {version}, whose config has {min(unknown)!r}; use that version")
         if digest != code_digest():
@@ -190,7 +197,8 @@ class _Incarnation:
         loaded = selected_plugins(defaults() | header["config"])
         advice = f"name the copy in the run's parts folder, or its file, in {PARTS[1]}"
         for key, journaled in header.get("parts", {}).items():
-            name, sha256 = f"the node's {key} {journaled['name']!r}", journaled["sha256"]
+            name = f"the node's {key} {journaled['name']!r}"
+            sha256 = journaled["sha256"]
             if (plugin := loaded.get(key)) is None:
                 raise JournalError(f"{name} is a plugin that is not loaded; {advice}")
             if plugin.sha256 != sha256:
@@ -225,7 +233,8 @@ class _Incarnation:
                     raise JournalError(f"timer {number} fired, but is not set; use the version that wrote the journal")
                 return self._env.timers.pop(number)
             case "datagram":
-                data, source = decode_bytes("data", line["data"]), decode_bytes("source", line.get("source", ""))
+                data = decode_bytes("data", line["data"])
+                source = decode_bytes("source", line.get("source", ""))
                 if broker.endpoint.mac_error(data, source) in ("forged", "key"):  # these are never journaled
                     raise ValueError("the datagram's MAC is wrong")
                 if not isinstance(line.get("signal", 0), int):
@@ -253,7 +262,8 @@ class _Incarnation:
                     name: decode_bytes(name, value["bytes"]) if isinstance(value, dict) else value
                     for name, value in line["attributes"].items()
                 }
-                payload, options = decode_bytes("payload", line["payload"]), EventOptions(*line.get("options", ()))
+                payload = decode_bytes("payload", line["payload"])
+                options = EventOptions(*line.get("options", ()))
                 return _request(broker.publish, line["client"], attributes, payload, options)
         raise JournalError(f"unknown input {kind!r}")
 

@@ -117,7 +117,8 @@ class RecordLog:
 
     def flush(self) -> bool:
         """Write the pending records, so that they survive a kill. Return False if they are lost."""
-        lines, self._pending = self._pending, []
+        lines = self._pending
+        self._pending = []
         return not lines or self._write(lines)
 
     def sync(self, done: Callable[[bool], None]) -> None:
@@ -185,7 +186,8 @@ class RecordLog:
     def _append_lines(self, lines: list[str]) -> None:
         """Write all lines or none. Raises OSError."""
         data = ("\n".join(lines) + "\n").encode("utf-8", "replace")
-        file, done = self._open_file, 0
+        file = self._open_file
+        done = 0
         self._written += len(data)
         try:
             while done < len(data):
@@ -201,7 +203,9 @@ class FieldRecordLog(RecordLog):
 
     def __init__(self, path: Path | None, node: NodeId, budget: int | None, journal: JournalFile | None) -> None:
         super().__init__(path, node)
-        self._path, self._budget, self._journal = path or Path(), budget, journal
+        self._path = path or Path()
+        self._budget = budget
+        self._journal = journal
         self._state: dict[tuple[object, ...], str] = {}
         self._reported_lost = 0
         self._now = 0.0
@@ -233,7 +237,8 @@ class FieldRecordLog(RecordLog):
             self._state[key] = self._pending[-1]
 
     def flush(self) -> bool:
-        lines, self._pending = self._pending, []
+        lines = self._pending
+        self._pending = []
         while self._from_thread:
             lines.append(self._from_thread.pop())
         if self._file is None or not lines:
@@ -266,7 +271,8 @@ class FieldRecordLog(RecordLog):
         if self._unchecked_since is not None:
             with contextlib.suppress(OSError):
                 self._append_lines([self._line(self._now, checksum.KIND, {"crc": self._crc})])
-                self._unchecked_since, self._synced = None, False
+                self._unchecked_since = None
+                self._synced = False
 
     def commit_soon(self) -> None:
         self._request_commit()
@@ -313,7 +319,8 @@ class FieldRecordLog(RecordLog):
 
     def _advance_cleanup(self) -> None:
         """Compact twice as many bytes as were written, so that a flood cannot outrun the cleanup."""
-        before, self._cleanup_position = self._cleanup_position, self._written
+        before = self._cleanup_position
+        self._cleanup_position = self._written
         for _ in range(1 + 2 * (self._cleanup_position - before) // log_compaction.STEP):
             if self._cleanup is not None and next(self._cleanup, True):
                 self._cleanup = None
@@ -345,7 +352,8 @@ class FieldRecordLog(RecordLog):
         except OSError as error:
             self._disable_rotation(error)
             return None
-        full, self._file = self._file, new_file
+        full = self._file
+        self._file = new_file
         self._crc = 0
         self._write_checksummed(
             [
@@ -392,7 +400,8 @@ class JournalFile:
 
     def __init__(self, path: Path, budget: int | None = None) -> None:
         """Raises DaemonError if it cannot be opened."""
-        self._path, self._budget = path, budget
+        self._path = path
+        self._budget = budget
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
             check_appendable(path, "a journal", b'{"journal":', b'{"t":')

@@ -128,7 +128,8 @@ class Reactor:
                 watcher.group.invoke(watcher, None)
             elif fd == self._alarm.fd:
                 self._alarm_due = math.inf
-        timers, now = self._timers, monotonic()
+        timers = self._timers
+        now = monotonic()
         while timers and (timers[0][0] <= now or timers[0][2].action is None):
             due, _, timer = heappop(timers)
             if timer.action is not None:

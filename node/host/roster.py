@@ -63,7 +63,8 @@ def enroll(node: NodeId, key: Path, roster: Path) -> tuple[bool, int]:
     signing.require_library()
     if os.path.realpath(key) == os.path.realpath(roster):
         raise KeyFileError(f"{roster}: this is also the file of the signing key; give two different files")
-    new, text = not os.path.lexists(key), _read_text(roster, 0o644) if os.path.lexists(roster) else _ROSTER_HEAD
+    new = not os.path.lexists(key)
+    text = _read_text(roster, 0o644) if os.path.lexists(roster) else _ROSTER_HEAD
     before = _parse_roster(roster, text).get(node, ())
     private = _generate_key(before) if new else _read_private_key(key)
     public = signing.public_key(private)
@@ -112,7 +113,8 @@ def _parse_roster(path: Path, text: str) -> Roster:
             raise KeyFileError(
                 f"{path}:{number}: not a node's id and {2 * KEY_BYTES} hex digits; {_ADVICE} as a roster"
             )
-        node, key = int(found[1]), bytes.fromhex(found[2])
+        node = int(found[1])
+        key = bytes.fromhex(found[2])
         if owners.setdefault(key, node) != node:
             raise KeyFileError(f"{path}:{number}: node {node} has the key of node {owners[key]}; give each its own")
         roster[node] = tuple(dict.fromkeys((*roster.get(node, ()), key)))

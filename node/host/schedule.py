@@ -58,7 +58,9 @@ class ScheduleFilter:
     """Passes on the datagrams of senders in range, or all datagrams until the schedule exists. Raises DaemonError."""
 
     def __init__(self, receiver: Receiver, env: HostEnvironment, path: Path) -> None:
-        self._receiver, self._env, self._path = receiver, env, path
+        self._receiver = receiver
+        self._env = env
+        self._path = path
         self._schedule: ContactSchedule | None = None
         self._start = math.inf  # on the node's monotonic clock, which a later step of the wall clock does not move
         self.is_established = receiver.is_established

@@ -144,7 +144,8 @@ def _from_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) 
             f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node reads it as an id; '
             "give the scenario.toml of a run directory, which has the id"
         )
-    radio, node = _table(path, document, "radio"), _table(path, document, "node")
+    radio = _table(path, document, "radio")
+    node = _table(path, document, "node")
     radio = {**default_rates(radio.get("standard")), **radio}
     rates = {rate: radio[rate] for rate in RATES if rate in radio and rate not in node}
     _config(path, rates, "radio")  # so that an error names the right table

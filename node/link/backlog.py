@@ -66,7 +66,8 @@ class DelayControl:
         self._excess = max(self._excess + (delay - elapsed / 2 - self._target) * elapsed, 0.0)
         relapse = delay > self._target and now - self._dropped_at < RELAPSE_TIME * self._target
         if relapse or self._excess > BURST_TOLERANCE * self._target**2:
-            self._excess, self._dropped_at = math.inf, now
+            self._excess = math.inf
+            self._dropped_at = now
         return self._excess == math.inf
 
 
@@ -77,11 +78,13 @@ class Backlog:
         self, target: float, on_sent: Callable[[float], None], on_drop: Callable[[str | None, str], None]
     ) -> None:
         """`on_sent` takes a message's waiting time (s). `on_drop` takes the id of its event, if any, and a reason."""
-        self._on_sent, self._on_drop = on_sent, on_drop
+        self._on_sent = on_sent
+        self._on_drop = on_drop
         self.events: deque[Waiting] = deque()
         self.backfill: deque[Waiting] = deque()
         self.bytes = 0
-        self._event_control, self._backfill_control = DelayControl(target), DelayControl(BACKFILL_TOLERANCE * target)
+        self._event_control = DelayControl(target)
+        self._backfill_control = DelayControl(BACKFILL_TOLERANCE * target)
 
     def __len__(self) -> int:
         return len(self.events) + len(self.backfill)

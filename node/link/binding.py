@@ -21,7 +21,8 @@ class Binding:
     def __init__(self, endpoint: Radio, is_established: Callable[[Neighbor], bool]) -> None:
         """An established peer keeps its id through a longer silence."""
         self._endpoint = endpoint
-        self._env, self._config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        self._config = endpoint.config
         self._is_established = is_established
         self._echoes = 0
 

@@ -28,7 +28,8 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 JITTER = 0.005  # s, because the receivers of one broadcast would otherwise forward it together (RFC 5148)
 AGGREGATION_TIME = 0.03  # s after a bundle that was less than half full
 # In multiples of the last bundle's airtime. The first applies at 50 % loss, and is divided by the number of links.
-LOSS_PAUSE, MAX_PAUSE = 24, 16
+LOSS_PAUSE = 24
+MAX_PAUSE = 16
 # A node cannot detect that its backfill collides with fresh events at a neighbor, so backfill gets a fixed share.
 BACKFILL_SHARE, BACKFILL_BURST = 0.04, 0.02  # the burst is in s of airtime
 
@@ -46,8 +47,12 @@ class Bundler:
         on_sent: Callable[[Channel], None],
     ) -> None:
         """`channels` is a live view. `on_sent` is called for each channel that had a segment in a bundle."""
-        self._endpoint, self._env, self._rate = endpoint, endpoint.env, endpoint.config.base_rate
-        self._channels, self._monitor, self._on_sent = channels, monitor, on_sent
+        self._endpoint = endpoint
+        self._env = endpoint.env
+        self._rate = endpoint.config.base_rate
+        self._channels = channels
+        self._monitor = monitor
+        self._on_sent = on_sent
         self._max_bytes = aggregate_bytes(self._rate)
         self._backfill = TokenBucket(Rate(BACKFILL_BURST, BACKFILL_SHARE), self._env.now())
         self._scheduled = False
@@ -85,7 +90,8 @@ class Bundler:
         """Return the most urgent segments that fit a bundle, a bound of their size, and their channels."""
         taken: dict[Segment, Recipients] = {}
         served: dict[Channel, None] = {}
-        size, spare = 0, self._backfill.available(now) > 0
+        size = 0
+        spare = self._backfill.available(now) > 0
         heads = {channel: head for channel in channels if (head := channel.peek(spare))}
         while heads:
             # A further recipient of a segment in the bundle costs almost nothing.

@@ -36,7 +36,8 @@ ACK_THRESHOLD: Final = 8  # unacknowledged segments that trigger an immediate AC
 BACKFILL_WINDOW_BYTES: Final = 1800
 CONTROL_ALLOWANCE: Final = 2400  # bytes by which control messages may exceed the congestion window
 # In bundles, loss is normal and the bundler controls the rate. So the window is fixed, and timeouts are short.
-BUNDLED_WINDOW_BYTES, QUICK_TRIES = 6000, 4
+BUNDLED_WINDOW_BYTES = 6000
+QUICK_TRIES = 4
 ACK_MARGIN: Final = 0.03  # s beyond `ack_delay`
 QUICK_ACK_BYTES: Final = 800  # an ACK is cheap relative to this much data, so it is sent sooner
 ACK_REPEATS: Final = 3  # bundles that carry the same ACK
@@ -57,7 +58,8 @@ class RttEstimator:
         """Add a measured round-trip time. This ends a backoff."""
         self.backed_off = False
         if self.smoothed is None:
-            self.smoothed, self.variation = rtt, rtt / 2
+            self.smoothed = rtt
+            self.variation = rtt / 2
         else:
             self.variation += (abs(self.smoothed - rtt) - self.variation) / 4
             self.smoothed += (rtt - self.smoothed) / 8
@@ -263,10 +265,12 @@ class Channel:
     def on_sent(self, sent: SentSegment, now: float, broadcast: bool) -> None:
         self.transmissions += 1
         if sent.tries == 0:
-            sent.first_transmission, sent.broadcast = self.transmissions, broadcast
+            sent.first_transmission = self.transmissions
+            sent.broadcast = broadcast
             if sent.sequence == self.acknowledged_position:  # the channel was idle
                 self._timer_started_at = self.progress_at = now
-        sent.last_transmission, sent.sent_at = self.transmissions, now
+        sent.last_transmission = self.transmissions
+        sent.sent_at = now
         sent.tries += 1
 
     def on_ack(self, cumulative_ack: int, sack: int, now: float, ack_delay: float = 0.0) -> bool:
@@ -456,7 +460,9 @@ class Channel:
 
     def take_ack(self, now: float) -> wire.Ack:
         """Return an ACK for everything received so far. The caller must send it."""
-        self.unacknowledged, self.unacknowledged_bytes, self.ack_now = 0, 0, False
+        self.unacknowledged = 0
+        self.unacknowledged_bytes = 0
+        self.ack_now = False
         if self.ack_repeats:
             self.ack_repeats -= 1
         sack = 0

@@ -92,7 +92,8 @@ class ChannelManager(Component):
         self._pacer = Pacer(monitor)
         self._paced: dict[Channel, None] = {}  # waiting for the pacer's timer
         self._aggregate_bytes = aggregate_bytes(self._config.data_rate)
-        self._base_rate, self._data_rate = self._config.base_rate, self._config.data_rate
+        self._base_rate = self._config.base_rate
+        self._data_rate = self._config.data_rate
         self._may_bundle = self._data_rate <= MAX_BROADCAST_PENALTY * self._base_rate
         self._stats = QueueStats(
             self._env, self._config.traffic_interval, lambda: sum(len(one.backlog) for one in self._links.values())
@@ -151,9 +152,13 @@ class ChannelManager(Component):
                 if link in self._links:
                     self._overflow(self._links[link], message)
             return
-        kind, first, now = type(message), segments[0], self._env.now()
-        waiting, backfill = Waiting(segments, now), kind in BACKFILL
-        size, last_position = waiting.size, SEQUENCE_SPACE - MAX_WINDOW - len(segments)
+        kind = type(message)
+        first = segments[0]
+        now = self._env.now()
+        waiting = Waiting(segments, now)
+        backfill = kind in BACKFILL
+        size = waiting.size
+        last_position = SEQUENCE_SPACE - MAX_WINDOW - len(segments)
         unreliable = not self._config.retransmission and first.droppable and not first.is_fragment
         for link in links:
             channel = self._links.get(link)
@@ -184,7 +189,8 @@ class ChannelManager(Component):
 
     def is_congested(self) -> bool:
         """Return whether a backlog is halfway to dropping events, by its delay or by its size."""
-        now, config = self._env.now(), self._config
+        now = self._env.now()
+        config = self._config
         for channel in self._links.values():
             backlog = channel.backlog
             if backlog.bytes and (
@@ -206,7 +212,8 @@ class ChannelManager(Component):
         channel = self._links.get(link)
         if channel is None:
             return False
-        count, size = len(channel.queue) + len(channel.backlog), channel.queued_bytes + channel.backlog.bytes
+        count = len(channel.queue) + len(channel.backlog)
+        size = channel.queued_bytes + channel.backlog.bytes
         return count < SHORT_QUEUE and 2 * size <= self._config.channel_queue
 
     def channels(self) -> Iterable[Channel]:
@@ -308,7 +315,8 @@ class ChannelManager(Component):
 
     def _take_ready(self, now: float) -> list[Channel]:
         """Return the channels that this flush serves, and hand the others to the bundler."""
-        scheduled, self._ready = self._ready, {}
+        scheduled = self._ready
+        self._ready = {}
         for channel in scheduled:
             if channel.queued_bytes + channel.backlog.bytes > LONG_QUEUE_BYTES:
                 self._limit_total_memory()
@@ -367,11 +375,13 @@ class ChannelManager(Component):
                 message = wire.Once(tuple([(channel.peer, channel.link_token) for channel in group]), segment.message)
                 peers = tuple([channel.peer for channel in group])
                 outbox.setdefault(peers, []).append((message, segment.max_size(len(group)), []))
-        self._unreliable, self._unreliable_bytes = {}, 0
+        self._unreliable = {}
+        self._unreliable_bytes = 0
 
     def _group_size(self, segment: Segment, channels: list[Channel]) -> int:
         """Return the number of recipients per transmission, which is 1 unless a broadcast saves airtime."""
-        config, count = self._config, len(channels)
+        config = self._config
+        count = len(channels)
         if count > 1 and config.multicast:
             losses = [channel.broadcast_loss for channel in channels]
             bystanders = max(len(self._neighbors.two_way) - count, 0)
@@ -383,11 +393,13 @@ class ChannelManager(Component):
         """Pack the messages into datagrams, in order, and send them."""
         broadcast = len(recipients) > 1
         batch: list[wire.Message] = []
-        free_bytes, total = MAX_BATCH_BYTES, 0
+        free_bytes = MAX_BATCH_BYTES
+        total = 0
         for message, size, segments in outgoing:
             if size > free_bytes:
                 self._send_datagram(recipients, batch)
-                batch, free_bytes = [], MAX_BATCH_BYTES
+                batch = []
+                free_bytes = MAX_BATCH_BYTES
             batch.append(message)
             free_bytes -= size
             if segments:
@@ -396,7 +408,8 @@ class ChannelManager(Component):
                     sent.channel.on_sent(sent, now, broadcast)
         self._send_datagram(recipients, batch)
         if total:
-            base_rate, data_rate = self._base_rate, self._data_rate
+            base_rate = self._base_rate
+            data_rate = self._data_rate
             airtime = broadcast_cost(total, base_rate) if broadcast else unicast_cost(total, base_rate, data_rate)
             self._monitor.count(total)
             self._pacer.on_sent(airtime, now)
@@ -439,7 +452,9 @@ class ChannelManager(Component):
         channel = self._by_token.get((sender.node, ack.link_token))
         if channel is None or channel.closed:
             return
-        cumulative_ack, sack, now = ack.cumulative_ack, ack.sack, self._env.now()
+        cumulative_ack = ack.cumulative_ack
+        sack = ack.sack
+        now = self._env.now()
         if channel.is_out_of_sync(cumulative_ack, sack, now):
             self._fail(channel, "out_of_sync")
         elif channel.on_ack(cumulative_ack, sack, now, ack.delay / 1000):
@@ -459,7 +474,8 @@ class ChannelManager(Component):
         key = peer, link_token
         channel = self._by_token.get(key)
         if channel is None:
-            link, now = LinkId.between(self._local, peer, link_token), self._env.now()
+            link = LinkId.between(self._local, peer, link_token)
+            now = self._env.now()
             if self._listener.link_pending(link):
                 self._listener.confirm_pending_link(link)
                 return self._links.get(link)  # if it is still not open, the peer retransmits
@@ -585,7 +601,8 @@ class ChannelManager(Component):
 
 
 def _add_unicast(outbox: Outbox, sent: SentSegment) -> None:
-    channel, segment = sent.channel, sent.segment
+    channel = sent.channel
+    segment = sent.segment
     message = segment.to_message(((channel.peer, channel.link_token, sent.sequence),))
     outbox.setdefault((channel.peer,), []).append((message, segment.size + UNICAST_HEADER_BYTES, [sent]))
 

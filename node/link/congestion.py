@@ -14,8 +14,10 @@ from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
 MAX_SAMPLE: Final = 0.5  # s; a longer round trip is a paused process or a forgery
 DECAY_TIME: Final = 4.0  # s; time constant of the estimate's decay without samples
 GRACE_ROUND_TRIPS: Final = 70
-BUSY_GRACE, MAX_GRACE = 0.7, 3.0  # s
-IDLE_ROUND_TRIP, MAX_SLOWDOWN = 0.005, 4.0  # s for which the protocols' timers are chosen; factor
+BUSY_GRACE = 0.7  # s
+MAX_GRACE = 3.0  # s
+IDLE_ROUND_TRIP = 0.005  # s for which the protocols' timers are chosen
+MAX_SLOWDOWN = 4.0  # factor
 
 MIN_WINDOW_BYTES: Final = 1800
 INITIAL_WINDOW_BYTES: Final = 3600
@@ -48,7 +50,8 @@ class CongestionMonitor:
     def __init__(self, rate: float) -> None:
         """`rate` is the radio's, in bit/s."""
         self._rate = rate
-        self._bytes, self._counted_since = 0, 0.0
+        self._bytes = 0
+        self._counted_since = 0.0
         self._busy = False
         self._loaded_at = -math.inf
         self._smoothed = 0.0
@@ -65,7 +68,8 @@ class CongestionMonitor:
             self._busy = load > (IDLE_LOAD if self._busy else BUSY_LOAD)
             if load > QUIET_LOAD:
                 self._loaded_at = now
-            self._bytes, self._counted_since = 0, now
+            self._bytes = 0
+            self._counted_since = now
         return self._busy
 
     def was_quiet(self, now: float) -> bool:
@@ -112,7 +116,8 @@ class CongestionWindow:
     def on_congestion(self, sent_at: float, now: float) -> None:
         """Halve the window for a lost or delayed segment, at most once per round trip (RFC 9002, section 7.3.2)."""
         if sent_at >= self._decreased_at:
-            self.size, self._decreased_at = max(self.size / 2, MIN_WINDOW_BYTES), now
+            self.size = max(self.size / 2, MIN_WINDOW_BYTES)
+            self._decreased_at = now
 
 
 class Pacer:

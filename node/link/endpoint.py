@@ -104,7 +104,9 @@ class Endpoint:
         except wire.Malformed as error:
             self.dropped(error.reason)
             return None
-        sender, counter, messages = decoded.sender, decoded.counter, decoded.messages
+        sender = decoded.sender
+        counter = decoded.counter
+        messages = decoded.messages
         if self._challenges is not None:
             admitted = self._challenges.admit(decoded, source)
             if admitted is None:

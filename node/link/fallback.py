@@ -26,7 +26,8 @@ class RateFallback:
     """Decides which unicasts get a copy at the base rate."""
 
     def __init__(self, config: NodeConfig, env: Runtime) -> None:
-        self._config, self._env = config, env
+        self._config = config
+        self._env = env
         self._periods: BoundedDict[NodeId, tuple[float, float]] = BoundedDict(MAX_PEERS)  # end and duration, in s
         self._asked_at: BoundedDict[NodeId, float] = BoundedDict(MAX_PEERS)
         self._airtime = TokenBucket(AIRTIME, env.now())
@@ -34,7 +35,8 @@ class RateFallback:
 
     def timed_out(self, node: NodeId) -> None:
         """Note that a unicast to the node was not acknowledged."""
-        now, (end, duration) = self._env.now(), self._periods.get(node, (-math.inf, 0.0))
+        now = self._env.now()
+        (end, duration) = self._periods.get(node, (-math.inf, 0.0))
         if now >= end and self._config.multicast and self._config.data_rate > self._config.base_rate:
             duration = min(4 * duration, MAX_DURATION) if now - end < MAX_DURATION else MIN_DURATION
             self._periods.put(node, (now + duration, duration))

@@ -53,7 +53,8 @@ class Fragmenter:
         """Store a received fragment. Return the message that it completes, if any. Raises wire.Malformed."""
         if not fragment.index < fragment.count <= MAX_FRAGMENTS or len(fragment.data) > self._size:
             raise wire.Malformed("field", "invalid fragment")
-        now, key = self._now(), (sender, fragment.number)
+        now = self._now()
+        key = (sender, fragment.number)
         while self._waiting and next(iter(self._waiting.values()))[0] < now - REASSEMBLY_TIMEOUT:
             self._discard_oldest()
         _, received = self._waiting.setdefault(key, (now, {}))

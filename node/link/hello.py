@@ -71,7 +71,9 @@ class BeaconEncoder:
             # A new neighbor knows nothing yet.
             or (changed and (is_partial(previous) or not set(hello.heard) <= set(previous.heard)))
         ):
-            self.full_requested, self._until_full, self._list_repeats = False, FULL_HELLO_PERIOD, 0
+            self.full_requested = False
+            self._until_full = FULL_HELLO_PERIOD
+            self._list_repeats = 0
             return hello
         if not changed and not self._list_repeats:
             return wire.Beat(hello.sequence % SEQUENCE_MODULUS, self._checksum)
@@ -108,4 +110,5 @@ class BeaconDecoder:
             digests = old.digests if delta.digests is None else delta.digests
             self.reset(wire.Hello(old.sequence, old.interval, heard, count, leader, depth, seeking, digests))
         if self.checksum != delta.checksum:
-            self.hello, self.checksum = None, NO_CHECKSUM
+            self.hello = None
+            self.checksum = NO_CHECKSUM

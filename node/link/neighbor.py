@@ -117,7 +117,8 @@ class Neighbor:
         ahead = counter - self.counter
         self.in_order = ahead > 0
         if 0 < ahead < REPLAY_WINDOW:  # the usual case of `update_window`, inlined for speed
-            self.counter, self.seen = counter, (self.seen << ahead | 1) & _REPLAY_MASK
+            self.counter = counter
+            self.seen = (self.seen << ahead | 1) & _REPLAY_MASK
             return True
         if ahead <= -REPLAY_WINDOW:
             self.outdated += 1
@@ -134,7 +135,8 @@ class Neighbor:
         self._aligned = False  # if False, `sequence` is right only modulo SEQUENCE_MODULUS
         self._wrap_assumed = False  # SEQUENCE_MODULUS was added after a silence, perhaps wrongly
         self.beacons = 0  # bit i: beacon `sequence - i` was received
-        self.loss, self._samples = PRIOR_LOSS, PRIOR_SAMPLES
+        self.loss = PRIOR_LOSS
+        self._samples = PRIOR_SAMPLES
         self.undecoded = 0  # consecutive beacons with a checksum mismatch
         self.unlisted = 0  # consecutive beacons that do not list us
         self.max_unlisted = 0  # at this count, the link is one-way
@@ -166,7 +168,8 @@ class Neighbor:
             or self.heard_at - self.beacon_at > WRAP_INTERVALS * self.interval
         ):
             return False
-        self.sequence, self.beacon_at = sequence + 1, self.heard_at
+        self.sequence = sequence + 1
+        self.beacon_at = self.heard_at
         if self.beacons != _BEACON_MASK:
             self.beacons = (self.beacons << 1 | 1) & _BEACON_MASK
         if self._samples < MAX_LOSS_SAMPLES:
@@ -199,4 +202,5 @@ class Neighbor:
         """Correct the latest sequence number, given the full number of the HELLO that follows it."""
         if self.sequence is not None and (not self._aligned or self._wrap_assumed and full <= self.sequence):
             self.sequence = full - ((full - self.sequence) % SEQUENCE_MODULUS or SEQUENCE_MODULUS)
-        self._aligned, self._wrap_assumed = True, False
+        self._aligned = True
+        self._wrap_assumed = False

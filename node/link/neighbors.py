@@ -61,7 +61,8 @@ class Neighbors(Component):
         self._endpoint = endpoint
         self._env = endpoint.env
         self._config = endpoint.config
-        self._interval, self._min_missed = endpoint.config.hello_interval, endpoint.config.hello_losses
+        self._interval = endpoint.config.hello_interval
+        self._min_missed = endpoint.config.hello_losses
         self._interval_ms = min(round(self._interval * 1000), MAX_INTERVAL_MS)
         self._local = endpoint.local
         self._listener = listener
@@ -229,7 +230,8 @@ class Neighbors(Component):
 
     def _heard_peers(self) -> list[tuple[NodeId, Epoch]]:
         """Return the peers whose beacons arrive, and remove expired entries."""
-        heard, now = [], self._env.now()
+        heard = []
+        now = self._env.now()
         for entry in list(self._table.values()):
             if not entry.two_way and now - entry.heard_at > ENTRY_LIFETIME:
                 del self._table[entry.peer.node]
@@ -301,7 +303,8 @@ class Neighbors(Component):
     def _on_beacon(self, entry: Neighbor, sequence: int, interval: float, heard: HeardList | None) -> None:
         """Handle a beacon of any form. `heard` is None if the sender's list could not be decoded."""
         entry.count_beacon(sequence, interval, self._min_missed)
-        entry.beacon_at, entry.steady_checksum = self._env.now(), NO_CHECKSUM
+        entry.beacon_at = self._env.now()
+        entry.steady_checksum = NO_CHECKSUM
         hello = entry.decoder.hello
         entry.undecoded = entry.undecoded + 1 if hello is None else 0
         # A new neighbor gets one beacon of grace, because it sends a HELLO anyway once it hears us.
@@ -392,9 +395,12 @@ class Neighbors(Component):
             self._silence_timer = self._env.call_later(due - now if due > now else 0.0, self._on_silence_timer)
 
     def _on_silence_timer(self) -> None:
-        self._silence_timer, self._silence_due = None, math.inf
-        now, earliest = self._env.now(), math.inf
-        reached, keepalive = now + 1e-9, MAX_KEEPALIVE_INTERVALS * self._interval
+        self._silence_timer = None
+        self._silence_due = math.inf
+        now = self._env.now()
+        earliest = math.inf
+        reached = now + 1e-9
+        keepalive = MAX_KEEPALIVE_INTERVALS * self._interval
         for entry in self._monitored:
             due = entry.heard_at + entry.probe_after
             if due <= reached or due > entry.beacon_at + keepalive:

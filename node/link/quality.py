@@ -16,10 +16,12 @@ from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
-SIGNAL_HORIZON, LOSS_HORIZON = 3.0, 0.5  # s of extrapolation; short for loss, where a few collisions look like a trend
+SIGNAL_HORIZON = 3.0  # s of extrapolation
+LOSS_HORIZON = 0.5  # short for loss, where a few collisions look like a trend
 SIGNAL_TIME_CONSTANT, LOSS_TIME_CONSTANT = 2.0, 4.0  # s in which a sample's weight falls to 1/e
 STRONG_MARGIN = 10.0  # dB above `weak_signal` from which a signal is perfect
-WEAK_LOSS, WEAK_RETRIES = 0.45, 0.5  # share of beacons missed, and of transmissions that are retries
+WEAK_LOSS = 0.45  # share of beacons missed
+WEAK_RETRIES = 0.5  # share of transmissions that are retries
 PRIOR_SUCCESSES = 4.0  # so that a single retry on an idle link has little weight
 VALID_SIGNALS = range(-127, 31)  # dBm that a radio can report
 MAX_PEERS = 256
@@ -53,7 +55,8 @@ class Trend:
         """Return the fitted value `seconds` after the last sample, or 0 without samples."""
         if self.weight < 1e-9:
             return 0.0
-        t, y = self._t / self.weight, self._y / self.weight
+        t = self._t / self.weight
+        y = self._y / self.weight
         variance = self._tt / self.weight - t * t
         # Ridge term: samples that are close in time must not give a steep slope.
         slope = (self._ty / self.weight - t * y) / (variance + self._time_constant**2 / 8)
@@ -75,7 +78,9 @@ class QualityEstimator:
     """Estimates the quality of the links to all neighbors."""
 
     def __init__(self, endpoint: LocalNode, neighbors: Neighbors, channels: ChannelManager) -> None:
-        self._endpoint, self._neighbors, self._channels = endpoint, neighbors, channels
+        self._endpoint = endpoint
+        self._neighbors = neighbors
+        self._channels = channels
         self._env = endpoint.env
         self._signals: BoundedDict[NodeId, Trend] = BoundedDict(MAX_PEERS)
         self._retries: BoundedDict[LinkId, _Retries] = BoundedDict(MAX_PEERS)

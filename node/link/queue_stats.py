@@ -15,7 +15,9 @@ class QueueStats:
 
     def __init__(self, env: Runtime, interval: float, queued: Callable[[], int]) -> None:
         """`queued` returns the number of messages that are waiting."""
-        self._env, self._interval, self._queued = env, interval, queued
+        self._env = env
+        self._interval = interval
+        self._queued = queued
         self._events = self._dropped = 0
         self._total_delay = self._max_delay = 0.0
 

@@ -61,7 +61,8 @@ class Relay(Component):
 
     def set_handlers(self, handlers: HopHandlers, on_unhandled: Handler | None = None) -> None:
         """Register the handlers for relayed messages. Call this once, before `send`."""
-        self._handlers, self._on_unhandled = handlers, on_unhandled
+        self._handlers = handlers
+        self._on_unhandled = on_unhandled
         self._number = self._env.random.getrandbits(16)  # so that ACKs for a previous incarnation do not match
 
     def send(
@@ -114,7 +115,8 @@ class Relay(Component):
         timeout = sent.timeouts[sent.tries] if sent.tries < len(sent.timeouts) else EXTRA_TIMEOUT
         timeout += self._monitor.timeout(self._env.now())
         timeout *= self._env.random.uniform(0.85, 1.15)  # jitter avoids repeated collisions
-        sent.tries, sent.sent_at = sent.tries + 1, self._env.now()
+        sent.tries = sent.tries + 1
+        sent.sent_at = self._env.now()
         sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
         responsive = self._timeouts.get(sent.destination, 0) <= UNRESPONSIVE_AFTER
         if responsive or self._endpoint.limiter.allow("relay_retries", sent.destination):

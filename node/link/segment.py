@@ -68,8 +68,10 @@ def aggregate_bytes(rate: float) -> int:
 
 def split(message: wire.Message) -> list[Segment]:
     """Encode a message as one segment or as several fragments. Raises wire.TooLong."""
-    event_id, encoded = carried_event_id(message), wire.encode_message(message)
-    size, droppable = len(encoded), type(message) in DROPPABLE
+    event_id = carried_event_id(message)
+    encoded = wire.encode_message(message)
+    size = len(encoded)
+    droppable = type(message) in DROPPABLE
     if size <= MAX_SEGMENT_BYTES:
         return [Segment(message, encoded, True, droppable, event_id)]
     of_event = event_id is not None or message.family == "events"

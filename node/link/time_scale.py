@@ -36,7 +36,8 @@ class ScaledEnvironment:
     """An `Environment` in which a second lasts `scale` real seconds."""
 
     def __init__(self, env: Environment, scale: float) -> None:
-        self._env, self._scale = env, scale
+        self._env = env
+        self._scale = scale
         self.random = env.random
 
     def now(self) -> float:

@@ -106,7 +106,8 @@ class Traffic:
         self._interval = config.traffic_interval
         self._env = env
         self._schedule = DriftFreeSchedule(env)
-        self.sent, self.received = Counters(), Counters()
+        self.sent = Counters()
+        self.received = Counters()
         self._dropped: dict[str, int] = {}  # reason -> datagrams
 
     def start(self) -> None:
@@ -118,7 +119,8 @@ class Traffic:
 
     def report(self) -> None:
         """Write a record unless all counters are zero, and reset them."""
-        sent, received = self.sent.datagrams, self.received.datagrams
+        sent = self.sent.datagrams
+        received = self.received.datagrams
         if not (sent or received or self._dropped):
             return
         self._env.record(

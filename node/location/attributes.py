@@ -29,7 +29,8 @@ def parse_area(given: object) -> Rectangle:
     """Return a rectangle from four numbers or their comma-separated text. Raises FilterError."""
     if (corners := coordinates(given, 4)) is None:
         raise FilterError(f"area: found {given!r:.80}; expected four numbers in meters: x_min,y_min,x_max,y_max")
-    (x_min, x_max), (y_min, y_max) = sorted(corners[::2]), sorted(corners[1::2])
+    (x_min, x_max) = sorted(corners[::2])
+    (y_min, y_max) = sorted(corners[1::2])
     area = Rectangle(x_min, y_min, x_max, y_max)
     if area != corners:
         raise FilterError(

@@ -89,13 +89,15 @@ def project(latitude: float, longitude: float, origin: Sequence[float]) -> Point
     """
     radial, height = _meridian_coordinates(latitude)
     origin_radial, origin_height = _meridian_coordinates(origin[0])
-    turn, tilt = math.radians(longitude - origin[1]), math.radians(origin[0])
+    turn = math.radians(longitude - origin[1])
+    tilt = math.radians(origin[0])
     north = (height - origin_height) * math.cos(tilt) - (radial * math.cos(turn) - origin_radial) * math.sin(tilt)
     return radial * math.sin(turn), north
 
 
 def _meridian_coordinates(latitude: float) -> Point:
     """Return the distances (m) of a point on the ellipsoid from the polar axis and from the equatorial plane."""
-    sine, cosine = math.sin(math.radians(latitude)), math.cos(math.radians(latitude))
+    sine = math.sin(math.radians(latitude))
+    cosine = math.cos(math.radians(latitude))
     normal = _SEMI_MAJOR_AXIS / math.sqrt(1 - _ECCENTRICITY_SQUARED * sine**2)
     return normal * cosine, normal * (1 - _ECCENTRICITY_SQUARED) * sine

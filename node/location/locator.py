@@ -34,7 +34,8 @@ class Locator:
     def stamp(self, attributes: Mapping[str, object]) -> Mapping[str, object]:
         """Return a publication's attributes with the position, if known. Raises FilterError for a bad destination."""
         if self.point is not None:
-            count, attributes = len(attributes), {**attributes, X: self.point[0], Y: self.point[1]}
+            count = len(attributes)
+            attributes = {**attributes, X: self.point[0], Y: self.point[1]}
             if len(attributes) > MAX_ATTRIBUTES:
                 raise FilterError(
                     f"found {count} attributes; expected at most {MAX_ATTRIBUTES - 2}, because the position takes two"

@@ -41,7 +41,8 @@ class MeshStrategy(BaseStrategy):
         if self.header is not None:
             message_codec.check(self.header)
         self.subscribers = Subscribers(ctx.endpoint.limiter)
-        self.__transport, self.__store = ctx.transport, ctx.store
+        self.__transport = ctx.transport
+        self.__store = ctx.store
         self.__recent: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
         self.__change_pending = False
         self._register_handler(wire.StrategyEvent, self.__received)
@@ -148,7 +149,8 @@ class MeshStrategy(BaseStrategy):
         return wire.StrategyEvent(data, age_of(event.published_at, self.now()), onward)
 
     def __received(self, sender: NodeId, envelope: wire.StrategyEvent) -> None:
-        message, age = envelope.event, envelope.age / 1000
+        message = envelope.event
+        age = envelope.age / 1000
         header = None if self.header is None else message_codec.decode(self.header, envelope.header)
         if type(message) is not wire.Event or header is None and self.header is not None:
             self._endpoint.dropped("misplaced")

@@ -20,7 +20,8 @@ from roamcast.node.util.containers import BoundedDict
 
 LIFETIME = 3  # announcements that a route may miss
 MAX_ROUTES = 4096
-BATCH_BYTES, ENTRY_BYTES = 1000, 25  # of a message, so that it fits a datagram; of an entry without its filters
+BATCH_BYTES = 1000  # of a message, so that it fits a datagram
+ENTRY_BYTES = 25  # of an entry without its filters
 
 
 class Announcement(NamedTuple):
@@ -71,7 +72,8 @@ class SemiProbabilistic(MeshStrategy):
             size = ENTRY_BYTES + sum(len(subscription.key) for subscription in announcement.filters)
             if batch and total + size > BATCH_BYTES:
                 yield Routes(batch)
-                batch, total = [], 0
+                batch = []
+                total = 0
             batch.append(announcement)
             total += size
         if batch:
@@ -111,7 +113,8 @@ class SemiProbabilistic(MeshStrategy):
         return new.epoch != old.epoch or (new.sequence, -new.distance) > (old.sequence, -old.distance)
 
     def on_event(self, event: Event, sender: int | None, header: None) -> None:
-        neighbors, holders = self.neighbors, (sender, event.id.source)
+        neighbors = self.neighbors
+        holders = (sender, event.id.source)
         subscribers = [node for node in self.subscribers.matching(event) if node not in holders]
         next_hops = {node if node in neighbors else self._routes[node].next_hop for node in subscribers}
         links = [node for node in neighbors if node not in holders]

@@ -24,14 +24,16 @@ from roamcast.node.mqtt.retained import RetainedValues
 from roamcast.node.mqtt.topics import TOPIC, filters_for, is_topic
 from roamcast.node.util.containers import BoundedDict
 
-ORIGIN, STORED = "mqtt", "mqtt_stored"  # attributes: the broker's address, and whether the message is an old one
+ORIGIN = "mqtt"  # attribute: the broker's address
+STORED = "mqtt_stored"  # attribute: whether the message is an old one
 RETRY_DELAY = 0.25  # s
 POLL_INTERVAL = 0.01  # s
 SYNC_TIME = 1.0  # s in which the node delivers its retained events
 JOIN_TIME = 8.0  # s after its start by which a node has the retained events of its neighbors
 MAX_CONGESTION_WAIT = 1.0  # s per message
 MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES = 10_000, 8 << 20  # on their way into the mesh
-WARNING_INTERVAL, MAX_WARNINGS = 60.0, 64  # s between equal warnings; distinct ones remembered
+WARNING_INTERVAL = 60.0  # s between equal warnings
+MAX_WARNINGS = 64  # distinct ones remembered
 
 
 class Bridge:
@@ -45,8 +47,11 @@ class Bridge:
         inbound: Sequence[str],
         log: Callable[[str], None],
     ) -> None:
-        self._control, self._address, self._log = control, address, log
-        self._outbound, self._inbound = outbound, inbound
+        self._control = control
+        self._address = address
+        self._log = log
+        self._outbound = outbound
+        self._inbound = inbound
         self._connection = self._new_connection()
         self._retained = RetainedValues()
         self._sync_needed = trio.Event()
@@ -100,7 +105,8 @@ class Bridge:
                 self._warn(f"the MQTT broker at {self._address} closed the connection; reconnecting")
             except OSError as error:
                 self._warn(f"waiting for the MQTT broker at {self._address}: {error.strerror or error}")
-            self._connection, self._retained = self._new_connection(), RetainedValues()
+            self._connection = self._new_connection()
+            self._retained = RetainedValues()
             await trio.sleep(RETRY_DELAY)
 
     def _on_ready(self) -> None:

@@ -58,14 +58,20 @@ class Connection:
         warn: Callable[[str], None],
     ) -> None:
         self.ready = False
-        self._address, self._patterns = address, patterns
-        self._deliver, self._on_ready, self._warn = on_message, on_ready, warn
+        self._address = address
+        self._patterns = patterns
+        self._deliver = on_message
+        self._on_ready = on_ready
+        self._warn = warn
         self._unacknowledged = 0
         self._polling = trio.CancelScope()
         self._client = client = paho.Client(CallbackAPIVersion.VERSION2, protocol=paho.MQTTv5)
         client.username_pw_set(address.username, address.password)
-        client.on_connect, client.on_message, client.on_publish = self._on_connack, self._on_message, self._on_puback
-        client.on_subscribe, client.on_unsubscribe = self._on_suback, self._on_unsuback
+        client.on_connect = self._on_connack
+        client.on_message = self._on_message
+        client.on_publish = self._on_puback
+        client.on_subscribe = self._on_suback
+        client.on_unsubscribe = self._on_unsuback
 
     @property
     def has_room(self) -> bool:

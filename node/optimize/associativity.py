@@ -71,9 +71,12 @@ def exceeds(a: float, b: float) -> bool:
 
 def truncate_zone(filters: Iterable[Filter]) -> Zone:
     """Return as many filters as fit in a message, preferring the shortest."""
-    kept, size, steps = [], 0, 0
+    kept = []
+    size = 0
+    steps = 0
     for filter_ in sorted(set(filters), key=lambda filter_: (len(filter_.key), filter_.key))[:MAX_ZONE_FILTERS]:
-        size, steps = size + len(filter_.key), steps + wire.filter_steps(filter_)
+        size = size + len(filter_.key)
+        steps = steps + wire.filter_steps(filter_)
         if size > MAX_ZONE_BYTES or steps > MAX_ZONE_STEPS:
             break
         kept.append(filter_)
@@ -95,7 +98,9 @@ class Associativity(Optimizer):
     def __init__(self, ctx: Context) -> None:
         super().__init__()
         self._ctx = ctx
-        self._endpoint, self._env, self._local = ctx.endpoint, ctx.endpoint.env, ctx.endpoint.local.node
+        self._endpoint = ctx.endpoint
+        self._env = ctx.endpoint.env
+        self._local = ctx.endpoint.local.node
         self._by_share = ctx.endpoint.config.associativity_metric == "share"
         self._drop_weakest = ctx.endpoint.config.associativity_drop == "weakest"
         self._zone = EMPTY_ZONE
@@ -177,7 +182,8 @@ class Associativity(Optimizer):
         subscribed = {
             filter_.plain for hop, filters in table.items() if type(hop) is str for filter_ in filters.values()
         }
-        before, self._zone = self._zone, truncate_zone(subscribed)
+        before = self._zone
+        self._zone = truncate_zone(subscribed)
         if self._zone != subscribed:
             self._env.record("zone_truncated", filters=len(subscribed), kept=len(self._zone))
         if (yield from self._overlap(self._zone, self._zone, before)):
@@ -194,7 +200,8 @@ class Associativity(Optimizer):
 
     def _on_zone(self, link: LinkId, message: wire.Zone) -> None:
         """Store a neighbor's zone. Search if the zone has shrunk (4.4) or the neighbor is new."""
-        zone, before = frozenset(message.filters), self._zones.get(link)
+        zone = frozenset(message.filters)
+        before = self._zones.get(link)
         if not is_valid_zone(message.filters):
             self._endpoint.dropped("bad_zone")
             return
@@ -222,7 +229,9 @@ class Associativity(Optimizer):
 
     # ---- discovery (4.5)
     def _on_dreq(self, link: LinkId, message: wire.Dreq) -> Job:
-        route, zone, known = message.route, frozenset(message.zone), frozenset(message.known)
+        route = message.route
+        zone = frozenset(message.zone)
+        known = frozenset(message.known)
         if not (
             route[-1:] == (link.other_end(self._local),)
             and len(set(route)) == len(route) < MAX_ROUTE
@@ -304,7 +313,8 @@ class Associativity(Optimizer):
             del self._searches[link]
 
     def _on_prep(self, link: LinkId, message: wire.Prep) -> Job:
-        cycle, zone = message.route, frozenset(message.zone)
+        cycle = message.route
+        zone = frozenset(message.zone)
         request = self._match_reply(link, cycle[0], message.number) if cycle else None
         if request is None:
             self._endpoint.dropped("late")

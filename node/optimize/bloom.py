@@ -69,7 +69,8 @@ class Sample:
         blocks = [b"".join(entries) for entries in by_block]
         bits = b"".join(blocks)[1::2]
         self._indexes = [block[::2] for block in blocks]
-        self._bits, self._length = int.from_bytes(bits, "little"), len(bits)
+        self._bits = int.from_bytes(bits, "little")
+        self._length = len(bits)
         self._top = int.from_bytes((bytes(HASHES - 1) + b"\x80") * (len(bits) // HASHES), "little")  # of each lane
         self._rest = self._top - (self._top >> 8 * HASHES - 1)
 
@@ -90,7 +91,8 @@ class Cache:
     """A ring buffer of up to `capacity` event ids from the last `periods` periods, for filters of `size` bytes."""
 
     def __init__(self, capacity: int, periods: int, size: int) -> None:
-        self._capacity, self._size = capacity, size
+        self._capacity = capacity
+        self._size = size
         self._ids: deque[Hashed] = deque(maxlen=capacity)
         self._periods = deque([(0, 0)] * periods, maxlen=periods)  # how many ids each period added, and their filter
         self._added = 0  # in this period
@@ -106,7 +108,8 @@ class Cache:
     def end_period(self) -> tuple[bytes, Sample]:
         """Expire old ids. Return the filter of the rest (empty if none), and the sample for the next period."""
         self._periods.append((self._added, self._bits(islice(reversed(self._ids), self._added))))
-        self._added, recent = 0, sum(added for added, _ in self._periods)
+        self._added = 0
+        recent = sum(added for added, _ in self._periods)
         for _ in range(len(self._ids) - recent):
             self._ids.popleft()
         sample: Iterable[Hashed] = self._ids
@@ -119,13 +122,15 @@ class Cache:
         """Combine the periods' filters, rebuilding only the one that the ring has partly overwritten."""
         if not self._ids:
             return b""
-        bits, remaining = 0, len(self._ids)
+        bits = 0
+        remaining = len(self._ids)
         for added, period_bits in reversed(self._periods):
             if added > remaining:
                 bits |= self._bits(islice(self._ids, remaining))
                 break
             if added:
-                bits, remaining = bits | period_bits, remaining - added
+                bits = bits | period_bits
+                remaining = remaining - added
         return bits.to_bytes(self._size, "little")
 
     def _bits(self, ids: Iterable[Hashed]) -> int:

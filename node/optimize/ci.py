@@ -15,7 +15,8 @@ def indirect_costs(cycle: Cycle, index: int, step: int, interests: Interests) ->
     """Return (I_ij, C_ij) from broker `index` to each other one, in direction `step` (1 or -1). Equation 5.11."""
     brokers, processing, links = cycle
     found: list[tuple[int, float]] = []
-    k, cost = index, 0.0
+    k = index
+    cost = 0.0
     for _ in range(len(brokers) - 1):
         j = (k + step) % len(brokers)
         shared = interests.shared(brokers[j])

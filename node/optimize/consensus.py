@@ -54,7 +54,8 @@ class Consensus(Optimizer):
         self._links = ctx.links
         self._exchanger = ctx.exchanger
         self._costs = ctx.costs
-        self._local, self._env = ctx.endpoint.local.node, ctx.endpoint.env
+        self._local = ctx.endpoint.local.node
+        self._env = ctx.endpoint.env
         self._config = config = ctx.endpoint.config
         self._heuristic = heuristic
         self._cache = cache or Cache(config.optimize_cache, config.optimize_history, config.optimize_filter)
@@ -91,7 +92,10 @@ class Consensus(Optimizer):
             self._channels.send(onward, wire.CostBroadcast((*path, self._local), (*processing, own), links, bloom))
 
     def _on_broadcast(self, link: LinkId, message: wire.CostBroadcast) -> None:
-        path, processing, links, bloom = message.path, message.processing, message.links, message.bloom
+        path = message.path
+        processing = message.processing
+        links = message.links
+        bloom = message.bloom
         sender = link.other_end(self._local)
         if len(path) > self._config.optimize_hops or not is_valid_route_record(path, self._local, sender):
             self._endpoint.dropped("bad_path")
@@ -110,7 +114,8 @@ class Consensus(Optimizer):
                 self._forward_broadcast(path, processing, links, bloom)
 
     def _evaluate(self, path: Route, processing: tuple[float, ...], links: tuple[float, ...]) -> None:
-        direct, own = self._costs.link_cost(path[0]), self._costs.processing_cost()
+        direct = self._costs.link_cost(path[0])
+        own = self._costs.processing_cost()
         if direct is None:
             return
         cycle = Cycle((self._local, *path[::-1]), (own, *processing[::-1]), (*links[::-1], direct))
@@ -136,11 +141,13 @@ class Consensus(Optimizer):
         brokers = cycle.brokers
         successor = brokers[(index + 1) % len(brokers)]
         # Over radio the two ends of a link may rate it differently. Each uses its own measurements.
-        back, ahead = self._costs.link_cost(brokers[index - 1]), self._costs.link_cost(successor)
+        back = self._costs.link_cost(brokers[index - 1])
+        ahead = self._costs.link_cost(successor)
         if back is None or ahead is None:
             return
         links = list(cycle.links)
-        links[index - 1], links[index] = back, ahead
+        links[index - 1] = back
+        links[index] = ahead
         own = self._heuristic.estimates(Cycle(brokers, cycle.processing, tuple(links)), index, self.interests)
         estimates = tuple([theirs + ours for theirs, ours in zip(totals, own)])
         if index == len(brokers) - 1:

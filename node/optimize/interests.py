@@ -17,7 +17,8 @@ class _Entry:
     __slots__ = ("bloom", "count", "matches", "sample", "received_at")
 
     def __init__(self, bloom: bytes, received_at: float) -> None:
-        self.bloom, self.received_at = bloom, received_at
+        self.bloom = bloom
+        self.received_at = received_at
         self.sample: Sample | None = None  # the sample for which `matches` and `count` are valid
         self.matches = self.count = 0
 
@@ -56,6 +57,7 @@ class InterestTable:
         """Return a known broker's entry. The costly comparison is lazy and cached."""
         entry = self._entries[node]
         if entry.sample is not self._sample:
-            entry.sample, entry.matches = self._sample, self._sample.found_in(entry.bloom)
+            entry.sample = self._sample
+            entry.matches = self._sample.found_in(entry.bloom)
             entry.count = entry.matches.bit_count()
         return entry

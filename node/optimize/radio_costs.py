@@ -14,7 +14,8 @@ MAX_LOSS = 0.9
 
 class RadioCosts:
     def __init__(self, endpoint: LocalNode, neighbors: Neighbors, qualities: QualityEstimator) -> None:
-        self._neighbors, self._qualities = neighbors, qualities
+        self._neighbors = neighbors
+        self._qualities = qualities
         config = endpoint.config
         self._avoids_weak = config.make_before_break == "on"  # which would remove a weak link again
         self._processing = airtime.BYSTANDER_COST / airtime.unicast_cost(

@@ -16,7 +16,8 @@ class Tap:
     """A `SessionRouter` proxy that reports publications and subscription changes to the optimizer."""
 
     def __init__(self, routing: SessionRouter, optimizer: Optimizer) -> None:
-        self._routing, self._optimizer = routing, optimizer
+        self._routing = routing
+        self._optimizer = optimizer
 
     def subscribe(self, client: str, subscription: Filter) -> None:
         self._routing.subscribe(client, subscription)

@@ -32,7 +32,9 @@ class OldEnd:
     """Computes P and sends ACTIVATE."""
 
     def __init__(self, ctx: Context[Routing]) -> None:
-        self._endpoint, self._source_router, self._routing = ctx.endpoint, ctx.source_router, ctx.routing
+        self._endpoint = ctx.endpoint
+        self._source_router = ctx.source_router
+        self._routing = ctx.routing
         self._saved: BoundedDict[LinkId, list[FilterHash]] = BoundedDict(MAX_RECONFIGURATIONS)
 
     def exclusive_filters(self, lost: LinkId) -> list[FilterHash]:
@@ -47,7 +49,8 @@ class OldEnd:
 
     def send_activate(self, lost: LinkId, new: LinkId, path: Path) -> None:
         """[2] Send ACTIVATE to the new end of this side, unless that is this broker."""
-        local, head_end = self._endpoint.local.node, reconcile.head_end_index(path, new)
+        local = self._endpoint.local.node
+        head_end = reconcile.head_end_index(path, new)
         if head_end is None or local not in (path[0], path[-1]):
             self._endpoint.dropped("bad_path")
             return
@@ -83,8 +86,12 @@ class NewEnd:
     """Holds back filters on new links: all until ACTIVATE arrives, and the tagged ones until T_s expires."""
 
     def __init__(self, ctx: Context[Routing], flush: Flush) -> None:
-        self._endpoint, self._routing, self._table = ctx.endpoint, ctx.routing, ctx.table
-        self._env, self._config, self._flush = ctx.endpoint.env, ctx.endpoint.config, flush
+        self._endpoint = ctx.endpoint
+        self._routing = ctx.routing
+        self._table = ctx.table
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._flush = flush
         self._waiting: dict[LinkId, _WaitingLink] = {}
         self._subscription_timers: dict[LinkId, Timer] = {}  # T_s
         self.reassemblies: BoundedDict[LinkId, Reassembly] = BoundedDict(MAX_RECONFIGURATIONS)  # by lost link

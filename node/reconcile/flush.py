@@ -25,8 +25,10 @@ class Flush:
     """Sends and forwards FLUSH, and calls `on_flush(lost)` once per reconfiguration."""
 
     def __init__(self, ctx: Context[Routing], on_flush: Callable[[LinkId], None]) -> None:
-        self._channels, self._routing = ctx.channels, ctx.routing
-        self._local, self._mode = ctx.endpoint.local.node, ctx.endpoint.config.flush
+        self._channels = ctx.channels
+        self._routing = ctx.routing
+        self._local = ctx.endpoint.local.node
+        self._mode = ctx.endpoint.config.flush
         self._on_flush = on_flush
         self.seen: SeenSet[LinkId] = SeenSet(MAX_SEEN)
         self.link_handlers: LinkHandlers = {wire.Flush: self.received, wire.SubFlush: self._sub_flush_received}
@@ -63,7 +65,8 @@ class Flush:
         """[4] Send FLUSH to the next broker of the path, or else to all neighbors that lack it."""
         links = [link for link in self._routing.links if link != in_link and link not in piggybacked]
         if self._local in path and in_link is not None:
-            index, previous = path.index(self._local), in_link.other_end(self._local)
+            index = path.index(self._local)
+            previous = in_link.other_end(self._local)
             next_index = 2 * index - path.index(previous) if previous in path else -1  # in either direction
             if abs(next_index - index) == 1:
                 if not 0 <= next_index < len(path):

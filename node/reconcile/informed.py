@@ -28,7 +28,9 @@ from roamcast.node.util.containers import BoundedDict
 class Informed(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
         super().__init__()
-        self._local, self._config, self._routing = ctx.endpoint.local.node, ctx.endpoint.config, ctx.routing
+        self._local = ctx.endpoint.local.node
+        self._config = ctx.endpoint.config
+        self._routing = ctx.routing
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         self.pending = Pending(ctx)
         self.flush = Flush(ctx, self._on_flush)

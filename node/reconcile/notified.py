@@ -21,7 +21,8 @@ from roamcast.node.util.containers import BoundedDict
 class Notified(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
         super().__init__()
-        self._routing, self._config = ctx.routing, ctx.endpoint.config
+        self._routing = ctx.routing
+        self._config = ctx.endpoint.config
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         self.pending = Pending(ctx)
         self.flush = Flush(ctx, self._on_flush)

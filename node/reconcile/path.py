@@ -58,7 +58,9 @@ class ReconfigurationPath(Reconciler):
         self._channels = ctx.channels
         self._source_router = ctx.source_router
         self._routing = ctx.routing
-        self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._local = ctx.endpoint.local.node
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         # At the far old end, by lost link. The tree's report of the new link and PATH_REFUSED arrive in any order.
         self._reported: BoundedDict[LinkId, tuple[LinkId, Path]] = BoundedDict(MAX_RECONFIGURATIONS)
@@ -190,7 +192,10 @@ class ReconfigurationPath(Reconciler):
             self._rec_on_tail(state, link, message.add)
 
     def _rec_on_head(self, state: PathState, add: Sequence[Filter], remove: Sequence[FilterHash]) -> None:
-        routing, lost, in_link, out_link = self._routing, state.lost, state.prev, state.next
+        routing = self._routing
+        lost = state.lost
+        in_link = state.prev
+        out_link = state.next
         assert out_link is not None, "the head does not end the path"
         state.begun = True
         if in_link is not None:

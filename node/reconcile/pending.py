@@ -23,7 +23,8 @@ class Pending:
     """The lost links whose unsubscriptions are deferred. On overflow, the oldest is processed early."""
 
     def __init__(self, ctx: Context[Routing]) -> None:
-        self._env, self._routing = ctx.endpoint.env, ctx.routing
+        self._env = ctx.endpoint.env
+        self._routing = ctx.routing
         self._entries: dict[LinkId, _Entry] = {}
 
     def __iter__(self) -> Iterator[LinkId]:

@@ -59,9 +59,15 @@ class Reservation:
         on_refused: Callable[[LinkId, LinkId, Path, str], None],
         on_broken: Callable[[PathState, list[LinkId], str], None],
     ) -> None:
-        self._channels, self._routing, self._new_end = ctx.channels, ctx.routing, new_end
-        self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
-        self._on_reserved, self._on_refused, self._on_broken = on_reserved, on_refused, on_broken
+        self._channels = ctx.channels
+        self._routing = ctx.routing
+        self._new_end = new_end
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._local = ctx.endpoint.local.node
+        self._on_reserved = on_reserved
+        self._on_refused = on_refused
+        self._on_broken = on_broken
         self.state: PathState | None = None
         self.link_handlers: LinkHandlers = {
             wire.Reserve: self._reserve_received,
@@ -123,8 +129,11 @@ class Reservation:
             self._channels.send([state.next], wire.Reserve(state.lost, state.new, state.path))
 
     def _reserve_received(self, link: LinkId, message: wire.Reserve) -> None:
-        lost, new, path = LinkId(*message.reconfiguration_id), LinkId(*message.new), message.path
-        index, head_end = route_index(path, self._local, link.other_end(self._local)), head_end_index(path, new)
+        lost = LinkId(*message.reconfiguration_id)
+        new = LinkId(*message.new)
+        path = message.path
+        index = route_index(path, self._local, link.other_end(self._local))
+        head_end = head_end_index(path, new)
         joins_old_ends = {*path[:1], *path[-1:]} == {lost.low, lost.high}
         if head_end is None or not index or (index == head_end + 1) != (link == new) or not joins_old_ends:
             self._channels.send([link], wire.Reserved(lost, "unknown"))

@@ -14,7 +14,8 @@ from roamcast.node.types import LinkId
 class Timed(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
         super().__init__()
-        self._routing, self._config = ctx.routing, ctx.endpoint.config
+        self._routing = ctx.routing
+        self._config = ctx.endpoint.config
         self.pending = Pending(ctx)
 
     def lost(self, link: LinkId) -> None:

@@ -29,7 +29,9 @@ class Cache:
     """An index of stored events by id, tag and pattern. `lifetime` is in seconds."""
 
     def __init__(self, store: EventStore, lifetime: float, now: Callable[[], float]) -> None:
-        self.store, self._lifetime, self._now = store, lifetime, now
+        self.store = store
+        self._lifetime = lifetime
+        self._now = now
         self._entries: dict[EventId, _Entry] = {}  # oldest first
         self._by_tag: dict[EventTag, EventId] = {}
         self._scans: BoundedDict[bytes, tuple[int, list[EventId]]] = BoundedDict(MAX_SCANS)  # last serial, matches
@@ -41,7 +43,8 @@ class Cache:
 
     def add(self, event: AnyEvent, local: bool, published_at: float | None = None) -> None:
         """Store an event, which is `local` if published or delivered here. `published_at` (s) defaults to now."""
-        event_id, age = id_of(event), 0.0 if published_at is None else self._now() - published_at
+        event_id = id_of(event)
+        age = 0.0 if published_at is None else self._now() - published_at
         if self.published_at(event_id) is not None:
             return
         if (stored := self.store.add(event, published_at, local, age + self._lifetime)) is None:
@@ -72,7 +75,8 @@ class Cache:
 
     def matching(self, pattern: Filter) -> list[EventId]:
         """Return the ids of the matching events, oldest first. Only events added since the last call are tested."""
-        entries, now = self._entries, self._now()
+        entries = self._entries
+        now = self._now()
         scanned, matches = self._scans.get(pattern.hash, (0, []))
         matches = [event_id for event_id in matches if (entry := entries.get(event_id)) and entry.serial <= scanned]
         added = []

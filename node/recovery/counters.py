@@ -48,7 +48,8 @@ class PublisherCounters:
     """Numbers this node's events per pattern. A withdrawn pattern is counted for `lifetime` more seconds."""
 
     def __init__(self, lifetime: float, now: Callable[[], float]) -> None:
-        self._lifetime, self._now = lifetime, now
+        self._lifetime = lifetime
+        self._now = now
         self._numbers: BoundedDict[bytes, int] = BoundedDict(MAX_COUNTED)
         self._withdrawn: OrderedDict[bytes, tuple[Filter, float]] = OrderedDict()  # with expiry time, earliest first
         self._withdrawn_bytes = 0
@@ -75,7 +76,8 @@ class PublisherCounters:
         """Count an event that matches the `subscribed` patterns, and return its (pattern, number) pairs."""
         while self._withdrawn and self._withdrawn[oldest := next(iter(self._withdrawn))][1] < self._now():
             self._discard_withdrawn(oldest)
-        keys, known = list(subscribed), set(subscribed)
+        keys = list(subscribed)
+        known = set(subscribed)
         keys += [key for key, (old, _) in self._withdrawn.items() if key not in known and old.matches(attributes)]
         if len(keys) > MAX_TAGS:  # round robin
             start = sequence * MAX_TAGS % len(keys)
@@ -111,7 +113,8 @@ class CounterTable:
             self._highest.move_to_end(counter)
             if highest - MAX_GAP < number <= highest:
                 return None
-        self._highest[counter], self._updated_at[counter] = number, self._now()
+        self._highest[counter] = number
+        self._updated_at[counter] = self._now()
         if highest is not None:
             return range(max(highest + 1, number - MAX_GAP), number)
         self._by_pattern.setdefault(counter[0], {})[counter] = None
@@ -138,8 +141,11 @@ class CounterAnnouncer:
     """Sends the `latest` numbers in batches. `links_for(key)` returns the links that subscribe to a pattern."""
 
     def __init__(self, ctx: Context, links_for: Callable[[bytes], list[LinkId]], latest: CounterTable) -> None:
-        self._endpoint, self._env, self._channels = ctx.endpoint, ctx.endpoint.env, ctx.channels
-        self._links_for, self._latest = links_for, latest
+        self._endpoint = ctx.endpoint
+        self._env = ctx.endpoint.env
+        self._channels = ctx.channels
+        self._links_for = links_for
+        self._latest = latest
         self._unsent: dict[LinkId, dict[CounterId, None]] = {}
         self._timer: Timer | None = None
         self._send_at = 0.0
@@ -174,7 +180,9 @@ class CounterAnnouncer:
         self._timer = self._env.call_later(delay, self._send_batch)
 
     def _send_batch(self) -> None:
-        unsent, self._unsent, self._timer = self._unsent, {}, None
+        unsent = self._unsent
+        self._unsent = {}
+        self._timer = None
         for link, counters in unsent.items():
             subscribed = {key for key in {counter[0] for counter in counters} if link in self._links_for(key)}
             remaining = [counter for counter in counters if counter[0] in subscribed]
@@ -190,7 +198,8 @@ class CounterAnnouncer:
     def _send_message(self, link: LinkId, counters: list[CounterId]) -> list[CounterId]:
         """Send the counters that fit one message, and return the rest."""
         groups: dict[bytes, list[tuple[NodeId, Epoch, int]]] = {}
-        remaining, capacity = [], MESSAGE_COUNTERS
+        remaining = []
+        capacity = MESSAGE_COUNTERS
         for counter in counters:
             key, source, epoch = counter
             if (number := self._latest.get(counter)) is None:

@@ -44,12 +44,17 @@ class CoveredPatterns:
     def __init__(
         self, ctx: Context, on_added: Callable[[FilterHash], None], on_expired: Callable[[Filter], None]
     ) -> None:
-        self._endpoint, self._env = ctx.endpoint, ctx.endpoint.env
-        self._channels, self._table, self._tree_links = ctx.channels, ctx.table, ctx.tree_links
-        self._on_added, self._on_expired = on_added, on_expired
+        self._endpoint = ctx.endpoint
+        self._env = ctx.endpoint.env
+        self._channels = ctx.channels
+        self._table = ctx.table
+        self._tree_links = ctx.tree_links
+        self._on_added = on_added
+        self._on_expired = on_expired
         self._leases: dict[FilterHash, Lease] = {}
         self._bytes = 0
-        self._match_index, self._cover_index = Index(), CoverIndex()
+        self._match_index = Index()
+        self._cover_index = CoverIndex()
         self._local: dict[FilterHash, Filter] = {}  # the covered filters of local clients
         self._compared_links: set[LinkId] = set()
         self._unsent: dict[LinkId, dict[FilterHash, None]] = {}
@@ -114,13 +119,15 @@ class CoveredPatterns:
         self._env.call_later(self._endpoint.config.gossip_interval, self._maintain)
 
     def _renew_if_due(self, pattern: Filter) -> None:
-        lease, expires_at = self._leases.get(pattern.hash), self._env.now() + LEASE
+        lease = self._leases.get(pattern.hash)
+        expires_at = self._env.now() + LEASE
         if lease is None or expires_at - lease.expires_at >= RENEWAL_INTERVAL:
             self._store(pattern, expires_at, None)
 
     def _store(self, pattern: Filter, expires_at: float, in_link: LinkId | None) -> None:
         """Add or renew a lease, and flood it."""
-        key, known = pattern.hash, self._leases.get(pattern.hash)
+        key = pattern.hash
+        known = self._leases.get(pattern.hash)
         if known is not None and expires_at - known.expires_at < RENEWAL_INTERVAL / 2:
             return  # another copy of the same renewal
         if known is None and (len(self._leases) >= MAX_PATTERNS or self._bytes + len(pattern.key) > MAX_BYTES):
@@ -164,7 +171,8 @@ class CoveredPatterns:
             self._send_timer = self._env.call_later(SEND_INTERVAL, self._send)
 
     def _send(self) -> None:
-        self._send_timer, now = None, self._env.now()
+        self._send_timer = None
+        now = self._env.now()
         self._unsent = {link: keys for link, keys in self._unsent.items() if link in self._tree_links()}
         for link, keys in self._unsent.items():
             for filters in list(islice(batches(self._leases[key].pattern for key in keys), BATCH)):

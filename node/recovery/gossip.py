@@ -34,7 +34,8 @@ class GossipInterval:
 
     def __init__(self, base: float, adaptive: bool, rng: Random) -> None:
         self._base = self._current = base
-        self._adaptive, self._rng = adaptive, rng
+        self._adaptive = adaptive
+        self._rng = rng
 
     def next_delay(self) -> float:
         return self._current * self._rng.uniform(1 - JITTER, 1 + JITTER)
@@ -45,7 +46,8 @@ class GossipInterval:
 
     def reset(self) -> bool:
         """Restore the base interval, and return whether the interval was longer."""
-        was_longer, self._current = self._current > self._base, self._base
+        was_longer = self._current > self._base
+        self._current = self._base
         return was_longer
 
 
@@ -60,8 +62,10 @@ class Gossip(Component):
         self._table = ctx.table
         self._seen = ctx.seen
         self._delivery = ctx.delivery
-        self._env, self._config = env, config = ctx.endpoint.env, ctx.endpoint.config
-        self._local, self._rng = ctx.endpoint.local.node, env.random
+        self._env = env = ctx.endpoint.env
+        self._config = config = ctx.endpoint.config
+        self._local = ctx.endpoint.local.node
+        self._rng = env.random
         self.cache = Cache(ctx.store, config.cache_lifetime, env.now)
         self._replies = ReplyQueue(ctx.endpoint, ctx.source_router)
         # Separate from `seen`: a recovered event must still be forwarded when it arrives over the tree.
@@ -189,6 +193,7 @@ class Gossip(Component):
             self._recovered.add_if_new(*key_of(event), published_at)
             event = event._replace(hop_count=min(event.hop_count + len(route) - 1, 255))
             self._store(event, True, published_at)
-            fields, seconds = record_fields(event), round(self._env.now() - loss.detected_at, 6)
+            fields = record_fields(event)
+            seconds = round(self._env.now() - loss.detected_at, 6)
             self._env.record("event_recovered", **fields, received_from=route[0], rounds=loss.rounds, seconds=seconds)
             self._delivery.deliver_recovered(event, published_at)

@@ -29,7 +29,8 @@ class LostBuffer:
     """Losses, oldest first. An entry stays until its event arrives, `timeout` seconds pass, or it is evicted."""
 
     def __init__(self, timeout: float, now: Callable[[], float]) -> None:
-        self._timeout, self._now = timeout, now
+        self._timeout = timeout
+        self._now = now
         self._losses: BoundedDict[EventTag, Loss] = BoundedDict(MAX_LOSSES)
 
     def __len__(self) -> int:

@@ -41,7 +41,8 @@ class PublisherPull(Pull):
 
     def _pull_received(self, last_hop: Route, message: wire.PublisherPull) -> None:
         """handleGossipMsg"""
-        route, sender = message.route, last_hop[0]
+        route = message.route
+        sender = last_hop[0]
         if not (index := route_index(route, self._local, sender)):
             self._endpoint.dropped("bad_route")
             return

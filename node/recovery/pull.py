@@ -28,7 +28,8 @@ class Pull(Gossip):
         self._published = PublisherCounters(self._config.cache_lifetime, self._env.now)
         self._latest = CounterTable(self._env.now)  # all patterns, for announcements
         self._expected = CounterTable(self._env.now)  # local patterns, for loss detection
-        self._burst_size, self._burst_at = 0, 0.0
+        self._burst_size = 0
+        self._burst_at = 0.0
         self._covered = CoveredPatterns(ctx, self._covered_pattern_added, self._published.withdraw)
         self._announcer = CounterAnnouncer(ctx, self._covered.links_for, self._latest)
         self.link_handlers |= {wire.Counters: self._counters_received}
@@ -74,7 +75,8 @@ class Pull(Gossip):
         """Return the event's route including this broker, or an empty route if it is invalid or too long."""
         if in_link is None:  # a planned exchange has removed the link
             return ()
-        route, sender = (*event.route, self._local), in_link.other_end(self._local)
+        route = (*event.route, self._local)
+        sender = in_link.other_end(self._local)
         if route[0] != event.source or not is_valid_route_record(event.route, self._local, sender):
             self._endpoint.dropped("bad_route")
         elif len(route) <= MAX_ROUTE:
@@ -110,7 +112,8 @@ class Pull(Gossip):
     def _detect_losses(self, counter: CounterId, number: int, received: bool) -> None:
         """Add the gap before `number` to the lost buffer, and `number` itself unless its event was `received`."""
         if (now := self._env.now()) != self._burst_at:
-            self._burst_size, self._burst_at = 0, now
+            self._burst_size = 0
+            self._burst_at = now
         if self._burst_size >= MAX_LOSS_BURST or not self._table.is_local(counter[0]):
             return
         is_baseline = self._expected.get(counter) is None

@@ -54,7 +54,8 @@ class Push(Gossip):
 
     def _request_missing(self, route: Route, digest: Digest) -> None:
         """Request the digest's missing events, except those for which another request is outstanding."""
-        now, timeout = self._env.now(), self._config.gossip_interval / 2
+        now = self._env.now()
+        timeout = self._config.gossip_interval / 2
         if now - self._source_router.last_fragment_at < timeout:  # large replies are still arriving
             timeout = max(timeout, FRAGMENTED_REPLY_TIMEOUT)
         due: dict[EventId, Loss] = {}

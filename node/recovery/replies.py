@@ -16,19 +16,24 @@ from roamcast.node.wire.events import AnyEvent, age_of, id_of, size_of
 
 MAX_QUEUED_REPLIES = 512
 MAX_RECENT_REPLIES = 4096
-BATCH_EVENTS, BATCH_BYTES = 8, 16384
+BATCH_EVENTS = 8
+BATCH_BYTES = 16384
 BATCH_INTERVAL = 0.02  # s
 
 
 class ReplyQueue:
     def __init__(self, endpoint: LocalNode, source_router: SourceRouting) -> None:
-        self._endpoint, self._env, self._source_router = endpoint, endpoint.env, source_router
+        self._endpoint = endpoint
+        self._env = endpoint.env
+        self._source_router = source_router
         self._queue: deque[tuple[Route, AnyEvent, float]] = deque()
         self._replied_at: BoundedDict[tuple[NodeId, EventId], float] = BoundedDict(MAX_RECENT_REPLIES)
 
     def put(self, route: Route, event: AnyEvent, published_at: float) -> None:
         """Queue an event for `route[-1]`, at most once per gossip interval. A reply over a limit is dropped."""
-        now, key, limiter = self._env.now(), (route[-1], id_of(event)), self._endpoint.limiter
+        now = self._env.now()
+        key = (route[-1], id_of(event))
+        limiter = self._endpoint.limiter
         if key in self._replied_at and now - self._replied_at[key] < self._endpoint.config.gossip_interval:
             return
         if len(self._queue) >= MAX_QUEUED_REPLIES or not limiter.allow("gossip_reply_bytes", cost=size_of(event)):

@@ -32,7 +32,8 @@ class SubscriberPull(Pull):
         """handleGossipMsg: a subscriber forwards with probability P_forward, and any other broker always."""
         if not self._accept_gossip(link, message.route, message.lost):
             return
-        route, key = (*message.route, self._local), message.pattern
+        route = (*message.route, self._local)
+        key = message.pattern
         remaining = []
         for identifier in unpack(message.lost):
             if event := self.cache.get_by_tag((key, *identifier)):

@@ -58,7 +58,8 @@ class BrokerSelector:
 
     def __init__(self, endpoint: Radio) -> None:
         self._endpoint = endpoint
-        self._env, self._config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        self._config = endpoint.config
         self._candidates: dict[NodeId, Candidate] = {}
         self._binding = Binding(endpoint, lambda entry: entry.beacons != 0)
         self._better_since: tuple[NodeId, float] | None = None
@@ -67,7 +68,8 @@ class BrokerSelector:
         """Note a datagram. Return False if it is a replay, or has a stale or conflicting identity."""
         if sender.node == self._endpoint.local.node:
             return False
-        candidate, now = self._candidates.get(sender.node), self._env.now()
+        candidate = self._candidates.get(sender.node)
+        now = self._env.now()
         if (
             candidate is not None
             and candidate.peer == sender
@@ -115,7 +117,8 @@ class BrokerSelector:
 
     def better(self, than: NodeId) -> Peer | None:
         """Return a broker that is worth moving to, or None to stay."""
-        now, current = self._env.now(), self._candidates.get(than)
+        now = self._env.now()
+        current = self._candidates.get(than)
         threshold = (current.quality(now) if current is not None else 0.0) + self._config.roam_margin
         others = (other for other in self._candidates.values() if other.peer.node != than)
         eligible = [other for other in others if self._is_eligible(other, now) and other.quality(now) >= threshold]

@@ -96,7 +96,8 @@ class Buffer:
     def sent(self, serial: int, end: int) -> None:
         """Mark the entry from `next` as in flight."""
         entry = self._entries[self._sent]
-        entry.serial, entry.end = serial, end
+        entry.serial = serial
+        entry.end = end
         self._sent += 1
         self.bytes_in_flight += entry.size
 
@@ -130,7 +131,8 @@ class Buffer:
         No entry may be in flight.
         """
         for entry in earlier:
-            entry.since, entry.late = now, False
+            entry.since = now
+            entry.late = False
         entries = [*earlier, *self.clear()]
         unique = {entry.version: entry for entry in entries}
         for entry in _in_publisher_order(list(unique.values())):

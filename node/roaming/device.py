@@ -123,7 +123,8 @@ class Device:
             raise ValueError(f"a session token has {TOKEN_BYTES} bytes, not {len(token)}")
         self.config = config
         self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.is_established)
-        self.env, self.local = self.endpoint.env, self.endpoint.local
+        self.env = self.endpoint.env
+        self.local = self.endpoint.local
         self._token = token
         self._suspended = False  # from `move_out` until `move_in`
         self.links = ChannelManager(
@@ -245,7 +246,8 @@ class Device:
 
     # ---- callbacks of the channel and the uplink
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        handler, attachment = self._link_handlers.get(type(message)), self._attachment
+        handler = self._link_handlers.get(type(message))
+        attachment = self._attachment
         if handler is None or attachment is None or not attachment.is_open or attachment.link != link:
             self.endpoint.dropped("misplaced")
         else:
@@ -375,7 +377,8 @@ class Device:
     def _on_ready(self, attachment: Attachment, message: wire.Ready) -> None:
         if attachment.phase is Phase.ATTACHED:
             attachment.enter(Phase.SERVED)
-            broker, seconds = attachment.broker.node, round(self.env.now() - attachment.since, 6)
+            broker = attachment.broker.node
+            seconds = round(self.env.now() - attachment.since, 6)
             self.env.record(
                 "device_admitted",
                 broker=broker,

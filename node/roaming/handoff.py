@@ -32,7 +32,8 @@ from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_reco
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.wire.events import unwrap_event
 
-BATCH_BYTES, BATCH_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
+BATCH_BYTES = 16384  # of events in one HANDED
+BATCH_EVENTS = 64  # a larger event goes alone
 MAX_ROUTE = 64  # brokers, schema/messages.toml
 MAX_SEEN_STOPS = 1024  # for duplicate detection
 MIN_BUFFERS = 64  # in transit to this broker, and from it; `max_devices` if that is more
@@ -110,7 +111,8 @@ class Handoffs:
         verifier: Signatures | None = None,
     ) -> None:
         self._endpoint = endpoint
-        self._env, self._config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        self._config = endpoint.config
         self._channels = channels
         self._routing = routing
         self._tree = tree
@@ -233,7 +235,8 @@ class Handoffs:
         """Store a batch, and send the FETCH that confirms it and requests the next."""
         complete = False
         if message.serial == transfer.serial:
-            now, verifier = self._env.now(), self._verifier
+            now = self._env.now()
+            verifier = self._verifier
             valid = [event for event in message.events if not verifier or verifier.verify(event, transfer.broker)]
             entries = [Entry(buffered) for event in valid if (buffered := unwrap_event(event, now))]
             size = sum(entry.size for entry in entries)
@@ -263,7 +266,8 @@ class Handoffs:
 
     def _settle(self, handoff: Handoff, transfer: Transfer, outcome: str) -> None:
         """Complete a transfer, and move its events into the session."""
-        session, transfer.outcome = handoff.session, outcome
+        session = handoff.session
+        transfer.outcome = outcome
         if late := session.is_served:  # too late to put them before the events from the new routes
             duplicates = sum(not session.deliver(*entry.buffered, late=True) for entry in transfer.events)
         else:
@@ -306,7 +310,8 @@ class Handoffs:
 
     # ---- relaying STOP
     def _on_stop(self, previous_hop: NodeId, message: wire.Stop) -> None:
-        route, path = message.route, message.tree_path
+        route = message.route
+        path = message.tree_path
         traveled = (*route, self._local)
         valid = is_valid_route_record(route, self._local, previous_hop) and len(traveled) <= MAX_ROUTE
         if not valid or path and path[: len(traveled)] != traveled:
@@ -340,7 +345,8 @@ class Handoffs:
     # ---- the previous broker
     def _apply_stop(self, message: wire.Stop) -> None:
         """Apply a STOP to this broker's session or stopped buffer for the device."""
-        session, stopped = self._sessions.by_device.get(message.device), self._stopped.get(message.device)
+        session = self._sessions.by_device.get(message.device)
+        stopped = self._stopped.get(message.device)
         listed = any(node == self._local for node, _, _ in message.previous_brokers)
         known = session or stopped
         if known is None or known.token != message.token:
@@ -382,7 +388,8 @@ class Handoffs:
     def _hand_over(self, message: wire.Stop, listed: bool) -> None:
         stopped = self._stopped.get(message.device)
         if stopped is not None and listed:
-            stopped.epoch, stopped.attach_sequence = message.epoch, message.attach_sequence
+            stopped.epoch = message.epoch
+            stopped.attach_sequence = message.attach_sequence
             self._send_batch(stopped, message.device, message.request, 0, (*message.route, self._local))
         elif listed:
             self._send_status(message, "unknown")
@@ -392,7 +399,8 @@ class Handoffs:
     def _send_batch(self, stopped: StoppedBuffer, device: NodeId, request: int, serial: int, route: Route) -> None:
         """Send the batch that starts at `serial` back along `route`."""
         events: list[wire.Event | wire.Late] = []
-        size, now = 0, self._env.now()
+        size = 0
+        now = self._env.now()
         for entry in stopped.events[serial : serial + BATCH_EVENTS]:
             event = entry.buffered.to_message(now)
             size += len(wire.encode_message(event))
@@ -409,7 +417,8 @@ class Handoffs:
     def _on_fetch(self, previous_hop: NodeId, message: wire.Fetch) -> None:
         if not self._route(previous_hop, message):
             return
-        stopped, new = self._stopped.get(message.device), message.route[0]
+        stopped = self._stopped.get(message.device)
+        new = message.route[0]
         if stopped is None or stopped.attach_sequence != message.attach_sequence:
             self._endpoint.dropped("unsolicited")
         elif message.serial < len(stopped.events):

@@ -50,7 +50,8 @@ class Keepalive:
         self, endpoint: Radio, selector: BrokerSelector, on_timeout: Callable[[], object], digest: Callable[[], bytes]
     ) -> None:
         self._endpoint = endpoint
-        self._env, self._config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        self._config = endpoint.config
         self._selector = selector
         self._on_timeout = on_timeout
         self._digest = digest
@@ -89,7 +90,8 @@ class Keepalive:
 
     def _probe(self) -> None:
         self._enter(Phase.PROBING)
-        self._tries, self._probing_since = 0, self._env.now()
+        self._tries = 0
+        self._probing_since = self._env.now()
         self._send_alive()
 
     def _send_alive(self) -> None:

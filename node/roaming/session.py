@@ -45,7 +45,8 @@ class Session:
     def __init__(
         self, endpoint: LocalNode, channels: ChannelManager, device: NodeId, epoch: Epoch, token: bytes
     ) -> None:
-        self._env, config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        config = endpoint.config
         self._channels = channels
         self.device = device
         self.epoch = epoch

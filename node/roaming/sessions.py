@@ -48,7 +48,8 @@ class Sessions(Component):
     ) -> None:
         super().__init__()
         self._endpoint = endpoint
-        self._env, self._config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        self._config = endpoint.config
         self._local = endpoint.local.node
         self._neighbors = neighbors
         self._channels = channels
@@ -162,7 +163,8 @@ class Sessions(Component):
 
     def _open(self, session: Session, message: wire.Attach) -> None:
         local = self._local
-        session.attach_sequence, session.link_token = message.attach_sequence, message.link_token
+        session.attach_sequence = message.attach_sequence
+        session.link_token = message.link_token
         session.previous_brokers = tuple(entry for entry in message.previous_brokers if entry[0] != local)
         session.paths = {entry[0]: path for entry, path in zip(message.previous_brokers, message.paths)}
         session.heard_at = session.alive_at = self._env.now()
@@ -225,7 +227,8 @@ class Sessions(Component):
     def _on_want(self, link: LinkId, message: wire.Want) -> None:
         session = self.links[link]
         new = [subscription for subscription in message.filters if subscription.hash not in session.filters]
-        admitted, denied = [], []
+        admitted = []
+        denied = []
         for subscription in {subscription.hash: subscription for subscription in new}.values():
             if not self._admits(session, subscription):
                 denied.append(subscription.hash)
@@ -279,7 +282,8 @@ class Sessions(Component):
             self._watcher(session.hop, subscription, False)
 
     def _on_publish(self, link: LinkId, message: wire.Publish) -> None:
-        session, event = self.links[link], message.event
+        session = self.links[link]
+        event = message.event
         if type(event) is not wire.Event or not session.is_served:
             self._endpoint.dropped("misplaced")
         elif (event.source, event.epoch, event.hop_count) != (session.device, session.epoch, 0):
@@ -301,7 +305,8 @@ class Sessions(Component):
 
     def _is_out_of_sync(self, session: Session, link: LinkId, digest: bytes) -> bool:
         """Return whether the digests have differed for too long. Retransmissions of ALIVE do not count."""
-        now, check = self._env.now(), session.digest_check
+        now = self._env.now()
+        check = session.digest_check
         retransmitted = now - check.compared_at < 0.75 * ALIVE_BEACONS * self._config.hello_interval
         if retransmitted or self._channels.acknowledged_position(link) < check.position:
             return False
@@ -353,7 +358,8 @@ class Sessions(Component):
 
     def _sweep(self) -> None:
         """Time out silent devices, and expire events and sessions. Runs while there are sessions."""
-        now, config = self._env.now(), self._config
+        now = self._env.now()
+        config = self._config
         for session in list(self.by_device.values()):
             session.buffer.expire(now)
             lapsed = now - session.alive_at > MAX_KEEPALIVE_INTERVALS * config.hello_interval

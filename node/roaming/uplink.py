@@ -35,7 +35,8 @@ class Uplink:
     """The router that a device's local clients use."""
 
     def __init__(self, endpoint: LocalNode, channels: ChannelManager, delivery: Delivery) -> None:
-        self._env, config = endpoint.env, endpoint.config
+        self._env = endpoint.env
+        config = endpoint.config
         self._channels = channels
         self._delivery = delivery
         self._table = SubscriptionTable()
@@ -45,7 +46,8 @@ class Uplink:
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False
         self._denied: dict[bytes, None] = {}  # by the current broker, in retry order
-        self._retry_interval, self._retry_at = RETRY_BEACONS * config.hello_interval, 0.0  # s
+        self._retry_interval = RETRY_BEACONS * config.hello_interval  # s
+        self._retry_at = 0.0  # s
         self._requested: dict[bytes, int] = {}  # hash -> bytes, of the filters that the broker should have
         self._excess: list[bytes] = []  # not sent; denied by the next timer
         self._announced_position = 0  # of the channel, after the last change of filters
@@ -85,7 +87,8 @@ class Uplink:
 
     def close(self) -> None:
         """Forget the channel. Unacknowledged publications are sent again on the next one."""
-        self._link, self._serving = None, False
+        self._link = None
+        self._serving = False
         self._outbox.rewind()
 
     def acknowledged(self) -> None:
@@ -171,7 +174,8 @@ class Uplink:
 
     def _admit(self, filters: Iterable[Filter]) -> list[Filter]:
         """Return the filters that fit the capacity limits, and count them as requested. Deny the rest."""
-        admitted, available = [], capacity.CLIENT_FILTERS.encoded_bytes - sum(self._requested.values())
+        admitted = []
+        available = capacity.CLIENT_FILTERS.encoded_bytes - sum(self._requested.values())
         for subscription in filters:
             size = len(subscription.key) + FRAMING_BYTES
             if len(self._requested) < capacity.FILTERS_PER_CLIENT and size <= available:
@@ -185,7 +189,8 @@ class Uplink:
         return admitted
 
     def _deny(self) -> None:
-        keys, self._excess = self._excess, []
+        keys = self._excess
+        self._excess = []
         self._delivery.denied([key for key in keys if key not in self._requested])
 
     def _send_publications(self) -> None:

@@ -114,7 +114,8 @@ class AdvertisementForwarding(SubscriptionForwarding):
             config = replace(config, forwarding="identity")
         layer_ctx = replace(ctx, channels=_AdvertisementAdapter(ctx.channels), table=SubscriptionTable(), recovery=None)
         super().__init__(layer_ctx, config)
-        self._on_added, self._on_removed = added, removed
+        self._on_added = added
+        self._on_removed = removed
         handlers = self.link_handlers
         self.link_handlers = {
             wire.Adv: lambda link, message: self.handle_sub(link, message.filters, None),

@@ -23,9 +23,11 @@ from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, id_text
 
-MAX_OFFERED_EVENTS, MAX_OFFERED_BYTES = 32, 16384  # in one offer; the bytes are those of the events
+MAX_OFFERED_EVENTS = 32  # in one offer
+MAX_OFFERED_BYTES = 16384  # the bytes are those of the events
 # A large event can be under way for much longer than an outage, so it is offered even if it is older.
-LARGE_EVENT_BYTES, TRANSFER_TIME = 16384, 30.0  # the latter in s
+LARGE_EVENT_BYTES = 16384
+TRANSFER_TIME = 30.0  # s
 OFFER_TIMEOUT: Final = 30.0  # s; an unanswered offer must not block the link forever
 
 EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
@@ -146,13 +148,15 @@ class Backfill:
 
     def _offer(self, link: LinkId, transfer: _Transfer) -> None:
         batch: list[StoredEvent] = []
-        waiting, size = transfer.waiting, 0
+        waiting = transfer.waiting
+        size = 0
         while waiting and len(batch) < MAX_OFFERED_EVENTS:
             size += waiting[0].size
             if batch and size > MAX_OFFERED_BYTES:
                 break
             batch.append(waiting.popleft())
-        transfer.offered, transfer.offered_at = batch, self._env.now()
+        transfer.offered = batch
+        transfer.offered_at = self._env.now()
         if batch:
             versions = tuple([(*entry.key, entry.event.published) for entry in batch])
             self._channels.send([link], wire.BackfillOffer(versions))

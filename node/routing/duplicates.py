@@ -48,7 +48,8 @@ class _Window:
     __slots__ = ("bits", "highest", "checksums")
 
     def __init__(self, sequence: int) -> None:
-        self.highest, self.bits = sequence, 0
+        self.highest = sequence
+        self.bits = 0
         self.checksums = array("H")  # one for each bit that is set, the lowest number first
 
     def holds(self, sequence: int) -> bool:
@@ -67,7 +68,8 @@ class _Window:
             self.bits |= 1 << -ahead
             self.checksums.insert(self.index(sequence) + 1, checksum)
             return 1
-        self.highest, self.bits = sequence, self.bits << ahead | 1
+        self.highest = sequence
+        self.bits = self.bits << ahead | 1
         self.checksums.append(checksum)
         if self.bits <= MASK:
             return 1

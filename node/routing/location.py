@@ -55,7 +55,8 @@ class LocationForwarding(SubscriptionForwarding):
 
     # ---- this broker's cells
     def position_changed(self, x: float, y: float) -> None:
-        cell, slack = self._cell, self._margin / 2
+        cell = self._cell
+        slack = self._margin / 2
         if cell is None or not (cell.contains(x - slack, y - slack) and cell.contains(x + slack, y + slack)):
             self._cell = self._cell_around((x, y))
             self._announce_boxes()

@@ -67,7 +67,8 @@ def _converter(hint: Any, encoding: bool) -> Converter:
     if hasattr(hint, "_fields"):
         fields = [_converter(field, encoding) for field in get_type_hints(hint).values()]
         return partial(_tuple, fields) if encoding else lambda value: hint(*_tuple(fields, value))
-    origin, args = get_origin(hint), get_args(hint)
+    origin = get_origin(hint)
+    args = get_args(hint)
     items = [_converter(arg, encoding) for arg in args if arg not in (..., NoneType)]
     if origin in (Union, UnionType) and len(items) == 1:
         return lambda value: None if value is None else items[0](value)

@@ -25,7 +25,8 @@ from roamcast.node.store import EventStore
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
-MAX_LEADERS, MAX_OUTAGES = 8, 4  # schema/messages.toml
+MAX_LEADERS = 8  # schema/messages.toml
+MAX_OUTAGES = 4  # schema/messages.toml
 SETTLING_TIME = 4.0  # under a new leader, until backfill has probably ended
 SHORT_OUTAGE = MERGE_WINDOW - 3.0  # which the backfill of any merge covers, with a usual detection time
 DETECTION_TIME = 6.0  # for which a link may have been broken before the tree changed
@@ -45,10 +46,15 @@ class Outages(Component):
         store: EventStore,
     ) -> None:
         super().__init__()
-        self._env, self._monitor, self._store = node.env, monitor, store
+        self._env = node.env
+        self._monitor = monitor
+        self._store = store
         self._postponed: set[LinkId] = set()
-        self._now, self._window = node.env.now, node.config.replay_window
-        self._channels, self._tree, self._routing = channels, tree, routing
+        self._now = node.env.now
+        self._window = node.config.replay_window
+        self._channels = channels
+        self._tree = tree
+        self._routing = routing
         self._leader: NodeId | None = None  # None during a repair
         self._settled_at = math.inf
         self._followed_until: BoundedDict[NodeId, float] = BoundedDict(MAX_LEADERS)
@@ -59,11 +65,13 @@ class Outages(Component):
         self.tree_changed()
 
     def tree_changed(self) -> None:
-        status, now = self._tree.status(), self._now()
+        status = self._tree.status()
+        now = self._now()
         leader = None if status.repairing else status.leader
         if leader != self._leader:
             resumed = now - self._history().get(status.leader, -math.inf) <= SHORT_OUTAGE
-            self._leader, self._settled_at = leader, now if resumed else now + SETTLING_TIME
+            self._leader = leader
+            self._settled_at = now if resumed else now + SETTLING_TIME
 
     def link_opened(self, link: LinkId) -> None:
         """Send the history, ahead of the link's subscriptions."""
@@ -82,7 +90,8 @@ class Outages(Component):
         return round(min(max(self._now() - time, 0), self._window))
 
     def _history_received(self, link: LinkId, message: wire.History) -> None:
-        now, ours = self._now(), self._history()
+        now = self._now()
+        ours = self._history()
         theirs = {leader: now - age for leader, age in message.leaders}
         outages = [(now - start, now - end) for start, end in message.outages]
         if not ours:  # this node has just started, and may be the bridge between two older trees
@@ -118,7 +127,8 @@ class Outages(Component):
         return old_bytes > MAX_OFFERED_BYTES / 2 or self._monitor.is_busy(self._now())
 
     def _outage_received(self, link: LinkId, message: wire.Outage) -> None:
-        start, outages = self._now() - message.duration, self._outages
+        start = self._now() - message.duration
+        outages = self._outages
         while outages and outages[-1][0] >= start:
             outages.pop()
         outages.append((start, self._now()))

@@ -22,7 +22,8 @@ class Overhearing:
 
     def __init__(self, node: LocalNode, routed: SeenEvents, deliver: Callable[[wire.Event, float], None]) -> None:
         """`routed` is the routing's duplicate filter. `deliver` takes an event and its publication time (s)."""
-        self._env, self._limiter = node.env, node.limiter
+        self._env = node.env
+        self._limiter = node.limiter
         self._routed = routed
         self._deliver = deliver
         self._delivered = SeenEvents(node.env.now, node.config.signatures)

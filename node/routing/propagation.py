@@ -53,7 +53,9 @@ class PropagatingStrategy(TreeStrategy):
 
     def share_backfill(self, router: PropagatingStrategy) -> None:
         """Use the event cache of `router`, which forwards events on behalf of this strategy."""
-        self._backfill, self._repairs, self._started_at = router._backfill, router._repairs, router._started_at
+        self._backfill = router._backfill
+        self._repairs = router._repairs
+        self._started_at = router._started_at
         self._extensions = router._extensions
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:

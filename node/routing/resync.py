@@ -54,7 +54,8 @@ class _LinkState:
     )
 
     def __init__(self, link: LinkId, neighbor: NodeId, now: float) -> None:
-        self.link, self.neighbor = link, neighbor
+        self.link = link
+        self.neighbor = neighbor
         self.position = 0  # channel position after the last message about filters received
         self.ahead = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
         self.behind = -1, 0.0  # the latest position received that a beacon was ahead of, likewise
@@ -144,7 +145,8 @@ class Resync:
         if self._is_in_transit(link, state, position) or self._is_outdated(state, position):
             return
         if digest == self._table.digest(link):
-            state.backoff, state.checked_at = MIN_BACKOFF, self._env.now()
+            state.backoff = MIN_BACKOFF
+            state.checked_at = self._env.now()
         elif self._env.now() >= state.request_after:
             self._request(link, position if state.backoff == MIN_BACKOFF else ANY_POSITION)
 

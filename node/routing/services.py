@@ -40,7 +40,8 @@ class BaseStrategy(Strategy):
         self.parameters = SimpleNamespace(**ctx.endpoint.config.settings())
         self.random = Random(self._env.random.getrandbits(64))
         # Mangled names, so that the attributes of plug-ins cannot collide with them.
-        self.__neighbors, self.__transport = ctx.neighbors, ctx.transport
+        self.__neighbors = ctx.neighbors
+        self.__transport = ctx.transport
         if isinstance(self.messages, type):
             raise TypeError(f"messages: found one class; expected a list, such as [{self.messages.__name__}]")
         for cls in self.messages:

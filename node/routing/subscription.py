@@ -248,11 +248,14 @@ class SubscriptionForwarding(PropagatingStrategy):
     # ---- FLUSH piggybacked on SUB (node/reconcile/flush.py)
     def begin_piggyback(self, reconfiguration_id: LinkId) -> None:
         """Attach this reconfiguration's FLUSH to the last SUB on each link, until `end_piggyback`."""
-        self._flush_id, self._piggybacked = reconfiguration_id, set()
+        self._flush_id = reconfiguration_id
+        self._piggybacked = set()
 
     def end_piggyback(self) -> set[LinkId]:
         """Return the links on which a SUB carried the FLUSH."""
-        links, self._flush_id, self._piggybacked = self._piggybacked, None, set()
+        links = self._piggybacked
+        self._flush_id = None
+        self._piggybacked = set()
         return links
 
     # ---- local clients
@@ -433,7 +436,8 @@ class SubscriptionForwarding(PropagatingStrategy):
         if self._lagging and not self._may_wait:
             self._enable_wildcards()
         if self.unsent:
-            sent, self.unsent = self.unsent, {}
+            sent = self.unsent
+            self.unsent = {}
             if any(announced.to_unsub for announced in sent.values()):
                 self._retry_full_links_later()
             flush_id = None if self._lagging else self._flush_id
@@ -457,7 +461,8 @@ class SubscriptionForwarding(PropagatingStrategy):
 
     def _note_changes(self, link: LinkId) -> None:
         """Prepare the next `flush` after a call to the link's announcer."""
-        announced, announcer = self.links[link], self._announcers[link]
+        announced = self.links[link]
+        announcer = self._announcers[link]
         if announced.has_changes:
             self.unsent[link] = announced
         if announcer.is_lagging:

@@ -40,7 +40,8 @@ def batches(filters: Iterable[Filter]) -> Iterator[tuple[Filter, ...]]:
         size += len(subscription.key)
         if batch and (size > MAX_BATCH_BYTES or len(batch) == MAX_BATCH_FILTERS):
             yield tuple(batch)
-            batch, size = [], len(subscription.key)
+            batch = []
+            size = len(subscription.key)
         batch.append(subscription)
     if batch:
         yield tuple(batch)

@@ -122,7 +122,8 @@ def _message_type(text: str, in_list: bool = False) -> tuple[Type, str]:
             items.append(item)
             if not rest.startswith((",", ")")):
                 raise ValueError(f"a tuple continues with `,` or `)`, not `{rest}`")
-        found, rest = Type("tuple", len(items), tuple(items)), rest[1:]
+        found = Type("tuple", len(items), tuple(items))
+        rest = rest[1:]
     else:
         word = _word(text)
         rest = text[len(word) :]
@@ -143,7 +144,8 @@ def _message_type(text: str, in_list: bool = False) -> tuple[Type, str]:
         else:
             raise ValueError(f"`{word or text}` is not a type; known are {', '.join((*PLAIN, *BOUNDED))}")
     if rest.startswith("?") and not in_list:
-        found, rest = Type("optional", 0, (found,)), rest[1:]
+        found = Type("optional", 0, (found,))
+        rest = rest[1:]
     return found, rest
 
 
@@ -171,12 +173,14 @@ def _record_type(text: str) -> tuple[RecordType, str]:
             fields.append((name, inner))
             if not rest.startswith((",", "}")):
                 raise ValueError(f"a struct continues with `,` or `}}`, not `{rest}`")
-        found, rest = RecordType("struct", fields=tuple(fields)), rest[1:]
+        found = RecordType("struct", fields=tuple(fields))
+        rest = rest[1:]
     elif text.startswith("list<"):
         inner, rest = _record_type(text[5:])
         if not rest.startswith(">"):
             raise ValueError("a list ends with `>`")
-        found, rest = RecordType("list", items=(inner,)), rest[1:]
+        found = RecordType("list", items=(inner,))
+        rest = rest[1:]
     else:
         word = _word(text)
         rest = text[len(word) :]
@@ -188,7 +192,8 @@ def _record_type(text: str) -> tuple[RecordType, str]:
             known = ", ".join((*RECORD_PLAIN, "list<>", "{}", *RECORD_NAMES))
             raise ValueError(f"`{word or text}` is not a type; known are {known}")
     if rest.startswith("?"):
-        found, rest = found._replace(nullable=True), rest[1:]
+        found = found._replace(nullable=True)
+        rest = rest[1:]
     return found, rest
 
 

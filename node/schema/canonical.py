@@ -39,10 +39,13 @@ class NotCbor(Exception):
 
 def steps(encoded: bytes, limit: int) -> int:
     """Return the cost of decoding: one step per item, NESTED per array or map. Stops counting beyond `limit`."""
-    count, offset, end = 0, 0, len(encoded)
+    count = 0
+    offset = 0
+    end = len(encoded)
     while offset < end and count <= limit:
         first = encoded[offset]
-        kind, size = first >> 5, first & 0x1F
+        kind = first >> 5
+        size = first & 0x1F
         offset += 1
         extra = 1 << size - 24 if 24 <= size < 28 else 0  # bytes that hold the size instead
         if kind in _STRINGS:

@@ -142,7 +142,8 @@ def _parameters(where: str, tables: object) -> dict[str, Key]:
     found = {}
     for name, table in tables.items():
         check_keys(f"{where}.{name}", table, required="default", optional="doc unit range choices")
-        default, bounds = table["default"], table.get("range")
+        default = table["default"]
+        bounds = table.get("range")
         kind = next((kind for kind in ("int", "float", "bool", "text") if type(default) is KINDS[kind][0]), None)
         if kind is None:
             raise SchemaError(f"{where}.{name} default: found {default!r}; give a number, a string, True or False")
@@ -183,7 +184,8 @@ def _parameter_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
 
 def suitable_trees(strategy: object) -> list[str]:
     """Return the choices of `tree` that work with a strategy, its default first. An unknown strategy suits all."""
-    trees, choice = keys()["tree"].choices, keys()["strategy"].choices.get(str(strategy))
+    trees = keys()["tree"].choices
+    choice = keys()["strategy"].choices.get(str(strategy))
     if choice is None:
         return list(trees)
 

@@ -52,7 +52,8 @@ def _links(values: Mapping[str, Any]) -> Iterator[ConfigWarning]:
 
 
 def _recovery(values: Mapping[str, Any]) -> Iterator[ConfigWarning]:
-    interval, is_pushed = values["gossip_interval"], values["recovery"] == "push"
+    interval = values["gossip_interval"]
+    is_pushed = values["recovery"] == "push"
     lifetimes = {"cache_lifetime": "events are gone"}
     if not is_pushed:
         lifetimes["lost_patience"] = "lost events are given up"

@@ -44,7 +44,8 @@ class DuplicateDetector(Generic[Position]):
             self._seen.add(key)
             if not self._restarts or starts or t >= self._latest:  # otherwise a restart reused the epoch
                 self._found += self._block
-            self._block, self._restarts = [], False
+            self._block = []
+            self._restarts = False
             if kind not in LOG_WRITER_KINDS:
                 self._latest = t
         elif self._block or kind in UNIQUE_KINDS or t != self._latest and kind not in LOG_WRITER_KINDS:

@@ -19,9 +19,11 @@ PREAMBLE = 20e-6  # s, with the signal field; sent before any frame at any rate
 SYMBOL = 4e-6  # s
 SERVICE_AND_TAIL = 16 + 6  # bits added to every frame
 OFDM = (6e6, 9e6, 12e6, 18e6, 24e6, 36e6, 48e6, 54e6)  # bit/s
-DSSS, DSSS_PREAMBLE = (1e6, 2e6, 5.5e6, 11e6), 192e-6  # bit/s, s
+DSSS = (1e6, 2e6, 5.5e6, 11e6)  # bit/s
+DSSS_PREAMBLE = 192e-6  # s
 SHORT_PREAMBLE = 96e-6  # s, of DSSS above 1 Mbit/s
-HT_PREAMBLE, GREENFIELD_PREAMBLE = 36e-6, 24e-6  # s, for one stream; each further training field adds a symbol
+HT_PREAMBLE = 36e-6  # s, for one stream
+GREENFIELD_PREAMBLE = 24e-6  # each further training field adds a symbol
 SHORT_SYMBOL = 3.6e-6  # s, with HT's short guard interval
 TYPICAL_FRAME_TIME = 2e-4  # s
 

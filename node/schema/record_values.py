@@ -15,7 +15,8 @@ from roamcast.node.schema import messages
 
 MAX_UPTIME = 1e8  # s, three years; the packet counter of an incarnation runs out sooner
 TABLE_POLL = 0.1  # s between checks of a watched table, and so the delay of `table_changed`
-ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)
+ID = (0, 2**32 - 1)
+EPOCH = (1, 2**32 - 1)
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)  # default ranges of integers and floats
 WORLD_KIND_PREFIXES = ("radio_", "host_")  # of the kinds that no node writes
 HOST_FIELDS = frozenset(

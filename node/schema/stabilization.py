@@ -97,15 +97,18 @@ def lease_errors(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[
     if bound(values, brokers) is None or values["forwarding"] == "flooding":  # which only needs refresh <= lease
         return
     times = timing(values, brokers)
-    gap, risk = renewal_gap(times), "expire between two renewals"
+    gap = renewal_gap(times)
+    risk = "expire between two renewals"
     if values["strategy"] == "wrapped":
-        gap, risk = rebuild_time(times, values["advertisements"] == "on"), "end before a table is rebuilt"
+        gap = rebuild_time(times, values["advertisements"] == "on")
+        risk = "end before a table is rebuilt"
     if values["strategy"] == "colored":
         if not values["diameter"]:
             advice = "give the number of brokers minus one, or a smaller number that no path in the tree will exceed"
             yield "diameter", '0 with node.strategy = "colored", whose timers depend on it', advice
             return
-        gap, risk = rebuild_time(times)._replace(equation="4.2"), "end before a table is rebuilt"
+        gap = rebuild_time(times)._replace(equation="4.2")
+        risk = "end before a table is rebuilt"
     if times.lease > round(gap.seconds, 9):
         return
     least = (math.floor(round(gap.seconds * 1000, 6)) + 1) / 1000

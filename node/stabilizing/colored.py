@@ -35,7 +35,8 @@ class OrderingQueue:
     """
 
     def __init__(self, host: LocalNode, seconds: float) -> None:
-        self._limiter, self._max_bytes = host.limiter, host.config.channel_queue
+        self._limiter = host.limiter
+        self._max_bytes = host.config.channel_queue
         self._queued_sends: list[Callable[[], None]] = []
         self._bytes = 0
         self.released = False
@@ -53,7 +54,9 @@ class OrderingQueue:
 
     def release(self) -> None:
         """End the wait, and send the events in order."""
-        actions, self._queued_sends, self.released = self._queued_sends, [], True
+        actions = self._queued_sends
+        self._queued_sends = []
+        self.released = True
         for send in actions:
             send()
 
@@ -125,7 +128,8 @@ class ColoredRouting(TreeStrategy):
     # ---- the tree
     def tree_changed(self) -> None:
         coloring = self._tree.coloring()
-        rotations, self._turn = min(coloring.turn - self._turn, COLORS), coloring.turn
+        rotations = min(coloring.turn - self._turn, COLORS)
+        self._turn = coloring.turn
         for _ in range(rotations):
             self.old.inner.discard()
             self.old, self.current, self.new = self.current, self.new, self._new_table()
@@ -137,7 +141,9 @@ class ColoredRouting(TreeStrategy):
                 table.inner.refresh((client, subscription) for (client, _), subscription in self._renewed.items())
         if rotations:
             self._start_ordering(coloring.exchanged)
-            early, self._early, self._early_bytes = self._early, [], 0
+            early = self._early
+            self._early = []
+            self._early_bytes = 0
             for link, message in early:
                 self._apply(link, message)
 
@@ -190,7 +196,8 @@ class ColoredRouting(TreeStrategy):
             self._endpoint.limiter.limit_reached("early_control_bytes", capacity.EARLY_CONTROL_BYTES, f"link {link}")
 
     def _apply(self, link: LinkId, message: wire.ForTable) -> None:
-        table, kind = self._table(message.tag, link), type(message.message)
+        table = self._table(message.tag, link)
+        kind = type(message.message)
         if table is None:
             self._endpoint.dropped("unknown_table")
         elif kind not in CONTROL or kind not in table.inner.link_handlers:
@@ -208,7 +215,8 @@ class ColoredRouting(TreeStrategy):
             self._route_by(self.current, event, None)
 
     def _colored_received(self, link: LinkId, message: wire.InColor) -> None:
-        table, event = self._table(message.color, link), message.message
+        table = self._table(message.color, link)
+        event = message.message
         if not isinstance(event, wire.Event):
             self._endpoint.dropped("misplaced")
         elif table is None:

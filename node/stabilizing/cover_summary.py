@@ -64,7 +64,8 @@ class CoverSummary:
 
     def take_regrouped(self) -> dict[FilterHash, None]:
         """Return the keys of `filters` that were added, removed or given other constituents since the last call."""
-        taken, self._regrouped = self._regrouped, {}
+        taken = self._regrouped
+        self._regrouped = {}
         return taken
 
     # ---- covering

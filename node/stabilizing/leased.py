@@ -112,7 +112,9 @@ class Leased(PropagatingStrategy):
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return
-        new, renewed, since = [], [], self._decode_since(link, message.since)
+        new = []
+        renewed = []
+        since = self._decode_since(link, message.since)
         for subscription in message.filters:
             # A filter that does not fit renews the wildcard instead, which expires once all filters fit.
             entry = (

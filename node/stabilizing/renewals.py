@@ -27,7 +27,8 @@ class Renewals:
     """Simple and identity-based routing. Queues due renewals in `announced`, from where the strategy sends them."""
 
     def __init__(self, host: LocalNode, link: LinkId, announced: AnnouncedFilters, leases: Leases) -> None:
-        self._env, self._limiter = host.env, host.limiter
+        self._env = host.env
+        self._limiter = host.limiter
         self._link = link
         self._announced = announced
         self._leases = leases
@@ -78,7 +79,8 @@ class Renewals:
     def next_round(self) -> None:
         """Queue the renewals that waited, and withdraw whatever a fault has left without an entry."""
         announced = self._announced
-        postponed, self.sent = [key for key, waits in self.sent.items() if waits], {}
+        postponed = [key for key, waits in self.sent.items() if waits]
+        self.sent = {}
         announced.recount()
         self.announce_changes(())  # a fault may have added a cover, which must precede the withdrawals
         for key in [key for key in announced.filters if not self._is_needed(key)]:
@@ -108,7 +110,8 @@ class Renewals:
 
     def _offer(self, subscription: Filter, since: float | None = None) -> None:
         """Send the filter now, or in the next round if it was sent in this one."""
-        announced, key = self._announced, subscription.hash
+        announced = self._announced
+        key = subscription.hash
         if key not in announced.filters and (exceeded := announced.exceeded_by(subscription)):
             self._overflow(exceeded, since)
             return
@@ -146,7 +149,8 @@ class CoveringRenewals(Renewals):
         self._summary.close()
 
     def changed(self, keys: Collection[FilterHash]) -> None:
-        summary, changes = self._summary, {key: self._leases.needed_on(self._link, key) for key in keys}
+        summary = self._summary
+        changes = {key: self._leases.needed_on(self._link, key) for key in keys}
         for key, subscription in changes.items():
             if subscription is None and key in summary.widest:
                 summary.remove(key)

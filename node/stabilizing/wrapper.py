@@ -79,7 +79,8 @@ class Wrapped(PropagatingStrategy):
         self._ctx = ctx
         self._config = config = ctx.endpoint.config
         self._tree = ctx.tree
-        self.older, self.newer = Table(ctx, self), Table(ctx, self)
+        self.older = Table(ctx, self)
+        self.newer = Table(ctx, self)
         self.clock = PeriodicTimer(self._env, config.lease, self._overrun)
         self.link_handlers |= {wire.Switch: self._switch_received, wire.ForTable: self._control_received}
 
@@ -112,7 +113,8 @@ class Wrapped(PropagatingStrategy):
         if self._env.now() - self.newer.created_at < self._config.refresh:
             self._catch_up()
         self.older.inner.discard()
-        self.older, self.newer = self.newer, Table(self._ctx, self)
+        self.older = self.newer
+        self.newer = Table(self._ctx, self)
         if onward := [link for link in self.links if link != in_link]:
             self._channels.send(onward, wire.Switch(tag))
         for link in self.links:

@@ -82,7 +82,8 @@ class TokenBucket:
 
     def consume(self, tokens: float, now: float) -> None:
         """Remove the tokens, even if that overdraws the bucket."""
-        self._tokens, self._updated_at = self.available(now) - tokens, now
+        self._tokens = self.available(now) - tokens
+        self._updated_at = now
 
     def delay(self, tokens: float, now: float) -> float:
         """Return the seconds until this many tokens are available."""
@@ -108,7 +109,8 @@ class RateLimiter:
 
         A refusal charges nothing. Without `neighbor`, only the total applies. Raises KeyError for an unknown class.
         """
-        now, buckets = self._env.now(), self._buckets(name, neighbor)
+        now = self._env.now()
+        buckets = self._buckets(name, neighbor)
         for bucket in buckets:
             if bucket.available(now) < cost:
                 self.limit_reached(name, bucket.rate.per_second, None if neighbor is None else f"neighbor {neighbor}")
@@ -135,7 +137,8 @@ class RateLimiter:
         return True
 
     def _buckets(self, name: str, neighbor: NodeId | None) -> list[TokenBucket]:
-        limit, now = self._limits[name], self._env.now()
+        limit = self._limits[name]
+        now = self._env.now()
         buckets = []
         if limit.per_neighbor is not None and neighbor is not None:
             bucket = self._per_neighbor.get((name, neighbor)) or TokenBucket(limit.per_neighbor, now)

@@ -38,7 +38,8 @@ class WorkQueue:
     def advance(self, job: Job) -> bool:
         """Run a job until it ends (True) or this input's budget is spent (False)."""
         if (now := self._env.now()) != self._instant:
-            self._instant, self._spent = now, 0
+            self._instant = now
+            self._spent = 0
         while self.budget is None or self._spent < self.budget:
             steps = next(job, None)
             if steps is None:
@@ -56,7 +57,8 @@ class WorkQueue:
 
     def _run_slice(self) -> None:
         first, *others = self._deferred
-        self._deferred, self._timer_set = {}, False
+        self._deferred = {}
+        self._timer_set = False
         for lane in (first, *others):
             lane.resume()
         if first in self._deferred:  # the first lane may have spent the whole budget, so it moves to the back

@@ -131,7 +131,8 @@ def decodes_to_itself(message: Message) -> bool:
     """Return whether the receivers of a datagram with this encoded message are certain to decode an exact copy."""
     if not message.encoded:
         return False
-    form, depth = _HOP.by_class[type(message)], 1
+    form = _HOP.by_class[type(message)]
+    depth = 1
     while depth + form.depth <= MAX_DEPTH:
         if not form.inner:
             return True
@@ -255,7 +256,8 @@ class _MessageType(FieldType):
     def read(self, data: bytes, pos: int, depth: int, out: list[Any]) -> int:
         start = pos
         if ARRAY < data[pos] < ARRAY + INLINE_LIMIT and data[pos + 1] < INLINE_LIMIT:  # the frequent messages
-            items, code = data[pos] - ARRAY, data[pos + 1]
+            items = data[pos] - ARRAY
+            code = data[pos + 1]
             pos += 2
         else:
             items, pos = read_head(data, pos, ARRAY)
@@ -265,7 +267,8 @@ class _MessageType(FieldType):
             if other := _HOP.by_code.get(code) or _INSIDE.by_code.get(code):
                 raise Malformed("scope", other.table.name)
             raise Malformed("message", "not an array that starts with a known code")
-        types, count = form.types, items - 1
+        types = form.types
+        count = items - 1
         if count != len(types):
             if not form.required <= count < len(types):
                 raise Malformed("field", f"{form.table.name} has {len(types)} fields, not {count}")

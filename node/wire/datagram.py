@@ -113,7 +113,8 @@ def verify(datagram: bytes, keys: MacKeys, source: bytes, receiver: NodeId) -> N
 
 def decrypt(datagram: bytes, keys: MacKeys) -> bytes:
     """Return a datagram that has passed `verify` in its plain form, for `decode`. Raises Malformed."""
-    header, flags = datagram[:_HEADER_BYTES], datagram[_FLAGS_OFFSET]
+    header = datagram[:_HEADER_BYTES]
+    flags = datagram[_FLAGS_OFFSET]
     if not flags & _ENCRYPTED:
         raise Malformed("unencrypted")
     key = keys.get(flags >> _KEY_SHIFT)
@@ -125,7 +126,8 @@ def decrypt(datagram: bytes, keys: MacKeys) -> bytes:
 
 def replace_mac(datagram: bytes, mac: MacContext) -> bytes:
     """Return an authenticated datagram with the MAC for another source address."""
-    content, destination = datagram[:-_MAC_BYTES], mac.destination if datagram[_FLAGS_OFFSET] & _UNICAST else None
+    content = datagram[:-_MAC_BYTES]
+    destination = mac.destination if datagram[_FLAGS_OFFSET] & _UNICAST else None
     return content + _compute_mac(content, mac.key, mac.source, destination)
 
 

@@ -122,7 +122,8 @@ class FieldType:
 
 def write_items(types: list[FieldType], values: tuple[Any, ...], out: list[bytes]) -> bool:
     """Call `FieldType.write` for each value."""
-    exact, index = True, 0
+    exact = True
+    index = 0
     for value in values:
         kind = types[index]
         index += 1
@@ -325,7 +326,8 @@ class AttributesType(FieldType):
         if not 0 <= count <= MAX_ATTRIBUTES or (depth >= MAX_DEPTH and count):
             raise self.invalid()
         attributes: dict[Any, Any] = {}
-        start, short_names = pos, True
+        start = pos
+        short_names = True
         for _ in range(count):
             size = data[pos] - TEXT
             name: object
@@ -355,7 +357,9 @@ def _read_scalar(data: bytes, pos: int) -> tuple[Any, int]:
     """Return an attribute's name or value, and the next position. Only the length of strings remains unchecked."""
     initial = data[pos]
     if initial < ARRAY:
-        major, number, end = initial & MAJOR_MASK, initial & INFO_MASK, pos + 1
+        major = initial & MAJOR_MASK
+        number = initial & INFO_MASK
+        end = pos + 1
         if number >= INLINE_LIMIT:
             number, end = read_head(data, pos, major)
         if 0 <= number <= MAX_INTEGER:

@@ -150,7 +150,8 @@ def record(
     Raises:
         RoamcastError: The scenario is invalid, `out` cannot be created, or the world cannot start.
     """
-    resolved, world = _resolve(scenario), None
+    resolved = _resolve(scenario)
+    world = None
     if not allow_commands and (resolved.topology or resolved.hosts.commands(len(resolved.names))):
         raise ScenarioError(["the scenario starts programs; read them, and pass allow_commands=True if you trust them"])
     if resolved.run.world != "sim":  # this import needs Linux
@@ -230,7 +231,8 @@ def _resolve(scenario: Scenario | topologies.Scenario | FilePath) -> topologies.
 
 def _locate(name: FilePath) -> Path:
     """Return a file of the user's, or else the shipped scenario or study of this name."""
-    path, shipped = Path(name).expanduser(), Path(topologies.__file__).parent
+    path = Path(name).expanduser()
+    shipped = Path(topologies.__file__).parent
     candidates = (path, shipped / f"{path}.toml", shipped / "studies" / f"{path}.toml")
     return next(filter(Path.is_file, candidates), path)
 

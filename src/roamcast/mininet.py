@@ -44,7 +44,8 @@ def attach(
     """
     if not net.built or not net.stations:
         raise AttachError("found a network that is not built or has no stations; call attach after net.build()")
-    driver, stations = _load_driver(), list(net.stations)
+    driver = _load_driver()
+    stations = list(net.stations)
     path = Path(out or f"runs/{Path(scenario).stem}-attached-{time.strftime('%Y%m%d-%H%M%S')}").absolute()
     names = [station.name for station in stations]
     positions = [driver.position(station) or [0.0, 0.0, 0.0] for station in stations]

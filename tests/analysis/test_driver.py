@@ -36,7 +36,8 @@ def test_outcomes_and_metrics_equal_those_of_the_previous_code(tmp_path, name):
 @pytest.mark.parametrize("after", ["uptime", "outcomes", "runs"])
 def test_a_killed_analysis_leaves_no_partial_run_and_a_rerun_completes_it(tmp_path, after):
     path = tiny_run(tmp_path / "run")
-    tables, warehouse = analyse_run(path).tables, Warehouse(path / "tables")
+    tables = analyse_run(path).tables
+    warehouse = Warehouse(path / "tables")
     expected = warehouse.read("outcomes")
     process = multiprocessing.get_context("fork").Process(target=analyse_run, args=(path, crashing(tables, after)))
     process.start()
@@ -50,7 +51,8 @@ def test_a_killed_analysis_leaves_no_partial_run_and_a_rerun_completes_it(tmp_pa
 @pytest.mark.extended
 def test_a_study_keeps_derived_tables_with_typed_settings(tmp_path):
     churn = {"uptime": 60.0, "distribution": "pareto", "hosts": ["h1"]}
-    path, warehouse = tiny_run(tmp_path / "run", seed=4, churn=churn), Warehouse(tmp_path / "study")
+    path = tiny_run(tmp_path / "run", seed=4, churn=churn)
+    warehouse = Warehouse(tmp_path / "study")
     files = set(path.rglob("*"))
     analyse_run(path, warehouse.partition("a"), setting="fast", keep_records=False)
     expected = {"run_id": "a", "setting": "fast", "seed": 4, "ratio": 0.5, "node_retransmission": True}
@@ -120,7 +122,8 @@ def test_publications_without_a_record_are_counted(tmp_path, file_lost, unrecord
 @pytest.mark.extended
 @pytest.mark.parametrize("seed", [1, 2])
 def test_randomly_damaged_records_still_give_a_report(tmp_path, seed):
-    rng, path = random.Random(seed), network(8, 60.0, seed).write(tmp_path / "run")
+    rng = random.Random(seed)
+    path = network(8, 60.0, seed).write(tmp_path / "run")
 
     def damage(line: bytes) -> bytes:
         record = json.loads(line)

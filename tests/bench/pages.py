@@ -57,7 +57,8 @@ def excerpt(output: str) -> str:
 
 def write_tutorial(name: str, folder: Path) -> None:
     """Follow a tutorial, and replace its measured blocks and figures."""
-    page, stamp = pages.DOCS / pages.TUTORIALS[name], measured.stamp(load=False)
+    page = pages.DOCS / pages.TUTORIALS[name]
+    stamp = measured.stamp(load=False)
     outputs = list(pages.follow(page.read_text(encoding="utf-8"), folder))
     begin = measured.begin(f"tests/bench/pages.py {name}")
     text, *parts = page.read_text(encoding="utf-8").split(begin)

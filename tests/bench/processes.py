@@ -23,9 +23,11 @@ class Usage(NamedTuple):
 
 def measure(command: Sequence[object], environment: Mapping[str, str] | None = None) -> Usage:
     """Run a command to its end. Raises CalledProcessError."""
-    words, started = list(map(str, command)), time.monotonic()
+    words = list(map(str, command))
+    started = time.monotonic()
     process = subprocess.Popen(words, env=environment, stdout=subprocess.DEVNULL, start_new_session=True)
-    seconds, peak = {}, Counter()
+    seconds = {}
+    peak = Counter()
     try:
         while process.poll() is None:
             resident = Counter()

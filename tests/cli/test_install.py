@@ -33,7 +33,8 @@ TIMEOUT = 300.0  # s; generous, for a busy machine
 
 def closure(*names: str) -> set[str]:
     """Return these installed distributions and their transitive dependencies."""
-    found, open_ = set(), list(names)
+    found = set()
+    open_ = list(names)
     while open_:
         needed = Requirement(open_.pop())
         name = needed.name.lower()

@@ -387,7 +387,8 @@ if [ -e $bundle ]; then mount -t tmpfs none /etc/ssl/certs; fi
 
 def authority(folder: Path) -> tuple[Path, ssl.SSLContext]:
     """Return the certificate of a new CA and a server TLS context for 127.0.0.1."""
-    key, certificate = folder / "key.pem", folder / "server.pem"
+    key = folder / "key.pem"
+    certificate = folder / "server.pem"
     for options in (
         "-keyout ca.key -out ca.pem -subj /CN=authority -addext keyUsage=keyCertSign",
         "-keyout key.pem -out server.pem -subj /CN=127.0.0.1 -CA ca.pem -CAkey ca.key "
@@ -493,7 +494,8 @@ def test_the_lock_files_are_complete_and_agree():
 
 
 def test_an_extra_is_installed_on_first_use(ready):
-    lock, wheels = ready / "cli/bootstrap/locks/notebook.lock", ready.parent / "wheels"
+    lock = ready / "cli/bootstrap/locks/notebook.lock"
+    wheels = ready.parent / "wheels"
     lock.parent.mkdir(exist_ok=True)
     command = "from roamcast.cli.bootstrap import extras; extras.require('notebook'); import jupyterlab"
     (ready / "cli/commands/echo.py").write_text(ECHO.replace("print(args.words)", command))

@@ -87,7 +87,8 @@ def test_mininet_wifi_is_pinned_and_only_the_parts_we_use_are_installed():
 
 def test_provisioning_uses_existing_files_and_commands(tmp_path):
     """Runs the last script in a temporary folder instead of the VM."""
-    home, binaries = tmp_path / "home", tmp_path / "bin"
+    home = tmp_path / "home"
+    binaries = tmp_path / "bin"
     home.mkdir()
     binaries.mkdir()
     (home / "roamcast").symlink_to(ROOT)

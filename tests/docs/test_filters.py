@@ -29,7 +29,9 @@ def code(cell: str) -> str:
 
 @pytest.mark.parametrize("row", rows("What matches"), ids=lambda row: " ".join(row[:2]))
 def test_matching_examples(row):
-    wanted, event, matches = code(row[0]), parse_attributes(shlex.split(code(row[1]))), row[2]
+    wanted = code(row[0])
+    event = parse_attributes(shlex.split(code(row[1])))
+    matches = row[2]
     assert matches in ("yes", "no")
     assert filters.parse(wanted).matches(event) == (matches == "yes")
 

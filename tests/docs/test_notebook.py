@@ -36,7 +36,8 @@ def test_the_command_serves_a_copy(tmp_path):
         "serve", f"--port={port}", "--notebook", "--no-browser", "--IdentityProvider.token=test", cwd=tmp_path
     )
     try:
-        connection, deadline = HTTPConnection("127.0.0.1", port, timeout=60), time.monotonic() + 600
+        connection = HTTPConnection("127.0.0.1", port, timeout=60)
+        deadline = time.monotonic() + 600
         while connection.sock is None:
             assert server.poll() is None and time.monotonic() < deadline
             try:

@@ -17,7 +17,8 @@ from tests.bench.papers.pages import PAGES, Page
 
 @pytest.mark.parametrize("name", PAPERS)
 def test_a_page_names_existing_panels_and_all_its_figures(name):
-    page, panels = PAGES[name], papers.load(name).panels
+    page = PAGES[name]
+    panels = papers.load(name).panels
     assert set(page.tables) <= {panel.name for panel in panels}
     assert set(page.figures) <= {panel.name for panel in panels if panel.drawn}
     assert set(page.figures) == {path.stem for path in ROOT.glob(f"docs/results/figures/{name}/*.svg")}

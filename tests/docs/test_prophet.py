@@ -53,7 +53,8 @@ def test_the_equations():
     meet(world, 0, 1)
     assert routing.predictability[1] == pytest.approx(0.5 + 0.49 * 0.7, abs=0.01)
     routing.age()
-    before, routing.parameters.gamma = routing.predictability[1], 0.9
+    before = routing.predictability[1]
+    routing.parameters.gamma = 0.9
     world.run(3)
     routing.age()
     assert routing.predictability[1] == pytest.approx(before * 0.9**3)

@@ -12,7 +12,8 @@ from roamcast.emulation.scheduler import Clock
 
 @given(st.lists(st.floats(0.0, 100.0)))
 def test_actions_run_in_time_order_with_ties_in_scheduling_order(times):
-    clock, ran = Clock(), []
+    clock = Clock()
+    ran = []
     for number, time in enumerate(times):
         clock.call_at(time, lambda number=number: ran.append((clock.now(), number)))
     clock.run(100.5)
@@ -21,7 +22,8 @@ def test_actions_run_in_time_order_with_ties_in_scheduling_order(times):
 
 
 def test_an_action_due_at_the_end_waits_for_the_next_run():
-    clock, ran = Clock(), []
+    clock = Clock()
+    ran = []
     clock.call_at(5.0, lambda: ran.append(clock.now()))
     clock.run(5.0)
     assert ran == []
@@ -30,15 +32,18 @@ def test_an_action_due_at_the_end_waits_for_the_next_run():
 
 
 def test_an_action_scheduled_in_the_past_runs_now():
-    clock, ran = Clock(), []
+    clock = Clock()
+    ran = []
     clock.call_at(5.0, lambda: clock.call_at(1.0, lambda: ran.append(clock.now())))
     clock.run(10.0)
     assert ran == [5.0]
 
 
 def test_cancelled_timers_and_timers_of_stopped_nodes_do_not_fire():
-    clock, ran = Clock(), []
-    living, dying = SimpleNamespace(alive=True), SimpleNamespace(alive=True)
+    clock = Clock()
+    ran = []
+    living = SimpleNamespace(alive=True)
+    dying = SimpleNamespace(alive=True)
     clock.timer(living, 1.0, lambda: ran.append("kept"))
     clock.timer(living, 1.0, lambda: ran.append("cancelled")).cancel()
     clock.timer(dying, 2.0, lambda: ran.append("dead"))
@@ -50,7 +55,8 @@ def test_cancelled_timers_and_timers_of_stopped_nodes_do_not_fire():
 
 
 def test_cancelled_timers_do_not_pile_up():
-    clock, owner = Clock(), SimpleNamespace(alive=True)
+    clock = Clock()
+    owner = SimpleNamespace(alive=True)
     kept = []
     for number in range(50_000):
         timer = clock.timer(owner, 1000.0 + number, lambda number=number: kept.append(number))
@@ -62,7 +68,8 @@ def test_cancelled_timers_do_not_pile_up():
 
 
 def test_stopping_ends_a_run_between_two_actions():
-    clock, ran = Clock(), []
+    clock = Clock()
+    ran = []
 
     def act() -> None:
         ran.append(clock.now())

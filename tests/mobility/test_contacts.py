@@ -190,10 +190,8 @@ def test_contacts_agree_with_the_distance_at_every_closest_approach(movement, ra
         borders = np.union1d(borders, [0.0, movement.duration])
         for a, b in pairwise(borders):
             middle = (a + b) / 2
-            gap, v = (
-                one.position(middle) - other.position(middle),
-                one.velocity(middle) - other.velocity(middle),
-            )
+            gap = one.position(middle) - other.position(middle)
+            v = one.velocity(middle) - other.velocity(middle)
             closest = middle - gap @ v / (v @ v) if v @ v > 0 else middle
             for t in {middle, min(max(closest, a), b), a + (b - a) * 0.01, a + (b - a) * 0.93}:
                 distance = np.linalg.norm(gap + v * (t - middle))
@@ -207,7 +205,8 @@ def test_contacts_agree_with_the_distance_at_every_closest_approach(movement, ra
 
 def test_the_spatial_index_misses_no_contact():
     """Compare with pairwise distances at 300 instants, and with the contacts of 60 pairs computed in isolation."""
-    count, side = 120, (120 * 12_000.0) ** 0.5
+    count = 120
+    side = (120 * 12_000.0) ** 0.5
     movement = mobility.random_waypoint(count, (side, side), (0.5, 20.0), (0.0, 30.0), 200.0, seed=3)
     contacts = movement.contacts(150.0)
     i, j = np.triu_indices(count, 1)

@@ -75,7 +75,8 @@ def assert_positions(movement: Movement, facts: dict) -> None:
 
 @pytest.mark.parametrize("name", TRACES)
 def test_hosts_positions_and_links(expected, name):
-    facts, movement = expected[name], read(name)
+    facts = expected[name]
+    movement = read(name)
     assert len(movement) == facts.get("nodes", facts.get("nodes_with_location"))
     assert_positions(movement, facts)
     for fact in facts.get("links", ()):
@@ -88,7 +89,8 @@ def test_hosts_positions_and_links(expected, name):
 
 @pytest.mark.parametrize("name", GPX_OPTIONS)
 def test_gpx_tracks(expected, name):
-    facts, movement = expected[f"gpx/{name}.gpx"], read(f"gpx/{name}.gpx", teleports="line", **GPX_OPTIONS[name])
+    facts = expected[f"gpx/{name}.gpx"]
+    movement = read(f"gpx/{name}.gpx", teleports="line", **GPX_OPTIONS[name])
     assert len(movement) + name.startswith("cerknicko") == facts["tracks"] + facts["routes"]  # it has an empty track
     assert_positions(movement, facts)
     for span in facts.get("track_spans", ()):
@@ -116,7 +118,8 @@ def test_an_export_has_the_points_of_the_gpx_file(source, export, options, toler
 
 @pytest.mark.parametrize("suffix", ["omnet.anim", "shawn.xml", "gpsdat.txt"])
 def test_a_sumo_export_moves_like_the_floating_car_data(suffix):
-    source, export = read("fcd/sumo20_newyork_xy.fcd.xml.gz"), read(f"other/sumo20_newyork.{suffix}", time_zero="first")
+    source = read("fcd/sumo20_newyork_xy.fcd.xml.gz")
+    export = read(f"other/sumo20_newyork.{suffix}", time_zero="first")
     for t in range(30):
         np.testing.assert_allclose(export.positions(t), source.positions(t), rtol=0, atol=1e-9)
 
@@ -130,7 +133,8 @@ def test_gps_logs_and_tables_with_a_header_need_no_options():
 
 
 def test_both_core_scenario_formats_agree_with_the_mobility_script():
-    xml, imn = read("core/sample1.xml.xz"), read("core/sample1.imn.xz")
+    xml = read("core/sample1.xml.xz")
+    imn = read("core/sample1.imn.xz")
     assert xml.names == imn.names and not {"4", "10"} & set(xml.names)  # a switch and a WLAN
     assert (xml.positions(0) == imn.positions(0)).all()
     assert (xml.positions(0)[4:8] == read("ns2/core_sample1.scen").positions(0)).all()

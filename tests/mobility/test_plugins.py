@@ -243,7 +243,8 @@ def test_the_cache_keys_cover_the_modules_of_a_metric(site, monkeypatch):
     folder = site(PACKAGE | {"mine.py": "import my_helper\nMETRICS = []\n"})
     run = read(runner.run(topologies.load(folder / "circle.toml", SHORT), folder / "run"))
     monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(folder / "mine.py"))
-    key, inputs = key_of(folder), input_fingerprint(run)
+    key = key_of(folder)
+    inputs = input_fingerprint(run)
     site({"my_helper.py": "A = 1\n"})
     assert key_of(folder) != key and input_fingerprint(run) != inputs
 

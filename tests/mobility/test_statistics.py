@@ -33,17 +33,20 @@ def network(name: str, radius: int) -> statistics.Network:
 def bonnmotions_partitions(movement: Movement, found: statistics.Network) -> float:
     """Our mean, with the error that BonnMotion's has: it overlooks the break of a link that existed at time 0 until a
     newer link breaks in the same partition. Its partitions over time do not have this error."""
-    links, end = found.contacts.copy(), movement.duration
+    links = found.contacts.copy()
+    end = movement.duration
     i, j, up, down = (links[field] for field in CONTACT.names)
     overlooked = np.where(up == 0, down, np.inf)
     down[up == 0] = end
     for t, host in sorted(zip(down[found.complete()].tolist(), i[found.complete()])):
         if overlooked.min() < t:
-            graph, now = np.zeros((len(movement),) * 2), (up < t) & (t <= down)
+            graph = np.zeros((len(movement),) * 2)
+            now = (up < t) & (t <= down)
             graph[i[now], j[now]] = 1
             partition = connected_components(graph, directed=False)[1]
             noticed = (overlooked < t) & (partition[i] == partition[host])
-            down[noticed], overlooked[noticed] = t, np.inf
+            down[noticed] = t
+            overlooked[noticed] = np.inf
     late = statistics.network(Movement(movement.names, movement.trajectories, end, links=links), np.inf, 0.0, end)
     return late.over_time(late.partitions).mean
 
@@ -95,7 +98,8 @@ def test_degree_and_partitions_over_time_match_bonnmotion(name):
 @pytest.mark.parametrize("seed", range(10))
 def test_partitions_of_a_contact_trace_equal_those_of_a_graph_search(seed):
     """Whole seconds make many changes coincide, and give some contacts no length."""
-    draw, count = np.random.default_rng(seed), 4 + 3 * seed
+    draw = np.random.default_rng(seed)
+    count = 4 + 3 * seed
     rows = [(i, j, up := draw.integers(40), up + draw.integers(12)) for i in range(count) for j in range(i + 1, count)]
     links = np.array(rows, CONTACT).view(np.recarray)
     movement = Movement(list(map(str, range(count))), [Trajectory([0], [[0, 0]])] * count, 50, links=links)

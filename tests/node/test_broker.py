@@ -236,7 +236,8 @@ def test_tables_match_the_oracle_after_random_movement(seed, forwarding):
         world.hears = {
             a: {b for b in positions if a != b and math.dist(positions[a], positions[b]) < radius} for a in positions
         }
-        node, subscription = rng.randrange(10), rng.choice(filters)
+        node = rng.randrange(10)
+        subscription = rng.choice(filters)
         if rng.random() < 0.5:
             world.brokers[node].subscribe("c", subscription)
             subscribed[node].add(subscription)
@@ -285,7 +286,9 @@ def test_malformed_and_replayed_datagrams_are_counted_and_change_nothing():
     broker.datagram_received = lambda datagram: (heard.append(datagram), arrive(datagram))
     world.run(2.0)
     broker.datagram_received = arrive
-    before, dropped, sent = state_of(broker), drops(world, 0), broker.endpoint.counter
+    before = state_of(broker)
+    dropped = drops(world, 0)
+    sent = broker.endpoint.counter
     rng = random.Random(1)
     bad = [b"", b"Rc", rng.randbytes(5000)] + [rng.randbytes(50) for _ in range(50)]
     bad += [heard[-1][:cut] for cut in range(len(heard[-1]))]
@@ -322,7 +325,8 @@ class MessageFuzzer:
         return message
 
     def value(self, kind):
-        choice, bound = self.rng.choice, self.rng.randint(0, 4)
+        choice = self.rng.choice
+        bound = self.rng.randint(0, 4)
         if kind.kind in schema.UNSIGNED:
             return choice(self.numbers)
         return {
@@ -399,7 +403,8 @@ def test_a_group_key_rejects_outsiders():
 # ---- traffic records ----------------------------------------------------------------------------------
 def test_traffic_adds_up_to_the_bytes_on_the_air():
     world = chain(3, seed=11)
-    sent, received = Counter(), Counter()
+    sent = Counter()
+    received = Counter()
     for node, env in world.envs.items():
 
         def count(send, node=node):
@@ -409,7 +414,8 @@ def test_traffic_adds_up_to_the_bytes_on_the_air():
 
             return counting
 
-        env.broadcast, env.unicast = count(env.broadcast), count(env.unicast)
+        env.broadcast = count(env.broadcast)
+        env.unicast = count(env.unicast)
         broker = world.brokers[node]
 
         def receive(datagram, broker=broker, node=node, handle=broker.datagram_received):

@@ -52,7 +52,9 @@ class FullBroker:
     def __init__(self, config):
         defaults = NodeConfig()
         self.world = RadioWorld(1, max_links=defaults.max_links, max_devices=defaults.max_devices, **config)
-        self.broker, self.serials, self.reached = self.world.brokers[0], count(1), set()
+        self.broker = self.world.brokers[0]
+        self.serials = count(1)
+        self.reached = set()
         self.world.envs[0].record = lambda kind, **fields: self.reached.add(fields.get("name", kind))
         self.links = [LinkId(0, peer, 1) for peer in range(1, defaults.max_links + 1)]
         for link in self.links:
@@ -74,7 +76,8 @@ class FullBroker:
         return wire.Event(source, 1, next(self.serials), 0.0, 0, {f"{n:02}": 300 + n for n in range(32)}, b"")
 
     def fill_tables(self):
-        broker, limit = self.broker, capacity.TABLE_FILTERS
+        broker = self.broker
+        limit = capacity.TABLE_FILTERS
         messages = [wire.Sub(part, None) for part in batches(islice(self.filters(limit), limit.entries + 1))]
         wrapped = broker.config.strategy == "wrapped"
         if wrapped:
@@ -105,7 +108,8 @@ class FullBroker:
                 session.deliver(self.event(), None)
 
     def fill_channels(self):
-        channels, pieces = self.broker.links, capacity.REASSEMBLY_BYTES // MAX_SEGMENT_BYTES
+        channels = self.broker.links
+        pieces = capacity.REASSEMBLY_BYTES // MAX_SEGMENT_BYTES
         pieces //= len(self.links + self.device_links)
         for link in self.links + self.device_links:
             for sequence in (*range(pieces), *range(pieces + 1, pieces + MAX_WINDOW)):
@@ -123,7 +127,8 @@ def peak_memory():
 
 def main(config):
     import_module("roamcast.node.host.daemon")  # a real node's code counts too
-    full, peaks = FullBroker(config), []
+    full = FullBroker(config)
+    peaks = []
     for fill in (full.fill_tables, full.fill_event_buffers, full.fill_channels):
         fill()
         full.world.run(0)

@@ -46,7 +46,9 @@ class Ring(RadioWorld):
 
     def __init__(self, chosen):
         super().__init__(NODES, **TIMES, **chosen)
-        self.rng, self.got, self.subscriptions = random.Random(str(chosen)), [], {}
+        self.rng = random.Random(str(chosen))
+        self.got = []
+        self.subscriptions = {}
         self.link(*range(NODES))
         for node, broker in self.brokers.items():
             broker.attach("c", lambda event, node=node: self.got.append((node, event.source, event.attributes["x"])))
@@ -90,7 +92,8 @@ def test_events_arrive_once_after_each_change_of_the_tree(chosen):
 
 def forged(rng, tags, depth=0):
     filters = tuple(rng.choices(FILTERS + EDGE_CASES, k=rng.randrange(4)))
-    hashes, index = tuple(one.hash[: rng.choice((16, 16, 16, 0))] for one in filters), rng.randrange(2)
+    hashes = tuple(one.hash[: rng.choice((16, 16, 16, 0))] for one in filters)
+    index = rng.randrange(2)
     if depth < 2 and rng.random() < 0.5:
         inner = forged(rng, tags, depth + 1)
         owners = tuple(key[:8] for key in hashes)
@@ -132,7 +135,8 @@ def comparisons(world, link, message):
 
 @pytest.mark.parametrize("chosen", [{"advertisements": "on"}, {"strategy": "leased", "forwarding": "covering"}])
 def test_withdrawing_many_wide_filters_does_not_take_cubic_time(chosen):
-    world, count = RadioWorld(3, **chosen), 20
+    world = RadioWorld(3, **chosen)
+    count = 20
     world.link(0, 1, 2)
     world.run(8)
     broker = world.brokers[1]

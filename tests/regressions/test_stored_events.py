@@ -95,7 +95,8 @@ def test_roaming_clients_publish_and_receive_large_retained_events(device):
 
 
 def test_round2_case_07_payloads_count_as_event_bytes(tmp_path):
-    directory, sent = run(CASES / "big.toml", tmp_path / "run", workload__publish=[PICTURE]), Counter()
+    directory = run(CASES / "big.toml", tmp_path / "run", workload__publish=[PICTURE])
+    sent = Counter()
     for record in of_kind(directory, "traffic"):
         for row in record["sent"]:
             sent[schema.messages()[row["type"]].family] += row["bytes"]

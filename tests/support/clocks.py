@@ -15,7 +15,9 @@ class Field:
     """Nodes whose clocks show (time - start) * rate; `talk` lets them hear each other's datagrams."""
 
     def __init__(self, clocks: dict[tuple[int, int], tuple[float, float]], until: float, seed: int = 1) -> None:
-        self.clocks, self.until, self.rng = clocks, until, random.Random(seed)
+        self.clocks = clocks
+        self.until = until
+        self.rng = random.Random(seed)
         self.incarnations = {
             name: Observations(first=0.0, last=(until - start) * rate) for name, (start, rate) in clocks.items()
         }
@@ -55,7 +57,8 @@ def random_walk(seed: int) -> tuple[dict, list]:
 
     Also returns the events as (publisher, subscriber, local publication time, local arrival time, true delay).
     """
-    rng, until = random.Random(seed), 1800
+    rng = random.Random(seed)
+    until = 1800
     names = [(node, 1) for node in range(rng.randint(2, 6))]
     crystals = {name: (rng.uniform(0, 60), rng.uniform(-4e-5, 4e-5), rng.uniform(-1e-6, 1e-6)) for name in names}
 
@@ -66,7 +69,9 @@ def random_walk(seed: int) -> tuple[dict, list]:
     incarnations = {name: Observations(first=local_time(name, 0), last=local_time(name, until)) for name in names}
     starts = {pair: [rng.uniform(-200, until) for _ in range(rng.randint(1, 3))] for pair in combinations(names, 2)}
     meetings = {pair: [(t, t + rng.uniform(20, 500)) for t in times] for pair, times in starts.items()}
-    least, loss, events = {name: rng.uniform(1e-4, 2e-3) for name in names}, rng.uniform(0, 0.5), []
+    least = {name: rng.uniform(1e-4, 2e-3) for name in names}
+    loss = rng.uniform(0, 0.5)
+    events = []
 
     def near(a, t: float) -> list:
         return [b for b in names if any(up <= t <= down for up, down in meetings.get((min(a, b), max(a, b)), ()))]
@@ -78,7 +83,8 @@ def random_walk(seed: int) -> tuple[dict, list]:
                 if rng.random() > loss:
                     incarnations[b].heard[a].append((counter, local_time(b, t + least[a] + rng.expovariate(2000))))
     for t in sorted(rng.uniform(0, until) for _ in range(rng.choice((20, 200)))):
-        way, delay = [rng.choice(names)], 0.0
+        way = [rng.choice(names)]
+        delay = 0.0
         while onward := [b for b in near(way[-1], t) if b not in way]:
             delay += least[way[-1]] + rng.expovariate(500)
             way.append(rng.choice(onward))

@@ -42,7 +42,8 @@ def on_the_medium(senders: int, seconds: float, seed: int, start: float = 0.0) -
 
 def in_the_standard(senders: int, seconds: float, seed: int) -> Throughput:
     draw = random.Random(seed).randrange
-    slots, failures = [draw(16) for _ in range(senders)], [0] * senders
+    slots = [draw(16) for _ in range(senders)]
+    failures = [0] * senders
     time = attempts = successes = 0
     while time < seconds * 1e6:
         idle = min(slots)

@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 from roamcast import topologies
 from roamcast.emulation.observe import observe
 
-CRASH, END = 12, 32  # s
+CRASH = 12  # s
+END = 32  # s
 SCENARIO = """
 run = {{ duration = {end}, warm_up = 5, seed = {seed} }}
 hosts = {{ count = {hosts} }}

@@ -20,7 +20,8 @@ from tests.node.support import field_hosts
 from tests.support import runs
 
 TIMEOUT = 300.0  # s
-SIOCETHTOOL, SET_TX_CHECKSUMS = 0x8946, 0x17
+SIOCETHTOOL = 0x8946
+SET_TX_CHECKSUMS = 0x17
 PORT = f"rc-{os.getpid()}"
 
 

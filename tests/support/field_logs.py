@@ -69,13 +69,15 @@ def line_of(one: dict | bytes) -> bytes:
 
 def with_checksums(records: list[dict | bytes]) -> Iterator[bytes]:
     """Yield the lines with valid checksums added, so that only other checks can detect damage."""
-    crc, start = 0, None
+    crc = 0
+    start = None
     for one in [*records, None]:
         begins = isinstance(one, dict) and one.get("kind") in checksum.RESET_KINDS
         if start is not None and (begins or one is None):
             yield line_of(record(0, start["node"], "checksum", crc=crc))
         if begins:
-            crc, start = 0, one
+            crc = 0
+            start = one
         if one is not None:
             yield line_of(one)
             crc = checksum.update(crc, [line_of(one)])
@@ -90,7 +92,8 @@ def written(run: Path) -> dict[int, list[dict]]:
 
 def with_traffic(incarnation: list[dict]) -> list[dict]:
     """Add a traffic record for each second."""
-    node, end = incarnation[0]["node"], int(incarnation[-1]["t"])
+    node = incarnation[0]["node"]
+    end = int(incarnation[-1]["t"])
     hello = [{"type": "HELLO", "messages": 2, "bytes": 60, "filters": None}]
     extra = [
         record(k + 0.5, node, "traffic", sent=hello, received=hello, dropped=[], datagrams_sent=2, datagrams_received=2)

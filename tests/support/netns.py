@@ -120,7 +120,8 @@ def node_of(out: Path, host: int) -> int:
 
 def family(pid: int) -> dict[int, str]:
     """Return the network namespace of each process in a supervisor's pid namespace, by pid."""
-    space, found = os.readlink(f"/proc/{pid}/ns/pid"), {}
+    space = os.readlink(f"/proc/{pid}/ns/pid")
+    found = {}
     for entry in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             if os.readlink(entry / "ns/pid") == space:

@@ -30,7 +30,8 @@ class Network(Air):
 
 def throughput(points, next_hop: dict[int, int], seconds: float, seed: int, **radio) -> float:
     """Return the frames per second that reach the ends of the routes. The first host of each route is saturated."""
-    sources, arrivals = next_hop.keys() - next_hop.values(), []
+    sources = next_hop.keys() - next_hop.values()
+    arrivals = []
 
     def received(host: int, frame: Frame) -> None:
         if host in next_hop:
@@ -63,7 +64,9 @@ def pairs(distance: float, **common) -> float:
 
 def hidden(sender: float, interferer: float, rate: float, seconds: float, seed: int, **radio) -> float:
     """Return the percentage of the sender's broadcasts that a host between it and the interferer receives."""
-    heard, sent, rng = [], [], random.Random(seed)
+    heard = []
+    sent = []
+    rng = random.Random(seed)
     points = [(-sender, 0), (0, 0), (interferer, 0)]
     air = Network(points, seed, lambda host, frame: heard.append((frame.sender, host)), **radio)
     for host in (0, 2):
@@ -77,7 +80,9 @@ def hidden(sender: float, interferer: float, rate: float, seconds: float, seed: 
 
 def flood(side: int, distance: float, size: int, rate: float, seconds: float, seed: int, jitter=0.01, **radio) -> float:
     """Return the percentage of the other hosts of a grid that a flood reaches."""
-    seen, rng, floods = set(), random.Random(seed), round(rate * seconds)
+    seen = set()
+    rng = random.Random(seed)
+    floods = round(rate * seconds)
 
     def received(host: int, frame: Frame) -> None:
         if (host, frame.payload) not in seen:
@@ -86,7 +91,8 @@ def flood(side: int, distance: float, size: int, rate: float, seconds: float, se
 
     air = Network([(x * distance, y * distance) for x in range(side) for y in range(side)], seed, received, **radio)
     for number in range(floods):
-        source, payload = rng.randrange(side**2), number.to_bytes(size, "big")
+        source = rng.randrange(side**2)
+        payload = number.to_bytes(size, "big")
         seen.add((source, payload))
         air.at(START + number / rate, source, None, payload)
     air.run(START + seconds + 5)

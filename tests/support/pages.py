@@ -43,7 +43,8 @@ def follow(tutorial: str, folder: Path) -> Iterator[str]:
     skipped.
     """
     (folder / "topologies").symlink_to(ROOT / "topologies")
-    variables, output = {}, ""
+    variables = {}
+    output = ""
     for match in _BLOCK.finditer(tutorial):
         language, name, code = match.groups()
         if name:

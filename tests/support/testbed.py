@@ -88,7 +88,8 @@ class Device:
     """One container. `root` is its SD card, which survives a power cut."""
 
     def __init__(self, bed: Bed, number: int) -> None:
-        self.number, self.host = number, f"roam-{number}.local"
+        self.number = number
+        self.host = f"roam-{number}.local"
         self.root = bed.folder / "devices" / str(number)
         self.namespace = f"{bed.namespace}-{number}"
         self.pid: int | None = None
@@ -166,7 +167,8 @@ class Bed(ExitStack):
 
     def __init__(self, folder: Path, count: int) -> None:
         super().__init__()
-        self.folder, self.namespace = folder.resolve(), f"roamcast-{os.getpid()}-{os.urandom(2).hex()}"
+        self.folder = folder.resolve()
+        self.namespace = f"roamcast-{os.getpid()}-{os.urandom(2).hex()}"
         self.environment = ENVIRONMENT | {"PATH": f"{self.folder}/ssh:{os.environ['PATH']}"}
         self.air = bytearray()  # the first 50 MB of frames
         self._walk_began: float | None = None

@@ -45,7 +45,8 @@ class _FieldBroker(Broker):
 
 def write_logs(walk: topologies.Scenario, folder: Path) -> Path:
     """Simulate a scenario, and return the folder with its nodes' logs."""
-    clock, logs = Clock(), {f"n{node}": [] for node in range(len(walk.names))}
+    clock = Clock()
+    logs = {f"n{node}": [] for node in range(len(walk.names))}
 
     def add(node: int, kind: str, /, **fields: object) -> None:
         logs[f"n{node}"].append(record(clock.now(), node, kind, **fields))

@@ -13,7 +13,9 @@ class RecordingBroker:
     """A fake broker that logs the workload's client calls."""
 
     def __init__(self, clock: Clock, host: int, lines: list) -> None:
-        self.clock, self.host, self.lines = clock, host, lines
+        self.clock = clock
+        self.host = host
+        self.lines = lines
 
     def attach(self, client, deliver) -> None:
         self.lines.append((self.clock.now(), self.host, "attach"))
@@ -30,7 +32,8 @@ class RecordingBroker:
 
 def client_calls(plan: Workload, hosts: int = 2, seed: int = 1, end: float = 100.0, down: tuple = ()) -> list:
     """Return the log of client calls. Hosts in `down` have no broker."""
-    clock, lines = Clock(), []
+    clock = Clock()
+    lines = []
     brokers = [None if host in down else RecordingBroker(clock, host, lines) for host in range(hosts)]
     workload = Driver(clock, plan, hosts, seed, end, brokers.__getitem__)
     for host, broker in enumerate(brokers):

@@ -68,7 +68,8 @@ def ends(link: str) -> tuple[int, int]:
 
 
 def joined(graph: dict[int, set[int]], a: int, b: int) -> bool:
-    seen, todo = {a}, [a]
+    seen = {a}
+    todo = [a]
     while todo:
         at = todo.pop()
         if at == b:
@@ -94,7 +95,8 @@ def measure(directory: Path, since: float = 0.0) -> Repairs:
 
 def closed_in_range(changes: list[dict]) -> int:
     """Count the tree links that were given up while their radio link was up, in records of KINDS."""
-    world, in_range = _World(), {}
+    world = _World()
+    in_range = {}
     for record in changes:
         world.take(record)
         if record["kind"] == "link_lost":
@@ -117,7 +119,8 @@ def from_records(changes: list[dict], since: float) -> Repairs:
                     waiting[link] = record["t"]
         if not waiting:
             continue
-        tree, radio = world.tree(), world.in_range()
+        tree = world.tree()
+        radio = world.in_range()
         for link, lost in list(waiting.items()):
             a, b = ends(link)
             if not joined(radio, a, b):

@@ -26,7 +26,8 @@ def test_a_burst_closes_no_link_and_leaves_no_backlog():
 
 @pytest.mark.extended
 def test_latency_is_normal_five_seconds_after_a_burst_with_a_group_key():
-    result, control = numbers("burst-keyed"), numbers("burst-control", {"node.secret": "emulated"})
+    result = numbers("burst-keyed")
+    control = numbers("burst-control", {"node.secret": "emulated"})
     assert result["ratio_to_bound"] >= 0.99 and result["closed_in_range"] == 0
     assert result["early_p95"] <= NORMAL_LATENCY * control["early_p95"]
 
@@ -75,7 +76,8 @@ def test_a_slow_radio_gets_advice():
 
 @pytest.mark.wifi
 def test_a_burst_on_the_kernel_wifi_stack(tmp_path):
-    path, out = SCENARIOS / "burst.toml", tmp_path / "run"
+    path = SCENARIOS / "burst.toml"
+    out = tmp_path / "run"
     done = roamcast(tmp_path, "run", path, "--world", "hwsim", "--virtual-time", "--no-analysis", "--out", out)
     assert done.returncode == 0, done.stderr
     run = topologies.load(path).run

@@ -45,7 +45,8 @@ def test_a_run_over_contacts_equals_the_run_over_their_movement(tmp_path):
     moving = scenario(trace="t.movements", origin=[50.7, 7.1])
     mobility.write(moving.movement(), tmp_path / "t.conn", radius=150)
     meeting = scenario(trace="t.conn")
-    moved, met = runner.run(moving, tmp_path / "moved"), runner.run(meeting, tmp_path / "met")
+    moved = runner.run(moving, tmp_path / "moved")
+    met = runner.run(meeting, tmp_path / "met")
     assert records(met) == records(moved) and len(runs.of_kind(met, "radio_down")) > 20
     assert runs.contents(runs.run(met / "scenario.toml", tmp_path / "again")) == runs.contents(met)
     assert runs.manifest(moved)["origin"] == {"latitude": 50.7, "longitude": 7.1}
@@ -62,7 +63,8 @@ def test_a_run_over_contacts_equals_the_run_over_their_movement(tmp_path):
 
 
 def test_each_window_of_a_trace_is_repeatable_and_has_its_own_hash(tmp_path):
-    text, paths = "a b 0 100\na b 125 200\nb c 0 200\na c 0 900\n", []
+    text = "a b 0 100\na b 125 200\nb c 0 200\na c 0 900\n"
+    paths = []
     for start, changes in ((101, [24, 24]), (190, [0, 0, 10, 10]), (300, [])):
         scenario = contact_scenario(
             tmp_path, text, hosts={"count": 2}, mobility={"trace": "t.contacts", "start": start}

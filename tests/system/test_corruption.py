@@ -26,8 +26,10 @@ from tests.support.netns import NETNS_MARKS
 from tests.support.real_time import safety
 
 TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}
-LEASED, WRAPPED = {"strategy": "leased", **TIMES}, {"strategy": "wrapped", **TIMES}
-ADVERTISED, UPWARD = {"advertisements": "on", "replay_window": 1}, {"hierarchical": True}
+LEASED = {"strategy": "leased", **TIMES}
+WRAPPED = {"strategy": "wrapped", **TIMES}
+ADVERTISED = {"advertisements": "on", "replay_window": 1}
+UPWARD = {"hierarchical": True}
 EVERYTHING = ["tables", "clients", "flags", "clocks", "messages"]
 RESTART = [
     {"at": 9, "host": 1, "action": "crash"},
@@ -298,7 +300,9 @@ def test_a_restart_without_effect_says_why(tmp_path):
 @pytest.mark.parametrize(("later", "blamed"), [(0.01, False), (0.1, False), (1.0, True)])
 def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(later, blamed):
     routing = Routing(config.defaults(), {"f": 1})
-    network, link, client = table_audit.TableReplay(routing), TableHop(0, "0-1.1"), TableHop(1, client="app")
+    network = table_audit.TableReplay(routing)
+    link = TableHop(0, "0-1.1")
+    client = TableHop(1, client="app")
     network.count(routing.subscriptions, (client, "f"), 1)
     for place in (link, client):
         network.edit(place, ["f"], [])

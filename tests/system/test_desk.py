@@ -35,7 +35,8 @@ def start(host: Host) -> None:
 
 def play(scenario: topologies.Scenario, folder) -> None:
     with bridged(len(scenario.names)) as namespaces, ExitStack() as stack:
-        hosts, clients = [Host(name, node, folder) for node, name in enumerate(namespaces)], []
+        hosts = [Host(name, node, folder) for node, name in enumerate(namespaces)]
+        clients = []
         for host in hosts:
             start(host)
             stack.callback(host.end)
@@ -43,7 +44,8 @@ def play(scenario: topologies.Scenario, folder) -> None:
             host.ready()
             clients.append(stack.enter_context(Client(host.socket)))
             clients[-1].subscribe('kind = "walk"')
-        schedules, zero = desk.schedules(scenario, range(len(hosts))), time.time() + 4
+        schedules = desk.schedules(scenario, range(len(hosts)))
+        zero = time.time() + 4
         for node, schedule in schedules.items():
             (folder / "new").write_text(schedule.to_json(zero - node * HOUR + LAG * (node == 1)))
             (folder / "new").rename(folder / f"{node}.json")

@@ -100,7 +100,8 @@ def test_the_analysis_decrypts_only_with_the_key(spark, folder):
 
 def test_clones_with_the_same_id_and_epoch_use_different_nonces():
     config = NodeConfig(secret=PASSPHRASE, encryption=True)
-    settings, sent = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=config), []
+    settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=config)
+    sent = []
 
     async def start():
         with closing(UdpTransport(settings)) as transport:

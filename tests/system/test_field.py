@@ -66,7 +66,9 @@ class Device(Host):
         self.process.kill()
         gone = time.time()
         self.process.communicate()
-        synced, listed, slowest = {}, set(), 0.0
+        synced = {}
+        listed = set()
+        slowest = 0.0
         for inode, size, folder, began, ended in map(json.loads, self.fsyncs.read_text().splitlines()):
             slowest = max(slowest, ended - began)
             if folder is None:
@@ -87,7 +89,8 @@ def exchange_events(a: Device, b: Device, least: float, most: float = 120.0) -> 
             client.subscribe('kind = "walk"')
         received(one, two, {"kind": "walk"})
         received(two, one, {"kind": "walk"})
-        began, count = time.monotonic(), 0
+        began = time.monotonic()
+        count = 0
         while time.monotonic() < began + least or not all(device.rotated() for device in (a, b)):
             assert time.monotonic() < began + most, "no records were rotated"
             for client in (one, two):

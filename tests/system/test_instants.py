@@ -32,7 +32,8 @@ def scenario(folder, faults, more=""):
 
 
 def test_coinciding_actions_in_the_simulator(tmp_path):
-    loaded, records = topologies.load(scenario(tmp_path, RESTART)), []
+    loaded = topologies.load(scenario(tmp_path, RESTART))
+    records = []
     observe(loaded, lambda t, node, kind, fields: records.append((kind, node, t)), None)
     assert sorted((node, t) for kind, node, t in records if kind == "published") == [(0, 0), (1, 2), (2, 1)]
 
@@ -77,7 +78,8 @@ def test_a_subscription_that_begins_as_another_ends_survives_in_either_order(tmp
     rows = "".join(
         f'[[workload.subscribe]]\nhosts = [1]\nfilter = "{text}"\n{span}\n' for text, span in zip(texts, spans)
     )
-    path, records = scenario(tmp_path, ()), []
+    path = scenario(tmp_path, ())
+    records = []
     path.write_text(path.read_text().replace('[[workload.subscribe]]\nfilter = "due >= 0"\n', rows))
     observe(topologies.load(path), lambda t, node, kind, fields: records.append((kind, node, t)), None)
     assert ("delivered", 1, 2) in records

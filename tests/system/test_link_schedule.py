@@ -15,7 +15,8 @@ from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.mininet.carrier import PlannedLinks
 
-HOSTS, END = range(3), 4.0
+HOSTS = range(3)
+END = 4.0
 TIMES = [second + later for second in range(4) for later in (0.0, 1e-4, 2e-3)]
 DRAINS = 0.3  # s in which a host that stops may still send what it has queued
 
@@ -38,7 +39,8 @@ def trace(presence: dict[int, list[float]], contacts: dict[tuple[int, int], list
 @pytest.mark.extended_after(27)
 @pytest.mark.parametrize("seed", range(30))
 def test_the_records_of_hosts_and_links_follow_the_scenario(tmp_path, seed):
-    draw, pairs = random.Random(seed), list(combinations(HOSTS, 2))
+    draw = random.Random(seed)
+    pairs = list(combinations(HOSTS, 2))
     presence = {
         host: draw.choice(([0, END], borders(draw), [0, *sorted(draw.sample(TIMES[3:], 2)), END])) for host in HOSTS
     }
@@ -79,14 +81,17 @@ def pair(**radio) -> topologies.Scenario:
 
 
 def test_a_link_that_passes_a_tenth_of_the_frames_exists():
-    scenario, kinds = pair(loss=0.9), []
+    scenario = pair(loss=0.9)
+    kinds = []
     Medium(Clock(), scenario.movement(), scenario.radio, 1, print, lambda kind, **fields: kinds.append(kind))
     assert kinds == ["radio_up"] * 2 and not runner.warnings(scenario)
 
 
 @pytest.mark.parametrize("restarts", [False, True])
 def test_mininet_keeps_the_radio_of_a_host_that_restarts_at_once(restarts):
-    scenario, clock, on = pair(), Clock(), {0: True}
+    scenario = pair()
+    clock = Clock()
+    on = {0: True}
     plan = SimpleNamespace(scenario=scenario, movement=scenario.movement(), late=set)
     air = PlannedLinks(clock, plan, lambda kind, **fields: None, on.__setitem__)
     air.host_leaves(0)

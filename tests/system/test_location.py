@@ -17,7 +17,8 @@ EAST = [150, -10, 250, 10]  # contains host 2 of the chain
 
 def run(scenario):
     """Return the metrics, and (time, node, fields) by record kind."""
-    collector, records = MetricsCollector(scenario), defaultdict(list)
+    collector = MetricsCollector(scenario)
+    records = defaultdict(list)
 
     def listen(t, node, kind, fields):
         collector.record(t, node, kind, fields)
@@ -72,7 +73,8 @@ def test_deliveries_to_moving_hosts_agree_with_the_trace():
             "workload": {"kinds": 1, "subscriptions": 1, "publish_interval": 2, "radius": 100, "until": 28},
         }
     )
-    (metrics, records), paths = run(scenario), scenario.movement().trajectories
+    (metrics, records) = run(scenario)
+    paths = scenario.movement().trajectories
     delivered = {(fields["event"], node) for _, node, fields in records["delivered"]}
     for t, source, fields in records["published"]:
         for host, path in enumerate(paths):

@@ -20,7 +20,8 @@ ROOT = Path(__file__).resolve().parents[2]
 @pytest.mark.parametrize("way", ["launcher", "pip"])
 def test_files_in_a_run_directory_are_not_imported(tmp_path, way):
     """Run `analyse` and `compare`, which start Spark's Python workers, inside the run directory."""
-    marker, elsewhere = tmp_path / "ran", tmp_path / "bin"
+    marker = tmp_path / "ran"
+    elsewhere = tmp_path / "bin"
     elsewhere.mkdir()
     run = poisoned(network(3, 15.0, 4, deadline=5.0).write(tmp_path / "run"), marker)
     command = [sys.executable, "-P", "-m", "roamcast.cli"] if way == "launcher" else as_installed(elsewhere)

@@ -39,7 +39,8 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     path = runner.run(scenario, tmp_path / "run")
     assert [times(path, host, "node_started", "node_stopped") for host in range(4)] == [[0], [10, 30, 40], [0, 25], []]
     assert times(path, 1, "subscribed") == [10, 40] and runs.manifest(path)["never_up"] == [3]
-    found, collector = analyse_run(analysed.read(path)), MetricsCollector(scenario)
+    found = analyse_run(analysed.read(path))
+    collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
     for numbers in (
         found.numbers,

@@ -22,7 +22,8 @@ from tests.support import runs
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 FACTS = json.loads((TRACES / "expected.json").read_text())
-HOSTS, SECONDS = 4, 2.0
+HOSTS = 4
+SECONDS = 2.0
 OPTIONS = {name: facts.get("read_as", {}) for name, facts in FACTS.items()} | {
     "mininet-wifi/node1.dat": {"step": 1},
     "mininet-wifi/node2.dat": {"step": 1},

@@ -12,7 +12,9 @@ DURATION = 230.0
 
 def cross_partition_deliveries(directory) -> tuple[int, int, list[dict]]:
     """Return the expected (event, subscriber) pairs across the partition, how many arrived, and the deliveries."""
-    wanted, due, made = {}, set(), []
+    wanted = {}
+    due = set()
+    made = []
     for record in of_kind(directory, "subscribed", "published", "delivered"):
         if record["kind"] == "subscribed":
             wanted.setdefault(record["constraints"][0]["values"][0]["s"], set()).add(record["node"])

@@ -80,7 +80,8 @@ def test_the_run_directory_is_complete(park):
 def test_traffic_records_cover_the_whole_run_and_match_the_captures(chain, park):
     """The bytes that each node sent and received must match exactly, including the last second."""
     for directory in (chain, park):
-        reported, datagrams = {}, 0
+        reported = {}
+        datagrams = 0
         for record in of_kind(directory, "traffic"):
             sums = reported.setdefault(record["node"], [0, 0])
             for k, way in enumerate(("sent", "received")):
@@ -163,7 +164,8 @@ def test_different_protocols_get_the_same_channel_and_workload(tmp_path):
             manifest(found)["fidelity"]["receptions"],
         )
 
-    one, flood = met("one"), met("flood", node__strategy="flood", node__tree="none")
+    one = met("one")
+    flood = met("flood", node__strategy="flood", node__tree="none")
     other = met("other", node__forwarding="covering", node__hello_interval=0.7)
     seed = met("seed", run__seed=2)
     assert len([change for change in one[0] if change[0] > 0.0]) > 30 and len(one[1]) > 50 and len(one[2]) == 24

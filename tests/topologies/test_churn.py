@@ -32,7 +32,8 @@ def test_any_faults_combine_with_any_presence_intervals():
     for _ in range(500):
         way = Trajectory([0], [[0, 0]], sorted(draw.choices(range(-1, 12), k=2 * draw.randrange(4))))
         times = sorted(draw.sample(range(1, 10), draw.randrange(6)))
-        first, faults = draw.choice(["up", "down"]) if times else "up", []
+        first = draw.choice(["up", "down"]) if times else "up"
+        faults = []
         for at in times:
             faults.append(HostFault(at=at, host=0, action=draw.choice(list(NEXT[state_at(at, first, faults)]))))
         found = churn(faults, Movement(["a"], [way], 10))

@@ -13,7 +13,8 @@ from roamcast.topologies.errors import ScenarioError
 from roamcast.topologies.schema.churn import Churn
 from tests.support.scenarios import chain
 
-UPTIME, DOWNTIME = 30.0, 10.0
+UPTIME = 30.0
+DOWNTIME = 10.0
 TIMES = {"uptime": UPTIME, "downtime": DOWNTIME}
 ALPHA = 0.001  # the seeds are fixed, so these tests cannot flake
 distributions = pytest.mark.parametrize(

@@ -68,7 +68,8 @@ def test_groups_have_their_own_models_and_random_streams(load):
     scenario = load(MODEL + CARS + twins)
     assert scenario.groups["a"].mobility.area == (400, 400)
     assert [path.speed(10) for path in scenario.movement().trajectories[4:]] == [15, 15]
-    mixed, plain = positions(scenario), positions(load(MODEL))
+    mixed = positions(scenario)
+    plain = positions(load(MODEL))
     assert mixed[2:4] == plain[2:] and len({tuple(point) for point in mixed[:2] + plain[:2]}) == 4
 
 

@@ -48,7 +48,8 @@ def test_readme_lists_them_all():
 
 def test_park_30_has_the_documented_settings():
     scenario = _load("park-30")
-    motion, work = scenario.mobility, scenario.workload
+    motion = scenario.mobility
+    work = scenario.workload
     assert (len(scenario.names), scenario.run.duration, scenario.run.warm_up) == (30, 300.0, 30.0)
     assert (motion.area, motion.speed, motion.pause, motion.start) == (
         (600, 600),
@@ -75,7 +76,8 @@ def test_rwp50_ped_replays_the_bonnmotion_trace():
 def test_the_churn_study_runs_its_grid_for_each_protocol():
     settings = {setting.label: setting.scenario for setting in study.load(FOLDER / "studies/churn.toml").settings}
     assert len(settings) == 7 * 4
-    path, flooding = settings["path: uptime=30"], settings["flooding: uptime=30"]
+    path = settings["path: uptime=30"]
+    flooding = settings["flooding: uptime=30"]
     assert (path.node.reconcile, flooding.node.strategy, flooding.churn.uptime) == ("path", "flood", 30)
     assert path.all_faults() == flooding.all_faults()
 

@@ -6,7 +6,8 @@ from roamcast import topologies
 from roamcast.node.config import NodeConfig
 from tests.support.checkout import ROOT
 
-CHAIN, ROAMING = ROOT / "topologies/chain-5.toml", ROOT / "topologies/roaming-clients.toml"
+CHAIN = ROOT / "topologies/chain-5.toml"
+ROAMING = ROOT / "topologies/roaming-clients.toml"
 TREES = {"flood": "none", "structureless": "none", "semi_probabilistic": "none", "colored": "colored", "event": "maodv"}
 
 

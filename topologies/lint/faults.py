@@ -27,7 +27,8 @@ def _check_cuts(scenario: Scenario) -> Iterator[Diagnostic]:
     cuts = {k: f.link for k, f in enumerate(scenario.faults) if isinstance(f, LinkFault) and f.action == "cut"}
     if not 0 < len(cuts) <= MAX_CHECKED_LINKS:
         return
-    movement, reach = scenario.movement(), max_range(scenario)
+    movement = scenario.movement()
+    reach = max_range(scenario)
     for index, link in cuts.items():
         if not _ever_in_range(movement, link, reach):
             message = f"{scenario.naming.describe_all(link)} are never in range of each other, so no link is cut"
@@ -42,7 +43,8 @@ def _ever_in_range(movement: Movement, link: tuple[int, int], reach: float) -> b
 
 
 def _check_healing(scenario: Scenario) -> Iterator[Diagnostic]:
-    faults, node = damaging(scenario.faults), scenario.node.model_dump()
+    faults = damaging(scenario.faults)
+    node = scenario.node.model_dump()
     if not faults:
         return
     if reason := why_unmeasurable(node):

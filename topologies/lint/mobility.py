@@ -17,7 +17,9 @@ from roamcast.topologies.schema.mobility import PluginModel, Trace
 
 def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about [mobility]. Raises mobility.TraceError."""
-    table, run, count = scenario.mobility, scenario.run, max(scenario.followers, default=0) + 1
+    table = scenario.mobility
+    run = scenario.run
+    count = max(scenario.followers, default=0) + 1
     if scenario.mininet and scenario.mininet.attached:  # the script moves the stations
         return
     for name, group in scenario.groups.items():

@@ -39,7 +39,8 @@ def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
 
 def max_range(scenario: Scenario) -> float:
     """Return the distance (m) beyond which almost no frame is received, even from the strongest sender."""
-    radio, overrides = scenario.radio, scenario.radio_overrides
+    radio = scenario.radio
+    overrides = scenario.radio_overrides
     default = radio.range if isinstance(radio, UnitDiskRadio) else radio.tx_power
     strongest = max(overrides.get(host, default) for host in range(len(scenario.names)))
     if isinstance(radio, UnitDiskRadio):
@@ -49,7 +50,9 @@ def max_range(scenario: Scenario) -> float:
 
 
 def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
-    table, count, reach = scenario.mobility, len(scenario.names), max_range(scenario)
+    table = scenario.mobility
+    count = len(scenario.names)
+    reach = max_range(scenario)
     hint = f"increase the radio's range ({reach:.5g} m), or bring the hosts closer together"
     if count < 2 or scenario.run.is_short:
         return
@@ -70,7 +73,8 @@ def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:
 
 
 def _check_loss_and_delay(scenario: Scenario) -> Iterator[Diagnostic]:
-    radio, node = scenario.radio, scenario.node
+    radio = scenario.radio
+    node = scenario.node
     if not link_exists(1 - radio.loss) and not radio.links:
         message = f"fewer than {LINK_EXISTS:.0%} of the frames arrive, so no radio link counts as up"
         yield Diagnostic("unusable-radio", "radio.loss", message, "use a lower share")
@@ -83,7 +87,8 @@ def _check_loss_and_delay(scenario: Scenario) -> Iterator[Diagnostic]:
 
 def _check_rates(scenario: Scenario) -> Iterator[Diagnostic]:
     """Only Mininet-WiFi rounds the rate. Our own medium computes the airtime for any rate."""
-    rate, supported = scenario.radio.base_rate, (*DSSS, *OFDM)
+    rate = scenario.radio.base_rate
+    supported = (*DSSS, *OFDM)
     if scenario.run.world == "mininet" and rate not in supported:
         actual = max((other for other in supported if other <= rate), default=supported[0])
         message = f"{rate:g} bit/s is not an 802.11g rate, so broadcasts are sent at {actual:g} bit/s"

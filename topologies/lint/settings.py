@@ -25,7 +25,8 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
 
 def _check_window(scenario: Scenario) -> Iterator[Diagnostic]:
     run = scenario.run
-    (start, end), latest = run.window, run.duration - run.deadline
+    (start, end) = run.window
+    latest = run.duration - run.deadline
     if run.is_short:
         yield Diagnostic(
             "short-run",
@@ -44,7 +45,9 @@ def _check_window(scenario: Scenario) -> Iterator[Diagnostic]:
 
 def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
     """Yield (key, message, hint) for the values of [node] that do not suit the run or the radio."""
-    node, radio, run = scenario.node, scenario.radio, scenario.run
+    node = scenario.node
+    radio = scenario.radio
+    run = scenario.run
     discovery = node.hello_interval * node.time_scale * node.hello_up if node.flood_beacons else 0.0
     if node.time_scale > 1 and discovery > max(run.window[0], run.grace):
         message = f"neighbor discovery takes {discovery:g} s, but events are measured from {run.window[0]:g} s"

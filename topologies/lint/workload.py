@@ -33,7 +33,8 @@ def _check_completeness(scenario: Scenario) -> Iterator[Diagnostic]:
 
 
 def _check_capacity(scenario: Scenario) -> Iterator[Diagnostic]:
-    workload, names = scenario.workload, scenario.names
+    workload = scenario.workload
+    names = scenario.names
     sources = {  # key -> events per second, payload bytes
         f"workload.publish[{index}]": (len(table.hosts or names) * table.peak_rate(), mean(table.payload))
         for index, table in enumerate(workload.publish)

@@ -23,7 +23,9 @@ _TRANSITIONS = {
 
 def check(scenario: Scenario) -> Iterator[Finding]:
     """Check the time, the hosts and the action of each fault."""
-    count, duration, naming = len(scenario.names), scenario.run.duration, scenario.naming
+    count = len(scenario.names)
+    duration = scenario.run.duration
+    naming = scenario.naming
     for k, fault in enumerate(scenario.faults):
         if fault.at >= duration:
             yield f"faults[{k}].at", f"{fault.at:g} in a run of {duration:g} s", "expected a time within the run"
@@ -61,7 +63,8 @@ def _check_transitions(scenario: Scenario) -> Iterator[Finding]:
             state = "intact"
             name = "the link " + " - ".join(describe(host).removeprefix("host ") for host in fault.link)
         else:
-            target, name = fault.host, describe(fault.host)
+            target = fault.host
+            name = describe(fault.host)
             state = "down" if fault.action == "start" else "up"  # a host whose first fault is "start" begins down
         state = states.setdefault(target, state)
         allowed, complaint, next_state = _TRANSITIONS[fault.action]

@@ -15,9 +15,11 @@ RADIO_MODELS = {"range": "unit_disk", "tx_power": "log_distance"}  # the model t
 
 def check_groups(scenario: Scenario) -> Iterator[Finding]:
     """Check the members and the mobility model of each group."""
-    count, membership = len(scenario.names), dict[int, str]()
+    count = len(scenario.names)
+    membership = dict[int, str]()
     for name, group in scenario.groups.items():
-        key, size = f"groups.{name}", len(group.hosts)
+        key = f"groups.{name}"
+        size = len(group.hosts)
         if not size:
             yield key, "no members", "add hosts = [...] for existing hosts, or count for new ones"
         elif group.count not in (None, size):

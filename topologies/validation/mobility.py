@@ -17,7 +17,8 @@ from roamcast.topologies.schema.radio import UnitDiskRadio
 
 def check(scenario: Scenario) -> Iterator[Finding]:
     """Check positions, a built-in model or a plug-in model."""
-    table, count = scenario.mobility, len(scenario.names)
+    table = scenario.mobility
+    count = len(scenario.names)
     if isinstance(table, Static):
         if not len(scenario.followers) <= len(table.positions) <= count:
             yield "mobility.positions", f"{len(table.positions)} for {count} hosts", "expected one per host"
@@ -64,7 +65,8 @@ def _check_plugin(scenario: Scenario, table: PluginModel) -> Iterator[Finding]:
 
 def check_trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
     """Check that a trace fits the scenario's options, hosts and duration."""
-    table, count = scenario.mobility, len(scenario.followers)
+    table = scenario.mobility
+    count = len(scenario.followers)
     assert isinstance(table, Trace)
     if count > len(trace):
         key = "hosts.names" if scenario.hosts.names else "hosts.count"
@@ -83,7 +85,8 @@ def _check_name_order(scenario: Scenario, source_names: list[str], source: str, 
     """Refuse a name in hosts.names that the trace or model uses for another host."""
     if scenario.hosts.names is not None and source_names != [str(k) for k in range(len(source_names))]:
         for host, node in assign_nodes(scenario.followers, len(source_names)).items():
-            name, source_name = scenario.hosts.names[host], source_names[node]
+            name = scenario.hosts.names[host]
+            source_name = source_names[node]
             if name != source_name and name in source_names:
                 found = f'"{name}" for the {source}\'s host "{source_name}", but the {source} has another host "{name}"'
                 yield "hosts.names", found, f"{hint}, or give others"
@@ -94,7 +97,8 @@ def check_contact_trace(scenario: Scenario, movement: mobility.Movement) -> Iter
     """Refuse settings that need positions if the movement has only contacts."""
     if movement.links is None:
         return
-    radio, without = scenario.radio, "with a contact trace, which has no positions"
+    radio = scenario.radio
+    without = "with a contact trace, which has no positions"
     if scenario.run.world == "mininet":
         yield "run.world", f'"mininet" {without}', 'use "sim", "netns" or "hwsim"'
     if not isinstance(radio, UnitDiskRadio):

@@ -87,7 +87,8 @@ def _check_run(scenario: Scenario) -> Iterator[Finding]:
 
 
 def _check_radio(scenario: Scenario) -> Iterator[Finding]:
-    count, seen = len(scenario.names), set()
+    count = len(scenario.names)
+    seen = set()
     for k, link in enumerate(scenario.radio.links):
         yield from check_id(f"radio.links[{k}].from", link.from_, count)
         yield from check_id(f"radio.links[{k}].to", link.to, count)
@@ -104,7 +105,8 @@ def _check_radio(scenario: Scenario) -> Iterator[Finding]:
 
 
 def _check_node(scenario: Scenario) -> Iterator[Finding]:
-    node, radio = scenario.node, scenario.radio
+    node = scenario.node
+    radio = scenario.radio
     for key, found, hint in config.value_errors(node.model_dump()):
         yield f"node.{key}", found, f"expected {hint}"
     for key, found, hint in config.conflicts(node.model_dump()):

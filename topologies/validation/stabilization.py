@@ -20,7 +20,8 @@ MAX_POSITIONS = 2000  # beyond this, a stated diameter is not compared with the 
 
 def check_lease(scenario: Scenario) -> Iterator[Finding]:
     """Check that the lease is long enough, and that the root and the stated diameter are possible."""
-    values, count = scenario.node.model_dump(), len(scenario.brokers)
+    values = scenario.node.model_dump()
+    count = len(scenario.brokers)
     if stabilization.bound(values, count) is None or any(config.value_errors(values)):
         return
     for key, found, hint in stabilization.lease_errors(values, count):
@@ -39,7 +40,9 @@ def check_lease(scenario: Scenario) -> Iterator[Finding]:
 
 def _min_diameter(scenario: Scenario) -> int:
     """Return a lower bound (hops) for the diameter of a spanning tree, or 0 if the links are not known in advance."""
-    table, radio, count = scenario.mobility, scenario.radio, len(scenario.names)
+    table = scenario.mobility
+    radio = scenario.radio
+    count = len(scenario.names)
     if not isinstance(table, Static) or not isinstance(radio, UnitDiskRadio) or radio.links:
         return 0
     if scenario.radio_overrides or len(scenario.followers) < count:
@@ -90,7 +93,8 @@ def why_unmeasurable(node: Mapping[str, Any]) -> str | None:
 
 def check_corruptions(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
     """Check that each corruption and each restart with old state can be carried out."""
-    faults, kinds = damaging(scenario.faults), corruptible_state(scenario.node.model_dump())
+    faults = damaging(scenario.faults)
+    kinds = corruptible_state(scenario.node.model_dump())
     if len(faults) > MAX_CORRUPTIONS:
         yield "faults", f"{len(faults):,} corruptions", f"expected at most {MAX_CORRUPTIONS:,}"
         return

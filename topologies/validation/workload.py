@@ -22,7 +22,8 @@ MAX_BURST = 100_000  # events
 
 def check(scenario: Scenario) -> Iterator[Finding]:
     """Check the generator, the explicit tables and the log."""
-    workload, duration = scenario.workload, scenario.run.duration
+    workload = scenario.workload
+    duration = scenario.run.duration
     if workload.subscriptions and not workload.kinds:
         found = f"{workload.subscriptions} and no kinds; explicit events and subscriptions switch the generator off"
         yield "workload.subscriptions", found, "give workload.kinds too, or leave it out"
@@ -80,7 +81,8 @@ def _node_disabled_by(scenario: Scenario, host: int) -> str:
 
 def _check_roaming(scenario: Scenario) -> Iterator[Finding]:
     """Check that roaming clients have brokers, and a tree for their handoffs."""
-    roam, count = scenario.workload.roam, len(scenario.names)
+    roam = scenario.workload.roam
+    count = len(scenario.names)
     for host in roam:
         yield from check_id("workload.roam", host, count)
         if host < count and (setting := _node_disabled_by(scenario, host)):
@@ -113,7 +115,8 @@ def _check_roaming(scenario: Scenario) -> Iterator[Finding]:
 
 def _check_size(scenario: Scenario) -> Iterator[Finding]:
     """Check the number of filters per host and the size of the schedule."""
-    workload, count = scenario.workload, len(scenario.names)
+    workload = scenario.workload
+    count = len(scenario.names)
     for_all = sum(row.filter_count for row in workload.subscribe if row.hosts is None)
     per_host: Counter[int] = Counter()
     for row in workload.subscribe:
@@ -214,7 +217,9 @@ def _check_timing(key: str, row: Publish) -> Iterator[Finding]:
 
 def _check_totals(scenario: Scenario) -> Iterator[Finding]:
     """Check the number of publications and of subscription changes in the run."""
-    workload, hosts, duration = scenario.workload, len(scenario.names), scenario.run.duration
+    workload = scenario.workload
+    hosts = len(scenario.names)
+    duration = scenario.run.duration
     if (events := scenario.expected_events) > MAX_EVENTS:
         yield (
             "workload",

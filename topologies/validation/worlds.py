@@ -15,7 +15,8 @@ def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
     """Refuse radio settings and faults that wmediumd, the medium of Mininet-WiFi, cannot model."""
     if scenario.run.world != "mininet":
         return
-    radio, alternative = scenario.radio, 'run.world = "hwsim", which uses our medium'
+    radio = scenario.radio
+    alternative = 'run.world = "hwsim", which uses our medium'
     if scenario.obstacles is not None:
         yield (
             "radio.obstacles",
@@ -48,7 +49,8 @@ def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
 
 def check_mininet_table(scenario: Scenario) -> Iterator[Finding]:
     """Check the table [mininet] against the world and the hosts."""
-    table, path = scenario.mininet, scenario.topology
+    table = scenario.mininet
+    path = scenario.topology
     if table is None:
         return
     if scenario.run.world != "mininet":

@@ -71,7 +71,8 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
 
     if pcap.format_error(path):
         raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
-    empty, reassembler = True, Reassembler()
+    empty = True
+    reassembler = Reassembler()
     for packet in pcap.read_packets(pcap.FileSplit(path)):
         error = packet.error or ""
         if packet.link_type is not None:
@@ -101,10 +102,12 @@ def _format_frame(packet: Packet, link: int, reassembler: Reassembler, secrets: 
     if packet.time is not None:
         timestamp = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
     frame = headers.decode_headers(link, packet.length or 0, packet.data, packet.has_fcs, reassembler)
-    payload, note = frame.payload, ""
+    payload = frame.payload
+    note = ""
     if payload and datagrams.is_encrypted(payload):
         if plain := datagrams.decrypt(payload, secrets):
-            payload, note = plain, " (decrypted)"
+            payload = plain
+            note = " (decrypted)"
         else:
             note = " (the keys do not fit)" if secrets else " (needs --keys)"
     # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own

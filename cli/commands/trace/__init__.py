@@ -171,7 +171,8 @@ def _contacts(args: Arguments) -> None:
         print_error(f"note: contacts are listed from {start:.15g} to {end:.15g} s")
     for line in _describe(movement, args.source):
         print_error(line)
-    table, names = csv.writer(sys.stdout, lineterminator="\n"), movement.names
+    table = csv.writer(sys.stdout, lineterminator="\n")
+    names = movement.names
     table.writerow(("host1", "host2", "start", "end"))
     table.writerows((names[i], names[j], up, down) for i, j, up, down in contacts.tolist())
 

@@ -109,7 +109,8 @@ class Prophet(MeshStrategy):
     # --8<-- [start:equations]
     def encounter(self, neighbor):
         """Equation 1. Encounters in quick succession count for less."""
-        settings, old = self.parameters, self.predictability.get(neighbor, 0.0)
+        settings = self.parameters
+        old = self.predictability.get(neighbor, 0.0)
         if old < settings.p_first_threshold:
             self.predictability[neighbor] = settings.p_encounter_first
         else:

@@ -29,7 +29,11 @@ MINUTE = 60.0  # s covered by one estimate
 MAX_OVERLAP = 1.0  # s by which two incarnations of a node may appear to overlap
 MIN_WALL_TIME = 1_672_531_200.0  # Unix time of 2023-01-01; an earlier wall clock was never set
 ROUNDING = 1e-3  # s by which a datagram may seem to arrive before it was sent, on one machine
-REFERENCE, MACHINE, DATAGRAMS, ONE_WAY, WALL = "reference", "machine", "datagrams", "one way", "wall clock"
+REFERENCE = "reference"
+MACHINE = "machine"
+DATAGRAMS = "datagrams"
+ONE_WAY = "one way"
+WALL = "wall clock"
 _ISOLATED = "it exchanged no datagram with the others"
 
 # number of rejected samples, and their largest deviation (s)
@@ -208,7 +212,8 @@ def _drop_replays(edges: dict[IncarnationId, dict[IncarnationId, _Edge]], networ
         ]
 
     for a, b in [(a, b) for a in edges for b in edges[a] if a < b and group_of[a] is not group_of[b]]:
-        t, offset = edges[a][b].at[0], edges[a][b].offsets[0]
+        t = edges[a][b].at[0]
+        offset = edges[a][b].offsets[0]
         for (node, first, last), (other, begins, ends) in product(spans(a, t), spans(b, t + offset)):
             if node == other and min(last, ends) - max(first, begins) > MAX_OVERLAP:
                 del edges[a][b], edges[b][a]
@@ -251,10 +256,12 @@ def _number_walks(
 
 def _components(edges: _Edges) -> list[list[IncarnationId]]:
     """Return the connected components, each sorted."""
-    groups, visited = [], set()
+    groups = []
+    visited = set()
     for name in sorted(edges):
         if name not in visited:
-            group, queue = [], [name]
+            group = []
+            queue = [name]
             visited.add(name)
             while queue:
                 member = queue.pop()
@@ -399,7 +406,8 @@ def _track_drift(clocks: Clocks, edges: _Edges) -> dict[IncarnationId, Clock]:
             remote = local[source] + offset
             shift[name] = clocks[source].run_time(local[source]) + shift[source] - clocks[name].run_time(remote)
             knots[source].setdefault(local[source], shift[source])
-            knots[name][local[name]], error[name] = shift[name], max(error[name], path_error)
+            knots[name][local[name]] = shift[name]
+            error[name] = max(error[name], path_error)
     return {name: _shift(clock, knots[name])._replace(error=error[name]) for name, clock in clocks.items()}
 
 
@@ -479,7 +487,8 @@ def _shift(clock: Clock, knots: Mapping[float, float]) -> Clock:
     """Add corrections (s) to a clock. `knots` maps ascending local times to corrections."""
     if not any(knots.values()):
         return clock
-    shift, at = Clock(tuple(knots), tuple(knots.values()), "", 0.0), sorted({*clock.at, *knots})
+    shift = Clock(tuple(knots), tuple(knots.values()), "", 0.0)
+    at = sorted({*clock.at, *knots})
     return clock._replace(at=tuple(at), offsets=tuple(clock.offset(t) + shift.offset(t) for t in at))
 
 
@@ -498,27 +507,31 @@ def _build_edges(
     }
     shared = _machine_offsets(network)
     for a, b in sorted(pairs | shared.keys()):
-        forward, backward = delays(network[a], a, network[b], False), delays(network[b], b, network[a], True)
+        forward = delays(network[a], a, network[b], False)
+        backward = delays(network[b], b, network[a], True)
         upper, lower, rejected, uncertainty = reject_outliers(forward, backward)
         if rejected:
             outliers[a, b] = len(rejected), max(rejected)
         edge = _estimate(upper, lower)
         if edge is not None and edge.method == ONE_WAY and not forward[0] and not backward[0]:
             edge = edge._replace(error=math.inf)  # an event may have waited for any time
-        top, floor = min((x for _, x in upper), default=math.inf), max((x for _, x in lower), default=-math.inf)
+        top = min((x for _, x in upper), default=math.inf)
+        floor = max((x for _, x in lower), default=-math.inf)
         # clones of a running virtual machine have the same id, so the datagrams have to agree
         if (a, b) in shared and floor - ROUNDING <= shared[a, b] <= top + ROUNDING:
             edge = _Edge((0.0,), (shared[a, b],), 0.0, MACHINE)
             ranges[a, b] = OffsetRange([(0.0, shared[a, b])], [(0.0, shared[a, b])], fixed=True)
         elif edge is not None:
             if uncertainty:
-                edge, conflicts[a, b] = edge._replace(error=edge.error + uncertainty), uncertainty
+                edge = edge._replace(error=edge.error + uncertainty)
+                conflicts[a, b] = uncertainty
             if upper and lower:
                 ranges[a, b] = OffsetRange(
                     [(t, x + uncertainty) for t, x in upper], [(t, x - uncertainty) for t, x in lower]
                 )
         if edge is not None:
-            edges[a][b], edges[b][a] = edge, edge.reverse()
+            edges[a][b] = edge
+            edges[b][a] = edge.reverse()
     return edges, ranges, outliers, conflicts
 
 
@@ -551,7 +564,8 @@ def _estimate(upper: Sequence[tuple[float, float]], lower: Sequence[tuple[float,
     if not upper or not lower:  # one direction only: assume zero delay
         t, bound = min(upper, key=lambda x: x[1]) if upper else max(lower, key=lambda x: x[1])
         return _Edge((t,), (bound,), 1.0, ONE_WAY)
-    tops, floors = _by_minute(upper, min), _by_minute(lower, max)
+    tops = _by_minute(upper, min)
+    floors = _by_minute(lower, max)
     minutes = informative_windows(tops, floors, MINUTE)
     if not minutes:  # use the closest minutes, and allow for drift between them
         known = sorted(floors)

@@ -43,7 +43,8 @@ class _Envelope:
 
     def __init__(self, bounds: np.ndarray, slowest: float, fastest: float) -> None:
         self._times, values = bounds.T
-        self._slowest, self._fastest = slowest, fastest
+        self._slowest = slowest
+        self._fastest = fastest
         self._before = np.append(np.inf, np.minimum.accumulate(values - fastest * self._times))
         self._after = np.append(np.minimum.accumulate((values - slowest * self._times)[::-1])[::-1], np.inf)
 
@@ -56,9 +57,11 @@ class OffsetRange:
     """The feasible offsets of a second clock against a first. `fixed` means that both are one machine's clock."""
 
     def __init__(self, upper: Sequence[Bound], lower: Sequence[Bound], fixed: bool = False) -> None:
-        above, below = np.array(sorted(upper)), np.array(sorted(lower)) * (1, -1)
+        above = np.array(sorted(upper))
+        below = np.array(sorted(lower)) * (1, -1)
         slowest, fastest = (0.0, 0.0) if fixed else _rates(_tightest(above), _tightest(below))
-        self.above, self.below = _Envelope(above, slowest, fastest), _Envelope(below, -fastest, -slowest)
+        self.above = _Envelope(above, slowest, fastest)
+        self.below = _Envelope(below, -fastest, -slowest)
 
 
 def _tightest(bounds: np.ndarray) -> np.ndarray:
@@ -68,7 +71,8 @@ def _tightest(bounds: np.ndarray) -> np.ndarray:
 
 def _rates(above: np.ndarray, below: np.ndarray) -> tuple[float, float]:
     """Return the minimum and maximum drift rate. `below` holds the negated lower bounds."""
-    later, gap = above[:, :1] - below[:, 0], above[:, 1:] + below[:, 1]
+    later = above[:, :1] - below[:, 0]
+    gap = above[:, 1:] + below[:, 1]
     fastest = float((gap[later > GRID_STEP] / later[later > GRID_STEP] + MAX_WANDER).min(initial=MAX_DRIFT))
     slowest = float((gap[later < -GRID_STEP] / later[later < -GRID_STEP] - MAX_WANDER).max(initial=-MAX_DRIFT))
     if slowest > fastest:  # no crystal does that: the clock is being slewed
@@ -96,7 +100,10 @@ def errors(
         }
         index, lead = _shortest_paths(timelines, ranges, part, list(pairs))
         for (a, b), rows in pairs.items():
-            first, second, step, (start, end) = timelines[a], timelines[b], steps[a, b][rows], spans[a, b][rows].T
+            first = timelines[a]
+            second = timelines[b]
+            step = steps[a, b][rows]
+            (start, end) = spans[a, b][rows].T
             k = np.searchsorted(part, step)
             # change of the corrections between the grid point and the span's ends
             moved = (
@@ -132,7 +139,8 @@ def _shortest_paths(
         offsets = {name: timelines[name].offset_at_run(times) for name in index}
         for (a, b), offset_range in ranges.items():
             if a in index and b in index:
-                local, estimate = times - offsets[a], offsets[a] - offsets[b]
+                local = times - offsets[a]
+                estimate = offsets[a] - offsets[b]
                 lead[index[a], index[b]] = offset_range.above.at(local) - estimate
                 lead[index[b], index[a]] = offset_range.below.at(local) + estimate
         np.maximum(lead, 0.0, out=lead)  # bounds that contradict each other must not shorten a chain

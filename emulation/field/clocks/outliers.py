@@ -74,7 +74,8 @@ def reject_outliers(forward: Delays, backward: Delays) -> Inliers:
         )
     upper, lower = forward[0] + forward[1], _negate(backward[0] + backward[1])
     spread = max(x for _, x in lower) - min(x for _, x in upper) + _drift([*upper, *lower]) + SLACK
-    rejected, decisive = [], True
+    rejected = []
+    decisive = True
     for width in WINDOWS:
         upper, lower, decided = _filter_by_vote(upper, lower, width, rejected)
         decisive &= decided
@@ -93,7 +94,8 @@ def informative_windows(tops: Mapping[int, float], floors: Mapping[int, float], 
         for k in windows:
             if last is not None:
                 drift = MAX_DRIFT * width * (abs(k - last) + 1)
-                top, floor = tops[last] + drift, floors[last] - drift
+                top = tops[last] + drift
+                floor = floors[last] - drift
                 if floors[k] <= top and floor <= tops[k] and tops[k] - floors[k] > abs(top - floor):
                     loose.add(k)
                     continue
@@ -127,7 +129,8 @@ def _check_drift(
     upper: list[Bound], lower: list[Bound], rejected: list[float]
 ) -> tuple[list[Bound], list[Bound], bool]:
     """Reject a single bound that contradicts many across windows. Also return whether the rest is consistent."""
-    above, below = _violations(upper, lower), _violations(_negate(lower), _negate(upper))
+    above = _violations(upper, lower)
+    below = _violations(_negate(lower), _negate(upper))
     if len(above) == 1 and len(below) >= MIN_SAMPLES and len(upper) > MIN_SAMPLES:
         rejected += above.values()
         return [sample for k, sample in enumerate(upper) if k not in above], lower, True
@@ -166,7 +169,8 @@ def _filter_by_vote(
     upper: Sequence[Bound], lower: Sequence[Bound], width: float, rejected: list[float]
 ) -> tuple[list[Bound], list[Bound], bool]:
     """Keep the bounds that match each window's vote. Also return whether all votes were decisive."""
-    tops, floors = _by_window(upper, width), _by_window(lower, width)
+    tops = _by_window(upper, width)
+    floors = _by_window(lower, width)
     slack = 3 * width * MAX_DRIFT  # s that true bounds may contradict each other
     kept: tuple[list[Bound], list[Bound]] = [], []
     decisive = True
@@ -213,7 +217,8 @@ def _vote(above: list[float], below: list[float], slack: float) -> _Vote | None:
 
 def _drop_isolated(bounds: Sequence[Bound]) -> tuple[list[Bound], list[float]]:
     """Reject isolated minima among one-way delays. Return the remaining bounds and the deviations (s)."""
-    kept, rejected = sorted(bounds, key=lambda x: x[1]), []
+    kept = sorted(bounds, key=lambda x: x[1])
+    rejected = []
     while len(kept) >= MIN_SAMPLES and kept[1][1] - kept[0][1] > SUPPORT + MAX_DRIFT * abs(kept[1][0] - kept[0][0]):
         rejected.append(kept[1][1] - kept[0][1])
         del kept[0]

@@ -107,7 +107,8 @@ class Suspensions:
                 bounds += [sign * min(near)] if near else []
         if len(bounds) < 4 or bounds[0] < bounds[2] or bounds[1] < bounds[3]:  # one of them is false
             return None
-        shortest, longest = bounds[3] - bounds[0], bounds[1] - bounds[2]
+        shortest = bounds[3] - bounds[0]
+        longest = bounds[1] - bounds[2]
         return ((longest - shortest) / 2, (longest + shortest) / 2) if longest - shortest < SLACK else None
 
     def widen_errors(self, clocks: Mapping[IncarnationId, Clock]) -> dict[IncarnationId, Clock]:

@@ -32,12 +32,15 @@ class ScenarioClock:
     """
 
     def __init__(self, run: dict[str, Any], path: Path) -> None:
-        self._path, self._boot, self._saved_at = path, agent.boot_id(), -math.inf
+        self._path = path
+        self._boot = agent.boot_id()
+        self._saved_at = -math.inf
         saved = {"time": 0.0, "boot": None}
         with suppress(OSError, ValueError):
             saved = json.loads(path.read_text())
         anchors: list[dict[str, Any]] = [anchor for anchor in (run, saved) if anchor["boot"] == self._boot]
-        progress, by_wall = saved["time"] or 0.0, time.time() - run["start"]
+        progress = saved["time"] or 0.0
+        by_wall = time.time() - run["start"]
         resumed = by_wall if progress <= by_wall < run["duration"] else progress
         self._zero: float = anchors[0]["monotonic"] if anchors else time.monotonic() - resumed
 
@@ -47,7 +50,8 @@ class ScenarioClock:
     def save(self) -> None:
         """Store the progress, at most once per SAVE_INTERVAL."""
         if (now := self.now()) >= self._saved_at + SAVE_INTERVAL:
-            self._saved_at, temporary = now, self._path.with_suffix(".part")
+            self._saved_at = now
+            temporary = self._path.with_suffix(".part")
             with suppress(OSError):  # the workload continues on a full card
                 temporary.write_text(json.dumps({"time": now, "boot": self._boot, "monotonic": self._zero}))
                 temporary.replace(self._path)

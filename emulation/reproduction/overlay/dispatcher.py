@@ -69,7 +69,8 @@ class OutOfBand:
     """Delivers out-of-band messages in one hop, regardless of the tree."""
 
     def __init__(self, network: Network, peers: list[Dispatcher]) -> None:
-        self._network, self._peers = network, peers
+        self._network = network
+        self._peers = peers
         self.last_fragment_at = -math.inf  # messages travel whole
 
     def send(self, route: Route, message: wire.Message) -> None:
@@ -133,11 +134,16 @@ class Dispatcher(OverlayEndpoint):
                 duration += network.account_recovery(message, count)
         elif message.family == "recovery":
             duration = network.account_recovery(message, len(links))
-            loss, salt = network.loss, network.salt()
+            loss = network.loss
+            salt = network.salt()
         else:
-            loss, salt = 0.0, 0
+            loss = 0.0
+            salt = 0
             duration = network.account(message, len(links))
-        ends, heap, now, cause = self.ends, network.heap, network.time, network.cause
+        ends = self.ends
+        heap = network.heap
+        now = network.time
+        cause = network.cause
         order = network.order
         for link in links:
             end = ends[link]

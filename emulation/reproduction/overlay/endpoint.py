@@ -18,7 +18,9 @@ class OverlayEndpoint:
     """The parts of `Broadcaster` and `ManagedChannels` (node/interfaces.py) that all simulators share."""
 
     def __init__(self, node: NodeId, config: NodeConfig, env: Runtime) -> None:
-        self.local, self.config, self.env = Peer(node, 1), config, env
+        self.local = Peer(node, 1)
+        self.config = config
+        self.env = env
         self.limiter = RateLimiter(env)
         self.work = WorkQueue(env, self.limiter)
 

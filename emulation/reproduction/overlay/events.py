@@ -80,7 +80,8 @@ class SharedSeenEvents(SeenEvents):
 
     def __init__(self, node: NodeId, seen: dict[tuple[NodeId, int], int]) -> None:
         super().__init__()
-        self._bit, self._seen = 1 << node, seen
+        self._bit = 1 << node
+        self._seen = seen
 
     def add_if_new(
         self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
@@ -167,7 +168,8 @@ def useful(text: Text, ends: list[tuple[int, int]]) -> int:
 
     `ends[code]` is (sender, receiver). On a tree, a receiver's own messages come later in the trail.
     """
-    got, count = text.got, 0
+    got = text.got
+    count = 0
     for code in reversed(text.trail):
         sender, receiver = ends[code]
         if got >> receiver & 1:

@@ -16,10 +16,13 @@ Edge = tuple[int, int]  # the lower end first
 
 def balanced(count: int, degree: int, rng: random.Random) -> list[Edge]:
     """Return a complete tree in breadth-first order, whose inner nodes have `degree` neighbors."""
-    edges, parent, room = [], 0, degree
+    edges = []
+    parent = 0
+    room = degree
     for child in range(1, count):
         if room == 0:
-            parent, room = parent + 1, degree - 1
+            parent = parent + 1
+            room = degree - 1
         edges.append((parent, child))
         room -= 1
     return edges
@@ -27,7 +30,9 @@ def balanced(count: int, degree: int, rng: random.Random) -> list[Edge]:
 
 def scattered(count: int, degree: int, rng: random.Random) -> list[Edge]:
     """Return a random recursive tree: each node joins an earlier one with fewer than `degree` neighbors."""
-    edges, free, neighbors = [], [0], [0] * count
+    edges = []
+    free = [0]
+    neighbors = [0] * count
     for child in range(1, count):
         at = rng.randrange(len(free))
         parent = free[at]
@@ -109,7 +114,9 @@ def _renumber_breadth_first(edges: list[Edge]) -> list[Edge]:
     for a, b in edges:
         near.setdefault(a, []).append(b)
         near.setdefault(b, []).append(a)
-    names, result, todo = {0: 0}, [], deque([0])
+    names = {0: 0}
+    result = []
+    todo = deque([0])
     while todo:
         here = todo.popleft()
         for other in near[here]:
@@ -157,7 +164,8 @@ class Graph:
 
     def part(self, start: int) -> dict[int, int]:
         """Return the component of `start`, mapping each node to its predecessor in a breadth-first search."""
-        result, todo = {start: start}, deque([start])
+        result = {start: start}
+        todo = deque([start])
         while todo:
             here = todo.popleft()
             for other in self.near[here]:

@@ -111,7 +111,8 @@ class WithoutFlush:
 
     def __init__(self, channels: Channels) -> None:
         self._channels = channels
-        self.sent_position, self.received_position = channels.sent_position, channels.received_position
+        self.sent_position = channels.sent_position
+        self.received_position = channels.received_position
         self.acknowledged_position = channels.acknowledged_position
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:

@@ -108,7 +108,9 @@ class Network:
         self.event_time = event_bits / bandwidth
         self._pattern_time = pattern_bits / bandwidth
         self._control_time = control_bits / bandwidth
-        self._bandwidth, self._event_bits, self._number_bits = bandwidth, event_bits, number_bits
+        self._bandwidth = bandwidth
+        self._event_bits = event_bits
+        self._number_bits = number_bits
         self._control_bits = control_bits
         self._rng = rng or random.Random(0)
 
@@ -151,7 +153,8 @@ class Network:
     def run(self, until: float) -> None:
         """Execute all actions before `until`, with ties in scheduling order. Raises Storm."""
         heap = self.heap
-        events, involving = wire.EVENTS, frozenset(INVOLVING)
+        events = wire.EVENTS
+        involving = frozenset(INVOLVING)
         while heap:
             item = heappop(heap)
             time, order, end, payload, cause = item

@@ -86,7 +86,8 @@ def _subscriptions(parameters: Parameters) -> tuple[list[int], list[Subscription
     nodes = list(range(parameters.dispatchers))
     rng.shuffle(nodes)
     inside = round(parameters.core * parameters.dispatchers)
-    core, others = nodes[:inside], nodes[inside:]
+    core = nodes[:inside]
+    others = nodes[inside:]
     found = []
     for group in (core, others):
         for node in group[: round(parameters.subscribers * len(group))]:
@@ -100,7 +101,8 @@ def _subscriptions(parameters: Parameters) -> tuple[list[int], list[Subscription
 
 def _churn(parameters: Parameters, node: int, held: list[int], own: random.Random) -> list[Subscription]:
     """Return the changes of a subscriber outside the core, which replaces a pattern at Poisson times."""
-    found, at = [], parameters.settled
+    found = []
+    at = parameters.settled
     while parameters.churn and parameters.patterns < parameters.available:
         at += own.expovariate(parameters.churn / 2)  # each time two: an unsubscription and a subscription
         if at >= parameters.duration:

@@ -115,7 +115,8 @@ class Script:
 
     def component(self, node: NodeId) -> list[NodeId]:
         """Return the node's component in breadth-first order."""
-        found, seen = [node], {node}
+        found = [node]
+        seen = {node}
         for one in found:
             for other in self.neighbors[one]:
                 if other not in seen:

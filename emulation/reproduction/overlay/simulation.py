@@ -44,7 +44,8 @@ def run(parameters: Parameters) -> dict[str, Any]:
 
 class Run:
     def __init__(self, parameters: Parameters, script: Script) -> None:
-        self.parameters, self.script = parameters, script
+        self.parameters = parameters
+        self.script = script
         self.network = Network(
             parameters.bandwidth,
             parameters.pattern_bits,
@@ -119,13 +120,16 @@ class Run:
         self.tree.cut(self._rids[change])
 
     def _replace(self, change: Reconfiguration) -> None:
-        path, turn = change.path, change.turn
-        reconfiguration_id, named = self._rids.pop(change), change.reconnects
+        path = change.path
+        turn = change.turn
+        reconfiguration_id = self._rids.pop(change)
+        named = change.reconnects
         old = path[:: len(path) - 1] if named else change.lost
         self.tree.replace(reconfiguration_id, (old[0], path[turn]), (old[1], path[turn + 1]), named)
 
     def _subscribe(self, change: Subscription) -> None:
-        dispatcher, wanted = self.dispatchers[change.node], pattern(change.pattern)
+        dispatcher = self.dispatchers[change.node]
+        wanted = pattern(change.pattern)
         bit = 1 << change.node & self._core
         if change.wanted:
             dispatcher.since[wanted.hash] = change.at
@@ -136,9 +140,11 @@ class Run:
             dispatcher.routing.unsubscribe(CLIENT, wanted.hash)
 
     def _publisher(self, node: int) -> None:
-        parameters, rng = self.parameters, stream(self.parameters, "events", node)
+        parameters = self.parameters
+        rng = stream(self.parameters, "events", node)
         salts = stream(parameters, "losses", node)
-        network, routing = self.network, self.dispatchers[node].routing
+        network = self.network
+        routing = self.dispatchers[node].routing
         sequence = count(1)
 
         def publish() -> None:
@@ -156,11 +162,13 @@ class Run:
         network.call_at(rng.expovariate(parameters.publish), publish, -1)
 
     def result(self, began: float) -> dict[str, Any]:
-        network, parameters = self.network, self.parameters
+        network = self.network
+        parameters = self.parameters
         bins = round(parameters.duration / BIN)
         start = round(parameters.first / BIN)
         before = recovery = {}
-        messages, events = [], []
+        messages = []
+        events = []
         for number in range(bins):
             if number == start:
                 before, recovery = (

@@ -26,11 +26,14 @@ from roamcast.emulation.studies.engine import Params, Result
 from roamcast.node.filters import parse
 from roamcast.node.location.attributes import restrict
 
-HOSTS, DURATION = 30, 40.0  # s
-SIDE, AREA_SIDE = 600, 150  # m
+HOSTS = 30  # s
+DURATION = 40.0  # s
+SIDE = 600  # m
+AREA_SIDE = 150  # m
 KINDS = 4  # of events
 STANDARD: Params = {"speed": 1, "lifetime": 10}  # m/s; s of a subscription
-FLOODED, TABLES = Series("flooded", {"tables": False}), Series("tables", {"tables": True})
+FLOODED = Series("flooded", {"tables": False})
+TABLES = Series("tables", {"tables": True})
 
 
 def normalize(given: Params) -> Params:

@@ -82,8 +82,11 @@ class _Cache(Cache):
     def __init__(
         self, capacity: int, periods: int, size: int, events: Groups, positions: Positions, published: Callable[[], int]
     ) -> None:
-        self._capacity, self._bytes = capacity, size
-        self._events, self._positions, self._published = events, positions, published
+        self._capacity = capacity
+        self._bytes = size
+        self._events = events
+        self._positions = positions
+        self._published = published
         self._ends = deque([0] * (periods + 1), maxlen=periods + 1)  # how many ids it had seen when each period ended
 
     def end_period(self) -> tuple[bytes, Sample]:
@@ -93,7 +96,8 @@ class _Cache(Cache):
         kept = self._events[first : ends[-1]]
         sample = kept if first > ends[0] else self._events[ends[1] : ends[-2]]
         bloom = _Filter()
-        bloom.bits, bloom.passing = np.zeros(8 * self._bytes, bool), {}
+        bloom.bits = np.zeros(8 * self._bytes, bool)
+        bloom.passing = {}
         bloom.bits.put(self._positions.take(kept, axis=0), True)
         return bloom, _Sample(sample, self._positions)
 
@@ -103,8 +107,10 @@ def caches(workload: Workload, capacity: int, periods: int, size: int, now: Call
 
     `now` gives the time in ticks.
     """
-    groups, times = workload.event_groups(), workload.event_times
-    positions, brokers = _positions(len(times), size), groups.ravel()
+    groups = workload.event_groups()
+    times = workload.event_times
+    positions = _positions(len(times), size)
+    brokers = groups.ravel()
     events = np.argsort(brokers, kind="stable") // groups.shape[1]  # by broker, then by time
     ends = np.bincount(brokers, minlength=workload.scenario.brokers).cumsum()
     return [

@@ -133,7 +133,8 @@ class _Direct:
     """Takes a message to any broker, outside the links."""
 
     def __init__(self, node: NodeId, world: Overlay) -> None:
-        self._node, self._world = node, world
+        self._node = node
+        self._world = world
 
     def send(
         self,
@@ -158,7 +159,9 @@ class Overlay:
     def __init__(self, brokers: int, config: NodeConfig, seed: int) -> None:
         for wrong in config.conflicts():
             raise ValueError("{}: found {}; {}".format(*wrong))
-        self.config, self.seed, self.clock = config, seed, Clock()
+        self.config = config
+        self.seed = seed
+        self.clock = Clock()
         self.draw = keyed_random.stream(seed, "colors")
         self.delay: Callable[[], float] = partial(self.draw.uniform, config.hop_delay_min, config.hop_delay_max)
         self.delivered: Callable[[NodeId, AnyEvent], None] = lambda node, event: None

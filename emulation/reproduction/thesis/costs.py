@@ -39,7 +39,8 @@ class Tree:
             neighbors[one].append(other)
             neighbors[other].append(one)
         self.degrees = list(map(len, neighbors))
-        parents, order = [0] + [-1] * (brokers - 1), [0]
+        parents = [0] + [-1] * (brokers - 1)
+        order = [0]
         paths = [1] * brokers  # bit sets of the brokers from each one to the root
         for near in order:
             for far in neighbors[near]:
@@ -57,7 +58,8 @@ class Tree:
 
     def deliveries(self, groups: Groups, costs: Costs) -> Deliveries:
         """An event crosses the link above a broker if some of its group are at or below that broker, but not all."""
-        size, brokers = groups.shape[1], np.arange(len(self._parents))
+        size = groups.shape[1]
+        brokers = np.arange(len(self._parents))
         below = self._above.take(groups.T, axis=0).sum(axis=0, dtype=np.int16)
         crossed = (below > 0) & (below < size)
         top = np.argmax((below == size) * self._depths, axis=1)  # the only broker that no link pays for
@@ -74,7 +76,8 @@ def lower_bound(groups: Groups, costs: Costs) -> Floats:
     rows = np.arange(len(groups))
     total: Floats = costs.processing[groups].sum(axis=1)
     joined = np.zeros(groups.shape, dtype=bool)
-    nearest, last = np.full(groups.shape, np.inf), np.zeros(len(groups), dtype=np.intp)
+    nearest = np.full(groups.shape, np.inf)
+    last = np.zeros(len(groups), dtype=np.intp)
     for _ in range(groups.shape[1] - 1):
         joined[rows, last] = True
         nearest = np.where(joined, np.inf, np.minimum(nearest, costs.links[groups[rows, last][:, None], groups]))

@@ -60,7 +60,8 @@ class Experiment:
     """
 
     def __init__(self, given: Parameters) -> None:
-        self._given, planned = given, given.algorithm != "strawman"
+        self._given = given
+        planned = given.algorithm != "strawman"
         self.order = "causal" if given.algorithm == "causal" else "fifo"  # by which deliveries are judged
         config = NodeConfig(
             order=given.algorithm if planned else "none", exchange_wait=STRETCH / 10, digest=False, replay_window=0
@@ -77,7 +78,9 @@ class Experiment:
             for node in sorted(subscribers):
                 world.brokers[node].routing.subscribe(CLIENT, pattern(job))
         world.clock.run(STRETCH)
-        world.on_sent, world.on_delivered, world.on_record = self._sent, self._delivered, self._recorded
+        world.on_sent = self._sent
+        world.on_delivered = self._delivered
+        world.on_record = self._recorded
         self._sequence = count(1)
         self._cycle: Route = ()
         self._ends: set[NodeId] = set()  # of the old and the new link
@@ -87,9 +90,11 @@ class Experiment:
 
     def exchange(self, number: int) -> dict[str, float]:
         """Replace a random link by a random other one that reconnects the tree. RuntimeError if that fails."""
-        world, clock = self.world, self.world.clock
+        world = self.world
+        clock = self.world.clock
         cycle, old = self._choose(number)
-        self._cycle, self._ends = cycle, {cycle[0], cycle[old], cycle[old + 1], cycle[-1]}
+        self._cycle = cycle
+        self._ends = {cycle[0], cycle[old], cycle[old + 1], cycle[-1]}
         self._counts = dict.fromkeys(("control", "hops", "packed", "outside", "due", "queued", "waited"), 0)
         self._steps = []
         self._busy_until = clock.time + max(map(self._farthest, self._ends))
@@ -107,7 +112,8 @@ class Experiment:
 
     def _choose(self, number: int) -> tuple[Route, int]:
         """The cycle, and the place of the old link in it. Trees stay uniformly distributed under this choice."""
-        chance, tree = stream(self._given.seed, "exchanges", number), self.world.tree
+        chance = stream(self._given.seed, "exchanges", number)
+        tree = self.world.tree
         links = graph.Graph(self._given.brokers, self._given.brokers, sorted(link[:2] for link in tree.links))
         old = chance.choice(links.edges)
         links.remove(*old)
@@ -119,7 +125,8 @@ class Experiment:
 
     def _farthest(self, node: NodeId) -> float:
         """Return the longest time (s) that an event takes to reach this broker."""
-        far, world = {node: 0.0}, self.world
+        far = {node: 0.0}
+        world = self.world
         for one in world.tree.component(node):
             for other in world.tree.neighbors[one]:
                 far.setdefault(other, far[one] + world.delays[one][other])
@@ -133,13 +140,15 @@ class Experiment:
 
     def _publish(self, number: int) -> None:
         """All publishers together are one Poisson process. Time passes until it stops."""
-        chance, clock = stream(self._given.seed, "events", number), self.world.clock
+        chance = stream(self._given.seed, "events", number)
+        clock = self.world.clock
         rate = SHARES[self._given.events] * len(self._jobs) / INTERVAL
         while rate:
             clock.run(clock.time + chance.expovariate(rate))
             if clock.time > self._busy_until:
                 return
-            job, sequence = chance.randrange(len(self._jobs)), next(self._sequence)
+            job = chance.randrange(len(self._jobs))
+            sequence = next(self._sequence)
             node, subscribers = self._jobs[job]
             self._counts["due"] += len(subscribers)
             self._steps.append(ordering.Step(clock.time, (node, 0, CLIENT), str(sequence), True))
@@ -182,7 +191,8 @@ class Experiment:
 
     def wrong(self) -> int:
         """Count the table entries that differ from those computed from the subscribers and the tree."""
-        tree, brokers = self.world.tree, self.world.brokers
+        tree = self.world.tree
+        brokers = self.world.brokers
         beyond: list[Counter[bytes]] = [Counter() for _ in brokers]  # subscribers of each filter in a subtree
         for job, (_, subscribers) in enumerate(self._jobs):
             for node in subscribers:
@@ -196,7 +206,8 @@ class Experiment:
         )
         for child in reversed(tree.component(0)):
             if (parent := tree.parent(child)) is not None:
-                link, below = tree.neighbors[child][parent], beyond[child]
+                link = tree.neighbors[child][parent]
+                below = beyond[child]
                 above = {key for key, total in everyone.items() if below.get(key) != total}
                 wrong += len(brokers[parent].table.filters_of(link).keys() ^ below.keys())
                 wrong += len(brokers[child].table.filters_of(link).keys() ^ above)

@@ -71,7 +71,8 @@ class Broker(OverlayEndpoint):
         self.random: random.Random = keyed_random.stream(given.seed, f"clocks/{given}", node)
         self.neighbors: dict[LinkId, RoutingCore] = {}
         self.subscribers: Counter[Filter] = Counter()
-        self._clock, self._counts = clock, counts
+        self._clock = clock
+        self._counts = counts
         self.tree = StaticTree()
         self.core = RoutingCore(
             endpoint=self,
@@ -146,7 +147,8 @@ class Hierarchy:
     """The brokers and their workload. Call `warm_up`, then `measure`."""
 
     def __init__(self, given: Parameters) -> None:
-        self._given, self._clock = given, Clock()
+        self._given = given
+        self._clock = Clock()
         self._draw = keyed_random.stream(given.seed, f"workload/{given}")
         self._counts: Counter[str] = Counter()
         self.brokers = [Broker(node, given, self._clock, self._counts) for node in range(TREE.brokers)]
@@ -166,7 +168,8 @@ class Hierarchy:
 
     def measure(self) -> dict[str, float | None]:
         """`leasing` and `toggling` in messages per second, `hops` per event, and the `wrong` entries at the end."""
-        given, before = self._given, self._counts.copy()
+        given = self._given
+        before = self._counts.copy()
         published: Counter[Broker] = Counter()
         for at in sorted(self._draw.uniform(self._begin, self._end) for _ in range(given.events)):
             self._clock.run(at)
@@ -175,7 +178,8 @@ class Hierarchy:
             published[leaf] += 1
             leaf.routing.publish(wire.Event(leaf.local.node, 1, published[leaf], at, 0, attributes, b""))
         self._clock.run(self._end)
-        measured, scale = self._counts - before, TREE.classes / given.classes / given.refresh
+        measured = self._counts - before
+        scale = TREE.classes / given.classes / given.refresh
         self._clock.run(self._end + (DIAMETER + 1) * DELAY)
         return {
             "leasing": scale * measured["leasing"],
@@ -205,7 +209,8 @@ class Hierarchy:
         self._after(self._given.lifetime / self._mean, self._arrival)
 
     def _subscribe(self) -> None:
-        leaf, wanted = self._draw.choice(self._leaves), self._draw.choice(self._filters)
+        leaf = self._draw.choice(self._leaves)
+        wanted = self._draw.choice(self._filters)
         leaf.subscribe(wanted)
         self._after(self._given.lifetime, partial(leaf.unsubscribe, wanted))
 

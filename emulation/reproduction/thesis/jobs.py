@@ -81,7 +81,8 @@ class Workload:
 
         As printed, (5.16) gives no locality at 1 and does not sum to 1. We follow the text and normalize the loads.
         """
-        by_load, locality = now.loads / now.loads.sum(), self.scenario.locality
+        by_load = now.loads / now.loads.sum()
+        locality = self.scenario.locality
         publisher = draw.choice(len(by_load), p=by_load)
         others = np.delete(np.arange(len(by_load)), publisher)
         near = now.delays[publisher, others] ** -2.0  # link costs are proportional to delays
@@ -92,21 +93,25 @@ class Workload:
     def event_groups(self) -> NDArray[np.int16]:
         """(events, 1 + subscribers): the brokers of each event's job when it is published."""
         current = self.groups.astype(np.int16)
-        found, first = [], 0
+        found = []
+        first = 0
         for change in self.reassignments:
             end = int(self.event_times.searchsorted(change.at))
             found.append(current[self.event_jobs[first:end]])
-            current[change.job], first = change.group, end
+            current[change.job] = change.group
+            first = end
         return np.concatenate([*found, current[self.event_jobs[first:]]])
 
     def _initial_tree(self) -> list[tuple[int, int]]:
         """Section 5.8 speaks of a tree that arises "by adding and removing brokers as leafs". In the long run that
         makes all trees about equally likely, as are those of a random walk's first visits (Aldous, Broder)."""
-        draw, brokers = self._stream("tree"), self.scenario.brokers
+        draw = self._stream("tree")
+        brokers = self.scenario.brokers
         if self.scenario.grown:
             order = draw.permutation(brokers).tolist()
             return [(order[draw.integers(k)], order[k]) for k in range(1, brokers)]
-        here, came_from = 0, {0: 0}
+        here = 0
+        came_from = {0: 0}
         while len(came_from) < brokers:
             here, before = int(draw.integers(brokers)), here
             came_from.setdefault(here, before)
@@ -117,7 +122,8 @@ class Workload:
 
     def _poisson(self, purpose: str, interval: float) -> tuple[Floats, Groups]:
         """The times and jobs of something that happens to each job at exponential intervals with this mean."""
-        draw, given = self._stream(purpose), self.scenario
+        draw = self._stream(purpose)
+        given = self.scenario
         count = draw.poisson(given.jobs * given.ticks / interval)
         return np.sort(draw.uniform(0, given.ticks, count)), draw.integers(given.jobs, size=count, dtype=np.intp)
 
@@ -133,7 +139,8 @@ class Workload:
         return {0: first} | {at: _between(first, last, SLOW.index(at) / (len(SLOW) - 1)) for at in SLOW[1:]}
 
     def _drawn(self, number: int, underlay_seed: int) -> Conditions:
-        draw, given = self._stream("conditions", number), self.scenario
+        draw = self._stream("conditions", number)
+        given = self.scenario
         delays = _delays(underlay_seed, given.brokers)
         processing = draw.random(given.brokers) * given.alpha * GAMMA
         links = delays / LONGEST_DELAY * (1 - given.alpha) * GAMMA

@@ -19,7 +19,8 @@ from roamcast.node.types import LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of
 
 FILTERS = [parse(f"x = {x}") for x in range(6)]
-SHORTEST, LONGEST = 0.01, 0.1  # s per hop; the longest is that of section 4.4.3
+SHORTEST = 0.01  # s per hop
+LONGEST = 0.1  # the longest is that of section 4.4.3
 REFRESH = 1.0  # s
 KINDS = ("cycles", "flags", "clocks", "messages", "tables", "clients")  # of damage
 LOOKS = 20  # at the state, per period
@@ -85,7 +86,8 @@ def _rewire(world: Overlay, share: float) -> None:
     """Give brokers random parents that agree, which makes cycles and partitions that no broker can see."""
     for broker in world.brokers:
         if broker.two_way and world.draw.random() < share:
-            node, parent = broker.local.node, world.draw.choice(sorted(broker.two_way))
+            node = broker.local.node
+            parent = world.draw.choice(sorted(broker.two_way))
             link = LinkId.between(node, parent, 1 + node)
             for own, above in zip(broker.tree.layers, world.brokers[parent].tree.layers):
                 own.parent = link
@@ -96,9 +98,14 @@ def _rewire(world: Overlay, share: float) -> None:
 
 def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
     """Send a random, well-formed message to the far end of the link."""
-    draw, far, count = world.draw, link.other_end(sender), len(world.brokers)
-    color, depth, flag = draw.randrange(COLORS + 1), draw.randrange(count), draw.random() < 0.5
-    asked, wanted = world.brokers[far].tree.joiner.asked, draw.choice(FILTERS)
+    draw = world.draw
+    far = link.other_end(sender)
+    count = len(world.brokers)
+    color = draw.randrange(COLORS + 1)
+    depth = draw.randrange(count)
+    flag = draw.random() < 0.5
+    asked = world.brokers[far].tree.joiner.asked
+    wanted = draw.choice(FILTERS)
     cycle = (sender, far, *draw.choices(range(count), k=draw.randrange(3)))
     message = draw.choice(
         [
@@ -123,7 +130,8 @@ def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
 
 def healing_time(world: Overlay, periods: int = 7) -> float:
     """Run for `periods`, and return the time (s) from which every sampled state was legal."""
-    step, healed = world.config.lease / LOOKS, 0.0
+    step = world.config.lease / LOOKS
+    healed = 0.0
     for look in range(periods * LOOKS):
         if world.flaw() is not None:
             healed = (look + 1) * step
@@ -143,7 +151,8 @@ class Load:
     """Publications, replies to them, changing subscriptions and exchanges, all at random times."""
 
     def __init__(self, world: Overlay) -> None:
-        self._world, self._draw = world, world.draw
+        self._world = world
+        self._draw = world.draw
         world.delivered = self._delivered
         self.steps: list[order.Step] = []
         self.outcomes: Counter[str] = Counter()
@@ -159,7 +168,8 @@ class Load:
 
     def run(self, periods: int, events: int, proposals: int) -> None:
         """Run with these mean numbers of events and proposals per period, and then for three quiet periods."""
-        world, draw = self._world, self._draw
+        world = self._world
+        draw = self._draw
         publishers = draw.choices(world.brokers, k=PUBLISHERS)
         actions: list[Callable[[], None]] = [self.propose] * (periods * proposals) + [self._toggle] * (periods * 3)
         actions += [partial(self.publish, draw.choice(publishers), True) for _ in range(periods * events)]
@@ -168,7 +178,8 @@ class Load:
         world.run((periods + 3) * world.config.lease)
 
     def publish(self, broker: Broker, answerable: bool = False) -> None:
-        now, x = broker.now(), self._draw.randrange(len(FILTERS))
+        now = broker.now()
+        x = self._draw.randrange(len(FILTERS))
         self._published += 1
         event = wire.Event(broker.local.node, 1, self._published, now, 0, {"x": x}, b"?" * answerable)
         name = str(id_of(event))
@@ -179,7 +190,8 @@ class Load:
         broker.routing.publish(event)
 
     def _delivered(self, node: NodeId, event: AnyEvent) -> None:
-        broker, name = self._world.brokers[node], str(id_of(event))
+        broker = self._world.brokers[node]
+        name = str(id_of(event))
         self.steps.append(order.Step(broker.now(), (node, 1, CLIENT), name, False))
         self._got[node, name] += 1
         self._delays.append(broker.now() - event.published)
@@ -188,7 +200,8 @@ class Load:
             broker.call_later(0.0, partial(self.publish, broker))
 
     def _toggle(self) -> None:
-        broker, x = self._draw.choice(self._world.brokers), self._draw.randrange(len(FILTERS))
+        broker = self._draw.choice(self._world.brokers)
+        x = self._draw.randrange(len(FILTERS))
         if FILTERS[x] not in broker.subscriptions:
             broker.subscribe(FILTERS[x])
             return

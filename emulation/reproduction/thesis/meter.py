@@ -23,7 +23,8 @@ class Meter:
         self._workload = workload
         self._bins = workload.scenario.ticks // BIN
         self.sums: dict[str, list[float]] = defaultdict(lambda: [0.0] * self._bins)
-        self.groups, self.costs = workload.groups.copy(), workload.conditions[0].costs
+        self.groups = workload.groups.copy()
+        self.costs = workload.conditions[0].costs
         self.tree = self._static = Tree(workload.scenario.brokers, workload.links)
         self._charged = 0  # events
         self._prices: dict[str, Floats] = {}  # of one event of each job
@@ -37,7 +38,8 @@ class Meter:
 
     def settle(self, now: float) -> None:
         """Charge the events published before `now`."""
-        times, jobs = self._workload.event_times, self._workload.event_jobs
+        times = self._workload.event_times
+        jobs = self._workload.event_jobs
         while self._charged < len(times) and (first := times[self._charged]) < now:
             end = int(times.searchsorted(min(now, (first // BIN + 1) * BIN)))
             counts = np.bincount(jobs[self._charged : end], minlength=len(self.groups))

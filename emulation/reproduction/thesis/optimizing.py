@@ -88,10 +88,12 @@ class Experiment:
         if settings.heuristic == "associativity" and not settings.subscriptions:
             raise ValueError("subscriptions: found false; associativity needs them, so give true")
         self.workload = workload = Workload(scenario)
-        self.meter, self._settings = Meter(workload), settings
+        self.meter = Meter(workload)
+        self._settings = settings
         delays = workload.conditions[0].delays * TICK
         self.world = world = World(settings.config(), delays, workload.links, scenario.seed, SubscriptionTable)
-        world.on_sent, world.on_record = self._sent, self._recorded
+        world.on_sent = self._sent
+        world.on_record = self._recorded
         self.records: Counter[str] = Counter()  # by kind, with the outcome or reason if there is one
         self._costs = [_Costs() for _ in world.brokers]
         self.optimizers = self.make_optimizers(
@@ -118,7 +120,8 @@ class Experiment:
         return [Consensus(ctx, BY_EVENTS[config.optimize], cache) for ctx, cache in zip(contexts, filled)]
 
     def _schedule(self) -> None:
-        call_at, workload = self.world.clock.call_at, self.workload
+        call_at = self.world.clock.call_at
+        workload = self.workload
         for optimizer in self.optimizers:
             call_at(BIN * TICK, optimizer.start)
         for at, conditions in list(workload.conditions.items())[1:]:
@@ -165,7 +168,8 @@ class Experiment:
         self.world.delays = (now.delays * TICK).tolist()
         self._prices = (now.costs.links + now.costs.processing).tolist()  # [sender][receiver]
         for costs, links, processing in zip(self._costs, now.costs.links.tolist(), now.costs.processing.tolist()):
-            costs.links, costs.processing = links, processing
+            costs.links = links
+            costs.processing = processing
 
     # ---- the world's hooks ------------------------------------------------------------------------
     def _sent(self, message: wire.Message, sender: NodeId, receiver: NodeId) -> None:

@@ -81,7 +81,8 @@ class Broker(OverlayEndpoint):
         super().__init__(node, config, self)
         self.table = table
         self.random = keyed_random.stream(seed, "node", node)
-        self._world, self._clock = world, world.clock
+        self._world = world
+        self._clock = world.clock
         self._channels: dict[LinkId, tuple[Broker, float]] = {}  # the open ones -> far end, delay
         self.core = RoutingCore(
             endpoint=self,
@@ -108,7 +109,8 @@ class Broker(OverlayEndpoint):
         self._channels.pop(link, None)
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
-        world, clock = self._world, self._clock
+        world = self._world
+        clock = self._clock
         for link in links:
             if link in self._channels:
                 far, delay = self._channels[link]

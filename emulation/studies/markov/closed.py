@@ -83,7 +83,8 @@ class CompleteTree:
     @property
     def entries(self) -> float:
         """(3.22) x = z (l - Σ m^(i+1) p_0^(m^(k-2-i))): the mean number of remote routing entries."""
-        m, k = self.degree, self.levels
+        m = self.degree
+        k = self.levels
         unused: float = sum(m ** (i + 1) * self.empty ** (m ** (k - 2 - i)) for i in range(k - 1))
         return self.classes * (self.links - unused)
 

@@ -107,7 +107,9 @@ class Radios:
         self.refused = 0
         self._captures: RadioCaptures | None = None
         self._now = context.scheduler.now
-        self._endpoints, self._stations, self._power = context.endpoints, context.stations, power
+        self._endpoints = context.endpoints
+        self._stations = context.stations
+        self._power = power
         self._radios = [b"" if namespace < 0 else radio.station(namespace) for namespace in context.namespaces]
         with genetlink.open_socket() as control:
             self._family = genetlink.family(control, radio.HWSIM)
@@ -136,7 +138,8 @@ class Radios:
     def done(self, frame: Frame) -> None:
         """Report the transmission status to the sender."""
         assert isinstance(frame, RadioFrame)
-        sender, to = frame.sender, frame.destination
+        sender = frame.sender
+        to = frame.destination
         if self._captures is not None:
             self._captures.done(frame, self._now())
         if frame.sent is None:

@@ -13,13 +13,22 @@ from roamcast.emulation.linux.genetlink import HEADERS_BYTES, attributes, messag
 from roamcast.node.host.network.netlink import HEADER, NLMSG_ERROR, attribute
 from roamcast.node.schema.ieee80211 import OFDM
 
-FRAME, TX_INFO_FRAME = 2, 3
-RECEIVER, TRANSMITTER, DATA, FLAGS, RX_RATE, SIGNAL, TX_INFO, COOKIE = 1, 2, 3, 4, 5, 6, 7, 8
+FRAME = 2
+TX_INFO_FRAME = 3
+RECEIVER = 1
+TRANSMITTER = 2
+DATA = 3
+FLAGS = 4
+RX_RATE = 5
+SIGNAL = 6
+TX_INFO = 7
+COOKIE = 8
 ACKNOWLEDGED = 4  # a flag
 FREQUENCY = 5180  # MHz: the kernel sees 802.11a, whichever standard the medium times
 RATES = tuple(int(rate) for rate in OFDM)  # bit/s, as indexed
 BSSID = bytes.fromhex("02726f616d63")  # a fixed BSSID lets radios join without scanning
-DATA_FRAME, HEADER_BYTES = 0x08, 24  # first byte of a plain data frame in ad hoc mode; bytes of its header
+DATA_FRAME = 0x08  # first byte of a plain data frame in ad hoc mode
+HEADER_BYTES = 24  # bytes of its header
 BEACON_FRAME = 0x80  # first byte of a beacon
 SNAP = bytes.fromhex("aaaa03000000")  # the LLC/SNAP header before the EtherType
 CHECK_BYTES = 4  # of the frame check sequence, which is on the air and not in the data
@@ -67,7 +76,9 @@ def read(raw: bytes) -> Sent | Refused | None:
         return None
     fields = attributes(raw)
     try:
-        data, flags, cookie = fields[DATA], fields[FLAGS], fields[COOKIE]
+        data = fields[DATA]
+        flags = fields[FLAGS]
+        cookie = fields[COOKIE]
     except KeyError as error:
         raise ValueError(f"a frame without attribute {error}") from None
     if len(data) < MIN_FRAME_BYTES or len(flags) != 4 or len(cookie) != 8:

@@ -24,20 +24,38 @@ from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 MODULE = "mac80211_hwsim"
 HWSIM, NL80211 = "MAC80211_HWSIM", "nl80211"  # families of generic netlink
-REGISTER, NEW_RADIO = 1, 4
-CHANNELS, CUSTOM_REGULATION, PERMANENT_ADDRESS = 9, 12, 22
-SET_INTERFACE, JOIN_IBSS = 6, 43
-IFINDEX, IFTYPE, MAC, FREQUENCY, SSID, FIXED = 3, 5, 6, 38, 52, 60
-BEACON_INTERVAL, BASIC_RATES, GROUP_RATE = 12, 36, 107
+REGISTER = 1
+NEW_RADIO = 4
+CHANNELS = 9
+CUSTOM_REGULATION = 12
+PERMANENT_ADDRESS = 22
+SET_INTERFACE = 6
+JOIN_IBSS = 43
+IFINDEX = 3
+IFTYPE = 5
+MAC = 6
+FREQUENCY = 38
+SSID = 52
+FIXED = 60
+BEACON_INTERVAL = 12
+BASIC_RATES = 36
+GROUP_RATE = 107
 ADHOC = 1
 NETWORK = b"roamcast"
 BEACONS = 1000  # interval in units of 1.024 ms; long, because hwsim radios never suppress their beacons
 PORT = 1 << 30  # above all pids: hwsim unregisters its medium when any netlink socket with this port id closes
 RECEIVE_BUFFER = 1 << 22  # bytes: some 2,000 frames that the medium has not read yet
 SO_RCVBUFFORCE = 33
-SIOCETHTOOL, GSTRINGS, GSTATS, GSSET_INFO, STATISTICS, NAME_BYTES = 0x8946, 0x1B, 0x1D, 0x37, 1, 32
-SIOCGIFFLAGS, IFF_RUNNING = 0x8913, 0x40  # netdevice(7)
-JOIN_TIMEOUT, POLL = 20.0, 0.02  # s
+SIOCETHTOOL = 0x8946
+GSTRINGS = 0x1B
+GSTATS = 0x1D
+GSSET_INFO = 0x37
+STATISTICS = 1
+NAME_BYTES = 32
+SIOCGIFFLAGS = 0x8913  # netdevice(7)
+IFF_RUNNING = 0x40  # netdevice(7)
+JOIN_TIMEOUT = 20.0  # s
+POLL = 0.02  # s
 
 
 class NotJoined(Exception):

@@ -99,7 +99,8 @@ class DriverClient:
         self._observed = observed
         self._moves = PositionUpdates(plan.movement)
         self._moves.moved(0.0)  # the stations already have their initial positions
-        self._scheduler, self._positions = scheduler, plan.positions
+        self._scheduler = scheduler
+        self._positions = plan.positions
         self._pending: list[float] = []  # due times of the update in flight, in s
         self._deferred: list[float] = []  # due times of the updates that wait for it
 
@@ -127,7 +128,9 @@ class DriverClient:
         if self._observed is not None:
             self._observed.follow(reply["survey"], self._moves.positions)
         self._record_lateness(self._pending)
-        due, self._pending, self._deferred = self._deferred, [], []
+        due = self._deferred
+        self._pending = []
+        self._deferred = []
         if due:
             self._send_positions(due)
         return None
@@ -149,8 +152,11 @@ class WmediumdCarrier:
     """A `Carrier` that leaves frames to wmediumd, and only forwards those of real devices."""
 
     def __init__(self, context: CarrierContext) -> None:
-        plan, self._context = context.plan, context
-        self._scheduler, self._stations, self._namespaces = context.scheduler, context.stations, context.namespaces
+        plan = context.plan
+        self._context = context
+        self._scheduler = context.scheduler
+        self._stations = context.stations
+        self._namespaces = context.namespaces
         self.refused = 0
         self._home_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._start_ns = 0  # Unix time; earlier frames are not captured
@@ -268,7 +274,8 @@ class WmediumdCarrier:
         start_ns = self._start_ns
         own = self._stations.mac(host)
         file = self._captures[host] if self._captures else None
-        device, ring = self._ports.get(host), self._rings[descriptor]
+        device = self._ports.get(host)
+        ring = self._rings[descriptor]
         # clear the pending error, or an interface that is down stays readable
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         for header, data in ring.records():

@@ -61,7 +61,8 @@ class ObservedNetwork:
         assert plan.scenario.mininet is not None
         self.neighborhood = Links(plan.scenario.names, now, record, plan.late())
         self.receptions = 0
-        self._plan, self._now = plan, now
+        self._plan = plan
+        self._now = now
         self._tracks = Tracks(plan.hosts) if plan.scenario.mininet.attached else None
         self._hosts = {bytes.fromhex(plan.interface(host).mac): host for host in range(plan.hosts)}
         self._notes: list[str] = []

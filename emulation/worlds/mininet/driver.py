@@ -32,7 +32,8 @@ from typing import Any
 MAX_MESSAGE_BYTES = 1 << 18
 INTERFACE = "wlan0"
 SOCKET = "ROAMCAST_MININET_SOCKET"  # environment variable: where a script that called `attach` listens
-PIDFD_GETFD, SO_RCVBUFFORCE = 438, 33
+PIDFD_GETFD = 438
+SO_RCVBUFFORCE = 33
 RECEIVE_BUFFER = 16 << 20  # bytes
 _lock = threading.RLock()  # the prompt and the run share one connection to wmediumd
 
@@ -326,7 +327,8 @@ def prompt(net: Any, listener: socket.socket) -> None:
 
     setLogLevel("output")
     with listener, listener.accept()[0] as client:
-        log, (outer, inner) = os.dup(2), os.openpty()
+        log = os.dup(2)
+        (outer, inner) = os.openpty()
         os.setsid()
         fcntl.ioctl(inner, termios.TIOCSCTTY, 0)  # Ctrl-C interrupts the command at the prompt, not the run
         signal.signal(signal.SIGINT, signal.default_int_handler)

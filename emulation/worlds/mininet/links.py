@@ -50,7 +50,9 @@ class Links:
         shape = len(names), len(names)
         self.of: list[tuple[int, ...]] = [()] * len(names)
         self.unknown: str | None = None  # why the recorded links cannot be trusted
-        self._names, self._now, self._record = names, now, record
+        self._names = names
+        self._now = now
+        self._record = record
         self._down = set(down)
         self._delivery = np.zeros(shape)
         self._recorded = np.zeros(shape, dtype=bool)
@@ -91,7 +93,8 @@ class Links:
         )
 
     def _refresh(self) -> None:
-        exists, down = self._delivery >= LINK_EXISTS, list(self._down)
+        exists = self._delivery >= LINK_EXISTS
+        down = list(self._down)
         exists[down, :] = exists[:, down] = False
         for sender, receiver in np.argwhere(exists != self._recorded).tolist():
             self._record("radio_up" if exists[sender, receiver] else "radio_down", **{"from": sender, "to": receiver})

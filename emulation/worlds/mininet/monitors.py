@@ -105,7 +105,8 @@ class Monitors:
     def read(self, descriptor: int) -> None:
         """Capture the pending frames of a descriptor in `hosts`. Raises DiskFull."""
         host = self.hosts[descriptor]
-        ring, (since, until) = self._rings[host], self._off.get(host, (0.0, 0.0))
+        ring = self._rings[host]
+        (since, until) = self._off.get(host, (0.0, 0.0))
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)  # or an interface that went down stays readable
         for header, data in ring.records():
             seconds, nanoseconds = struct.unpack_from("<II", header)

@@ -25,7 +25,8 @@ LOCK = Path("/run/lock/roamcast-mininet")
 DRIVER = Path(__file__).with_name("driver.py")
 BSSID = "02:72:6f:61:6d:63"
 BEACONS = 1000  # interval in units of 1.024 ms; long, because hwsim radios never suppress their beacons
-BUILD_TIMEOUT, BUILD_TIMEOUT_PER_HOST = 60.0, 10.0  # s
+BUILD_TIMEOUT = 60.0  # s
+BUILD_TIMEOUT_PER_HOST = 10.0  # s
 MOUNTS = (("proc", "/proc"), ("sysfs", "/sys"), ("debugfs", "/sys/kernel/debug"), ("tmpfs", "/run"))
 
 

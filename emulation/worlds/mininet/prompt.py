@@ -21,7 +21,8 @@ def relay(connection: socket.socket, terminal: int) -> None:
 
     Piped input is passed on one line per prompt, or a running command would consume the lines after it.
     """
-    interactive, tail = os.isatty(0), b""
+    interactive = os.isatty(0)
+    tail = b""
     with open(0, "rb", buffering=0, closefd=False) as source, open(1, "wb", closefd=False) as screen:
         while True:
             inputs = [0] if interactive or tail == PROMPT else []

@@ -15,7 +15,10 @@ from roamcast.emulation.realtime.processes import Failed
 from roamcast.node.host.network.netlink import attribute
 
 IFLA_NET_NS_FD = 28
-NL80211, SET_WIPHY_NETNS, WIPHY, NETNS_FD = "nl80211", 49, 1, 219
+NL80211 = "nl80211"
+SET_WIPHY_NETNS = 49
+WIPHY = 1
+NETNS_FD = 219
 
 
 def move(host: int, interface: str, namespace: int) -> None:

@@ -12,7 +12,8 @@ from roamcast.emulation.worlds.hwsim.radio import JOIN_TIMEOUT, NotJoined, await
 from roamcast.emulation.worlds.mininet import monitors, real_devices
 
 BLOCKS = 8  # of 256 KiB each, in the capture ring
-RETIRE, PORT_RETIRE = 50, 2  # the ring's block timeout in ms; shorter when forwarding to a real device
+RETIRE = 50  # the ring's block timeout in ms
+PORT_RETIRE = 2  # shorter when forwarding to a real device
 
 
 def make(plan: Plan, host: int) -> int:

@@ -15,7 +15,8 @@ from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 
 ETHER_TYPES = {b"\x08\x00", b"\x08\x06", b"\x86\xdd"}  # IPv4, ARP, IPv6
-_NODE_PORT, _UDP = wire.PORT.to_bytes(2), 17
+_NODE_PORT = wire.PORT.to_bytes(2)
+_UDP = 17
 _FRAGMENT, _LATER_FRAGMENT = 0x3FFF, 0x1FFF  # bits of the IPv4 header that any fragment has, and any but the first
 
 
@@ -26,7 +27,8 @@ class Taps:
 
     def __init__(self, context: CarrierContext, power: Power) -> None:
         self.refused = 0
-        self._endpoints, self._stations = context.endpoints, context.stations
+        self._endpoints = context.endpoints
+        self._stations = context.stations
         self._scheduler = context.scheduler  # its time stands at 0 until the run begins
         self._nodes = context.plan.nodes
         # frames of unknown protocols, which the kernel counts as drops

@@ -60,7 +60,8 @@ class Involvement:
 
     def run_with_cause(self, cause: Cause | None, action: Callable[[], None]) -> None:
         """Run `action` with `cause` as the current cause."""
-        before, self.cause = self.cause, cause
+        before = self.cause
+        self.cause = cause
         try:
             action()
         finally:
@@ -91,12 +92,18 @@ class _TrackedEnvironment:
     """An environment whose timers inherit the current cause."""
 
     def __init__(self, tracker: Involvement, env: Environment) -> None:
-        self.random, self.now, self.record = env.random, env.now, env.record
-        self.broadcast, self.unicast, self.source = env.broadcast, env.unicast, env.source
-        self._tracker, self._call_later = tracker, env.call_later
+        self.random = env.random
+        self.now = env.now
+        self.record = env.record
+        self.broadcast = env.broadcast
+        self.unicast = env.unicast
+        self.source = env.source
+        self._tracker = tracker
+        self._call_later = env.call_later
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
-        tracker, cause = self._tracker, self._tracker.cause
+        tracker = self._tracker
+        cause = self._tracker.cause
         if cause is None:
             return self._call_later(delay, action)
         return self._call_later(delay, lambda: tracker.run_with_cause(cause, action))
@@ -126,7 +133,8 @@ class _TrackedCore(RoutingCore):
     now: Callable[[], float]  # the world's time, regardless of `time_scale`
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        tracker, handle = self.tracker, super().link_message
+        tracker = self.tracker
+        handle = super().link_message
         if type(message) is wire.Event:
             handle(link, message)
             return

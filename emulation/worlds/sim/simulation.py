@@ -144,7 +144,8 @@ class Simulation:
 
     def _shut_down(self, host: int, how: str, switch_off: Callable[[int], None]) -> None:
         self.brokers[host] = None
-        env, self._environments[host] = self._environments[host], None
+        env = self._environments[host]
+        self._environments[host] = None
         if env is not None:
             env.alive = False
         self._record("host_down", host=host, cause=how)

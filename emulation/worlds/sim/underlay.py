@@ -27,12 +27,16 @@ class Packet(Frame):
 
     def __init__(self, sender: int, next_hop: int, payload: bytes, origin: int, target: int, hop_count: int) -> None:
         super().__init__(sender, next_hop, payload)
-        self.origin, self.target, self.hop_count = origin, target, hop_count
+        self.origin = origin
+        self.target = target
+        self.hop_count = hop_count
 
 
 class Underlay:
     def __init__(self, medium: Medium, now: Callable[[], float]) -> None:
-        self._medium, self._links, self._now = medium, medium.neighborhood, now
+        self._medium = medium
+        self._links = medium.neighborhood
+        self._now = now
         self.addresses = [seeds.pack(addresses.ipv4(host), wire.PORT) for host in range(len(self._links.of))]
         self._hosts = {address: host for host, address in enumerate(self.addresses)}
         self._routes: dict[int, tuple[float, dict[int, int]]] = {}  # by host: the expiry, and next hops by target

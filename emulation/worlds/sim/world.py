@@ -60,7 +60,8 @@ class ScenarioSimulation:
         self._recorders = recorders
         self._duration = scenario.run.duration
         self._progress = progress
-        schedule, roaming = churn(scenario.all_faults(), movement), frozenset(scenario.workload.roam)
+        schedule = churn(scenario.all_faults(), movement)
+        roaming = frozenset(scenario.workload.roam)
         self.simulation = Simulation(
             movement,
             scenario.radio,
@@ -130,7 +131,9 @@ class SimRun:
     """A simulated run. Implements worlds.base.Run."""
 
     def __init__(self, scenario: Scenario, movement: mobility.Movement, progress: Report | None) -> None:
-        self._scenario, self._movement, self._progress = scenario, movement, progress
+        self._scenario = scenario
+        self._movement = movement
+        self._progress = progress
         self._clock = Clock()
         self._counts: Counts | None = None  # None until the run begins
         self._receptions = 0
@@ -166,7 +169,8 @@ class SimRun:
             self._clock.clear()
 
     def _build(self, directory: RunDirectory) -> ScenarioSimulation:
-        scenario, hosts = self._scenario, len(self._movement)
+        scenario = self._scenario
+        hosts = len(self._movement)
         captures = (
             directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_limit) if scenario.run.capture else None
         )
@@ -181,7 +185,8 @@ class SimRun:
 
     def manifest_entries(self) -> dict[str, object]:
         """Return the manifest's entries for simulation speed and workload counts."""
-        seconds, counts = time.perf_counter() - self._start, self._counts
+        seconds = time.perf_counter() - self._start
+        counts = self._counts
         fidelity = {
             "real_time": False,
             "speed": round(self._clock.time / seconds, 2),

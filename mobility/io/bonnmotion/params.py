@@ -27,7 +27,8 @@ class Parameters:
 
 def read(source: Source) -> Parameters:
     """Read the .params file of a trace, and warn if x and y are not meters on the ground. Raises TraceError."""
-    path, settings = side_file_path(source.path, ".params", ".movements"), dict[str, str]()
+    path = side_file_path(source.path, ".params", ".movements")
+    settings = dict[str, str]()
     for number, line in enumerate(read_lines(path) if path.is_file() else (), 1):
         key, _, value = (part.strip() for part in line.partition("="))
         key = key.lower()

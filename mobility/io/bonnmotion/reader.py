@@ -34,7 +34,8 @@ from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
-LEAVES, RETURNS = 2.0, 1.0
+LEAVES = 2.0
+RETURNS = 1.0
 PRESENT = "#roamcast-present"
 _PRESENT = re.compile(r"\s*#+\s*roamcast[-_\s]+present", re.IGNORECASE)
 _EMPTY = np.empty(0)
@@ -58,7 +59,8 @@ class _Lines:
 def read(source: Source) -> Movement:
     """Read a trace, and name its hosts "0", "1", ... in file order. Raises TraceError."""
     path = source.path
-    lines, parameters = _scan(path), params.read(source)
+    lines = _scan(path)
+    parameters = params.read(source)
     dimensions = _declared_dimensions(path, lines, parameters, source.options.dimensions)
     if lines.singles:
         if dimensions == 3:
@@ -75,7 +77,8 @@ def read(source: Source) -> Movement:
     if parameters.nodes not in (None, len(trajectories)):
         found = f"found {len(trajectories)} nodes, but nn={parameters.nodes} in {parameters.path.name} next to it"
         raise TraceError(path, None, f"{found}; use files from one BonnMotion run")
-    duration, duration_source = parameters.duration, f"from duration= in {parameters.path.name}"
+    duration = parameters.duration
+    duration_source = f"from duration= in {parameters.path.name}"
     if duration is None:
         duration = max(trajectory.times[-1] for trajectory in trajectories)
         duration_source = (
@@ -175,7 +178,8 @@ def _refuse_tables(path: Path, lines: _Lines, parameters: params.Parameters) -> 
 def _build_trajectories(path: Path, lines: _Lines, width: int) -> list[Trajectory]:
     trajectories = []
     for k, number in enumerate(lines.row_lines):
-        trajectory, presence = _build_trajectory(path, number, lines.rows[k], width), lines.presence.get(number - 1)
+        trajectory = _build_trajectory(path, number, lines.rows[k], width)
+        presence = lines.presence.get(number - 1)
         trajectories.append(
             trajectory if presence is None else Trajectory(trajectory.times, trajectory.points, presence)
         )

@@ -19,7 +19,9 @@ def write(movement: Movement, target: Target) -> Files:
 
     Absences are written in the DisasterArea dialect. It has no heights, so in 3D they are written as comments.
     """
-    path, trajectories, first = target.path, movement.trajectories, start_time(movement)
+    path = target.path
+    trajectories = movement.trajectories
+    first = start_time(movement)
     if movement.dimensions == 3:
         lines = ["#3D", *(line for trajectory in trajectories for line in _commented_lines(trajectory, first))]
     elif all(trajectory.always_present for trajectory in trajectories):
@@ -41,15 +43,18 @@ def _commented_lines(trajectory: Trajectory, first: float) -> list[str]:
     Such a line is extended from the trace's `first` time to the host's last departure, so that the option `absent`
     does not change the intervals.
     """
-    times, points = trajectory.times, trajectory.points
+    times = trajectory.times
+    points = trajectory.points
     if trajectory.always_present:
         return [_line(times, points)]
     presence = trajectory.presence[trajectory.presence[:, 1] > first].ravel()
     presence[presence <= first] = -math.inf
     if first < times[0]:
-        times, points = np.append(first, times), np.vstack((points[0], points))
+        times = np.append(first, times)
+        points = np.vstack((points[0], points))
     if len(presence) and times[-1] < presence[-1] < math.inf:
-        times, points = np.append(times, presence[-1]), np.vstack((points, points[-1]))
+        times = np.append(times, presence[-1])
+        points = np.vstack((points, points[-1]))
     return [" ".join((PRESENT, *map(repr, presence.tolist()))), _line(times, points)]
 
 

@@ -68,7 +68,8 @@ class ContactParser:
         self.source = source
         self.line = 0
         self.duration: float | None = None  # s, if the file declares it
-        self._path, self._layout = source.path, layout
+        self._path = source.path
+        self._layout = layout
         self._unit = SECONDS[source.options.time_unit or "s"]
         self._ids: dict[str, int] = {}
         self._declared: dict[str, Trajectory] = {}

@@ -48,7 +48,8 @@ def _read_dtnsim2(source: Source) -> Movement:
 
 def _sort_events(parser: ContactParser, events: Iterable[_Event]) -> np.ndarray:
     """Return the events as (k, 5), sorted by time: time, line, lower host, higher host, 1 for up."""
-    rows, before = array("d"), -np.inf
+    rows = array("d")
+    before = -np.inf
     for word, a, b, state in events:
         if state.lower() not in ("up", "down"):
             raise parser.layout_error()
@@ -65,7 +66,8 @@ def _match_events(parser: ContactParser, table: np.ndarray) -> Movement:
     active: dict[tuple[int, int], tuple[float, int, int]] = {}  # pair -> start time, its line, unmatched ups
     for row in table:
         time, line, a, b, up = row.tolist()
-        pair, parser.line = (int(a), int(b)), int(line)
+        pair = (int(a), int(b))
+        parser.line = int(line)
         since, first, depth = active.pop(pair, (time, parser.line, 0))
         depth += 1 if up else -1
         if depth > 0:

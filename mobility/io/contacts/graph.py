@@ -31,7 +31,8 @@ def _recognize(head: Head) -> Match:
 
 
 def _read(source: Source) -> Movement:
-    path, graph = source.path, read_json(source.path)
+    path = source.path
+    graph = read_json(source.path)
     match graph:
         case {"type": "NetworkCollection", "collection": [only]}:
             graph = only

@@ -25,14 +25,17 @@ _ENOUGH_ROWS = 20  # to recognize a Haggle file that begins with first contacts 
 
 def _read(source: Source, haggle: bool) -> Movement:
     parser = ContactParser(source, "HOST HOST START END" + " COUNT GAP" * haggle)
-    pairs, width, step = set(), 0, source.options.step
+    pairs = set()
+    width = 0
+    step = source.options.step
     for words in parser.rows(header=True):
         width = width or len(words)
         if words[0] == "a" and words[1:2] in (["contact"], ["range"]):
             raise parser.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
         if len(words) != width or width < 4 or not is_number(words[2]):
             raise parser.layout_error()
-        up, down = parser.time(words[2]), parser.time(words[3])
+        up = parser.time(words[2])
+        down = parser.time(words[3])
         if step:  # rounded, so that sightings 0.1 s apart touch
             up, down = round(up, 6), round(down + step if up == down else down, 6)
         parser.add(parser.host(words[0]), parser.host(words[1]), up, down)
@@ -52,7 +55,8 @@ def _external_devices(sightings: set[tuple[str, str]]) -> set[str]:
 
 
 def _read_linkdump(source: Source) -> Movement:
-    parser, in_preamble = ContactParser(source, "HOST HOST UP-DOWN UP-DOWN ..."), True
+    parser = ContactParser(source, "HOST HOST UP-DOWN UP-DOWN ...")
+    in_preamble = True
     for words in parser.rows():
         if words[0][:1].isalpha() and (in_preamble or words[0] in ("LinkDump", "Runtime:")):
             continue  # BonnMotion prints its messages to the same stream

@@ -35,7 +35,9 @@ def _recognize(head: Head) -> Match:
 
 
 def _read(source: Source) -> Movement:
-    parser, slot, width = ContactParser(source, "TIME HOST HOST"), source.options.step or SLOT, 0
+    parser = ContactParser(source, "TIME HOST HOST")
+    slot = source.options.step or SLOT
+    width = 0
     if not source.options.step:
         source.assume(f"slots of {SLOT} s")
     for words in parser.rows(header=True):

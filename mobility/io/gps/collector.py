@@ -50,7 +50,9 @@ class FixCollector:
     """The state of reading one trace; `path` is the current file. All methods raise TraceError."""
 
     def __init__(self, source: Source) -> None:
-        self.path, self.options, self.samples = source.path, source.options, Samples(source)
+        self.path = source.path
+        self.options = source.options
+        self.samples = Samples(source)
         self.source = source
         self.folder = source.files != (source.path,)
         self.tracks: list[Track] = []
@@ -58,7 +60,8 @@ class FixCollector:
 
     def begin(self, path: Path) -> str:
         """Move on to a file, and return its stem."""
-        self.path, self.tracks = path, []
+        self.path = path
+        self.tracks = []
         return self.samples.begin(path)
 
     def time(self, line: int, word: str) -> float:
@@ -173,7 +176,8 @@ def _select_tracks(collector: FixCollector) -> list[Track]:
 
 def _assign_times(collector: FixCollector, tracks: list[Track]) -> None:
     """Space untimed points by the option `step`, or else by their distance at walking speed."""
-    step, start = collector.options.step, 0.0
+    step = collector.options.step
+    start = 0.0
     tables = [track.table() for track in tracks]
     if step:
         collector.source.assume(f"untimed points {step:g} s apart")
@@ -190,7 +194,8 @@ def _assign_times(collector: FixCollector, tracks: list[Track]) -> None:
         else:
             table[:, 1] = start + np.cumsum(_distances(points)) / _WALKING_SPEED
         if collector.folder:
-            start, previous = table[-1, 1], points[-1]
+            start = table[-1, 1]
+            previous = points[-1]
 
 
 def _distances(points: np.ndarray) -> np.ndarray:

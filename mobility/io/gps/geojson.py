@@ -82,7 +82,8 @@ def _parse(collector: FixCollector) -> None:
 
 
 def _add_feature(collector: FixCollector, feature: object, points: dict[str, Track]) -> None:
-    properties, geometry = _get(feature, "properties"), _get(feature, "geometry") or feature
+    properties = _get(feature, "properties")
+    geometry = _get(feature, "geometry") or feature
     _check_crs(collector, feature, geometry)
     name = normalize_name(str(_get(properties, *_NAME_KEYS)))
     match geometry:

@@ -23,7 +23,9 @@ def _recognize(head: Head) -> Match:
 
 
 def _read(source: Source) -> Movement:
-    path, samples, coordinates = source.path, Samples(source), source.options.coordinates
+    path = source.path
+    samples = Samples(source)
+    coordinates = source.options.coordinates
     for line, text in enumerate(read_lines(path), 1):
         if row := _ROW.fullmatch(text.strip()):
             x, y = number(path, line, row[3]), number(path, line, row[4])

@@ -57,7 +57,11 @@ def _read_folder(collector: FixCollector, events: Events, folder: Element, name:
 
 def _read_placemark(collector: FixCollector, events: Events, placemark: Element) -> tuple[float, ...] | None:
     """Read a placemark's tracks and lines, and return its fix if it is a point with a timestamp."""
-    name, track, line_string, when, point = "", None, None, None, None
+    name = ""
+    track = None
+    line_string = None
+    when = None
+    point = None
     for opens, parent, element in _inside(events, placemark):
         match opens, parent, element.tag:
             case False, "Placemark", "name":
@@ -85,7 +89,8 @@ def _read_placemark(collector: FixCollector, events: Events, placemark: Element)
 
 def _read_track(collector: FixCollector, events: Events, outer: Element, track: Track) -> None:
     """Pair the k-th <when> with the k-th <gx:coord>, however the two are interleaved."""
-    times, places = array("d"), array("d")
+    times = array("d")
+    places = array("d")
     for opens, parent, element in _inside(events, outer):
         match opens, parent, element.tag:
             case False, "Track", "when":

@@ -28,7 +28,8 @@ _DATE = re.compile(r"(\d\d)(\d\d)((?:19|20)?\d\d)")
 _ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
 _FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
 _MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position was found
-_DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
+_DAY = 86400.0  # s
+_YEAR_2070 = 3155760000.0  # s
 _TOLERANCE = 1e-5  # degrees, about 1 m: sentences that differ less agree
 _Record = tuple[float, float, float, float, float]  # time of day, its midnight, longitude, latitude, height
 
@@ -101,7 +102,9 @@ def _resolution(fields: list[str]) -> float:
 
 def _epochs(collector: FixCollector) -> np.ndarray:
     """Return the (k, 6) line and record of each epoch. A receiver spreads one epoch over several sentences."""
-    rows, seen, resolution = array("d"), set[str](), 0.0
+    rows = array("d")
+    seen = set[str]()
+    resolution = 0.0
     for line, fields in _sentences(collector):
         try:
             record = _parse_sentence(collector, fields)
@@ -113,11 +116,13 @@ def _epochs(collector: FixCollector) -> np.ndarray:
         if rows and rows[-5] == record[0] and fields[0] not in seen and not abs(rows[-4] - record[1]) > 0:  # or NaN
             offset = max(abs(old - new) for old, new in zip(rows[-3:-1], record[2:4]))
             if (finer := _resolution(fields)) < resolution and offset <= max(_TOLERANCE, resolution):
-                rows[-3:-1], resolution = array("d", record[2:4]), finer
+                rows[-3:-1] = array("d", record[2:4])
+                resolution = finer
             rows[-5:] = array("d", (new if math.isnan(old) else old for old, new in zip(rows[-5:], record)))
         else:
             collector.buffer(rows, (line, *record))
-            seen, resolution = set(), _resolution(fields)
+            seen = set()
+            resolution = _resolution(fields)
         seen.add(fields[0])
     return np.frombuffer(rows).reshape(-1, 6)
 
@@ -127,7 +132,8 @@ def _parse(collector: FixCollector) -> Iterator[Fix]:
     table = _epochs(collector)
     if not len(table):
         return
-    clock, midnight = table[:, 1], table[:, 2]
+    clock = table[:, 1]
+    midnight = table[:, 2]
     days = _DAY * np.cumsum(np.diff(clock, prepend=clock[0]) < -_DAY / 2)
     dated = np.flatnonzero(~np.isnan(midnight))
     if len(dated):
@@ -152,7 +158,8 @@ def _lines(path: Path, rows: Rows) -> Iterator[str]:
         if not 0 <= time < _YEAR_2070:
             raise TraceError(path, None, f'found time {time:g} s, outside 1970 to 2069; use time_zero = "first"')
         moment = datetime.fromtimestamp(time, UTC)
-        clock, place = f"{moment:%H%M%S.%f}".removesuffix("000"), f"{_angle(lat, 2, 'NS')},{_angle(lon, 3, 'EW')}"
+        clock = f"{moment:%H%M%S.%f}".removesuffix("000")
+        place = f"{_angle(lat, 2, 'NS')},{_angle(lon, 3, 'EW')}"
         height = f"{z[0]:.3f}" if z else ""
         # GGA comes first, because GPSBabel gives each GGA the time of the RMC that follows it
         for body in (f"GPGGA,{clock},{place},1,,,{height},M,,M,,", f"GPRMC,{clock},A,{place},,,{moment:%d%m%y},,"):

@@ -50,7 +50,8 @@ def write_logs(
     lines: Callable[[Path, Rows], Iterable[str]], ending: str, movement: Movement, target: Target, degrees: bool = True
 ) -> Files:
     """Return a file of samples for a single host, or a folder with a file per host. Raises TraceError."""
-    grid, files = sample_times(movement, target), {}
+    grid = sample_times(movement, target)
+    files = {}
     packing = target.path.name.removeprefix(base_name(target.path))
     for name, trajectory in zip(movement.names, movement.trajectories):
         times = grid[present_at(trajectory, grid)]

@@ -30,7 +30,8 @@ class BulkParser:
 
     def extract(self, blocks: Iterable[list[str]]) -> Iterator[tuple[int, str]]:
         """Yield the numbered lines that still need parsing. A run of extracted legs leaves one blank line."""
-        first, before = 1, ""
+        first = 1
+        before = ""
         for lines in blocks:
             shapes = "\n".join(lines).encode().translate(_ZEROS).split(b"\n")
             widths = np.fromiter(map(functools.cache(_width), shapes), int)
@@ -43,7 +44,8 @@ class BulkParser:
                 taken[[number - first for number in remaining]] = False
             for index in np.flatnonzero(~taken | np.diff(taken, prepend=False)).tolist():
                 yield first + index, "" if taken[index] else lines[index]
-            first, before = first + len(lines), lines[-1]
+            first = first + len(lines)
+            before = lines[-1]
 
     def pop(self, node: str) -> np.ndarray:
         """Remove and return the (k, 6) legs of a node such as `$node_(3)`, in file order."""
@@ -53,14 +55,16 @@ class BulkParser:
         """Store the legs, but return the line number of each node's first, which introduces the node to the parser."""
         nodes, owner, values = _parse(lines, width)
         legs = np.full((len(lines), len(COLUMNS)), np.nan)
-        legs[:, : 1 + width], legs[:, LINE] = values, numbers
+        legs[:, : 1 + width] = values
+        legs[:, LINE] = numbers
         remaining = []
         for node, node_legs in zip(
             nodes, np.split(legs[np.argsort(owner, kind="stable")], np.bincount(owner).cumsum())
         ):
             if node not in self._legs:
                 remaining.append(int(node_legs[0, LINE]))
-                self._legs[node], node_legs = array("d"), node_legs[1:]
+                self._legs[node] = array("d")
+                node_legs = node_legs[1:]
             self._legs[node].frombytes(node_legs.tobytes())
         return remaining
 

@@ -86,7 +86,8 @@ def read(source: Source) -> Movement:
 
     Without a declared duration, the movement ends with its last leg.
     """
-    path, zero_speed = source.path, source.options.zero_speed
+    path = source.path
+    zero_speed = source.options.zero_speed
     script = _parse(path)
     if script.switches and not script.nodes:
         raise TraceError(path, None, "this is SUMO's activity file, which has no movement; give its mobility file")
@@ -116,7 +117,8 @@ def read(source: Source) -> Movement:
 
 
 def _parse(path: Path) -> _Script:
-    script, bulk = _Script(), BulkParser()
+    script = _Script()
+    bulk = BulkParser()
     for number, line in tcl.join_continuations(path, bulk.extract(read_blocks(path, BLOCK))):
         script.header = script.header or params.parse_header(path, number, line)
         for command in tcl.parse_line(path, number, line):
@@ -205,9 +207,11 @@ def _get_node(path: Path, number: int, word: str, script: _Script) -> _Node:
 
 def _read_activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, float]]], Path | None]:
     """Return each host's presence intervals from SUMO's activity commands, and the file that has them."""
-    switches, file = script.switches, path if script.switches else None
+    switches = script.switches
+    file = path if script.switches else None
     if not switches and os.path.isfile(side_file := activity_file(path)):
-        file, switches = side_file, []
+        file = side_file
+        switches = []
         for number, line in tcl.join_continuations(side_file, enumerate(read_lines(side_file), 1)):
             for command in tcl.parse_line(side_file, number, line):
                 if not isinstance(command, tcl.Switch):
@@ -273,7 +277,8 @@ def _unplaced_nodes(script: _Script) -> Iterator[str]:
 
 def _check_legs(source: Source, script: _Script) -> None:
     """Warn about legs that do not take their nodes to the destination."""
-    legs, replaced = sum(len(node.legs) for node in script.nodes.values()), len(script.shortfalls)
+    legs = sum(len(node.legs) for node in script.nodes.values())
+    replaced = len(script.shortfalls)
     # A few such legs are ordinary stops, as SUMO writes them.
     if 2 * script.zero_speed_legs >= legs > 0 and not source.options.zero_speed:
         message = f"{script.zero_speed_legs} of {legs} setdest have speed 0, so the node stops, as in ns-2"
@@ -293,7 +298,8 @@ def _check_activity(source: Source, script: _Script, activity: Path | None) -> N
                 source.assume(f'cars renumbered by the export (SUMO\'s "{sumo_id}" is host {name})')
                 break
         return
-    nodes, message = script.nodes.values(), "hosts that arrive late or leave stay up all the time, and relay"
+    nodes = script.nodes.values()
+    message = "hosts that arrive late or leave stay up all the time, and relay"
     first_leg = min((node.legs[0, LINE] for node in nodes if len(node.legs)), default=0)
     if script.has_status or not script.has_z and any((node.legs[:, FOURTH] > 0).any() for node in nodes):
         source.warn("missing-activity", message, "use the .movements file of the same DisasterArea run")
@@ -307,7 +313,8 @@ def _has_partial_trips(script: _Script) -> bool:
     if len(trips) < 2 or min(map(len, trips)) < _MIN_LEGS and max(map(len, trips)) < _MIN_STEPS:
         return False
     steps = np.concatenate([np.diff(times) for times in trips])
-    step, spread = np.median(steps), np.ptp([times[[0, -1]] for times in trips], axis=0).max()
+    step = np.median(steps)
+    spread = np.ptp([times[[0, -1]] for times in trips], axis=0).max()
     return bool(step > 0 and np.isclose(steps, step, rtol=0.1).mean() >= 0.9 and spread > _MIN_LEGS * step)
 
 
@@ -324,14 +331,20 @@ def _simulate(
     path: Path, node: _Node, script: _Script, dimensions: int, jump: bool, presence: list[tuple[float, float]] | None
 ) -> Trajectory:
     """Carry out a node's commands. The loop runs once per leg, so it avoids calls."""
-    commands, place = _commands(node, script.has_z), node.origin
-    times, points = [min([0.0, *commands[0][:1]])], [place]
-    origin, departure, target, arrival = place, times[0], place, times[0]
+    commands = _commands(node, script.has_z)
+    place = node.origin
+    times = [min([0.0, *commands[0][:1]])]
+    points = [place]
+    origin = place
+    departure = times[0]
+    target = place
+    arrival = times[0]
     for time, x, y, z, speed, line in zip(*commands):
         if time >= arrival:
             place = target
         else:
-            share, (a, b, c) = (time - departure) / (arrival - departure), origin
+            share = (time - departure) / (arrival - departure)
+            (a, b, c) = origin
             place = (a + share * (target[0] - a), b + share * (target[1] - b), c + share * (target[2] - c))
             arrival = time
             script.shortfalls.append(math.dist(place, target))
@@ -340,7 +353,9 @@ def _simulate(
             points.append(place)
         if time > arrival:
             _append_waypoint(times, points, time, place)
-        origin, departure, target = place, time, (x, y, place[2] if math.isnan(z) else z)
+        origin = place
+        departure = time
+        target = (x, y, place[2] if math.isnan(z) else z)
         if speed > 0:
             arrival = time + math.dist(place, target) / speed
             if arrival > MAX_MAGNITUDE:
@@ -356,7 +371,8 @@ def _simulate(
             target = tuple(old if math.isnan(new) else new for old, new in zip(place, target))
             if len(times) > 1 and times[-2] == time:  # X_ and Y_ at one time are one jump
                 del times[-1], points[-1]
-        origin, arrival = target, time
+        origin = target
+        arrival = time
         _append_waypoint(times, points, time, target)
     if target != points[-1]:
         _append_waypoint(times, points, arrival, target)
@@ -373,11 +389,14 @@ def _commands(node: _Node, has_z: bool) -> list[list[float]]:
     """
     rows = node.legs.copy()
     flat = np.isnan(rows[:, FOURTH]) | (not has_z)
-    rows[flat, FOURTH], rows[flat, THIRD] = rows[flat, THIRD], np.nan
+    rows[flat, FOURTH] = rows[flat, THIRD]
+    rows[flat, THIRD] = np.nan
     if node.sets:
         sets = np.full((len(node.sets), rows.shape[1]), np.nan)
         for row, (_, time, (axis, value), line) in zip(sets, node.sets):
-            row[TIME], row[X + int(axis)], row[LINE] = time, value, line
+            row[TIME] = time
+            row[X + int(axis)] = value
+            row[LINE] = line
         rows = np.insert(rows, [before for before, *_ in node.sets], sets, axis=0)
     return list(rows[np.argsort(rows[:, TIME], kind="stable")].T.tolist())
 
@@ -392,8 +411,10 @@ def _append_waypoint(
 
 def _declared_duration(source: Source, script: _Script, last: float) -> tuple[float | None, str]:
     """Check the declared number of nodes, and return the declared duration (s) or None, and its source."""
-    file, count = side_file_path(source.path, ".ns_params", ".ns_movements"), len(script.nodes)
-    declared, header = params.read(file), script.header or params.Parameters()
+    file = side_file_path(source.path, ".ns_params", ".ns_movements")
+    count = len(script.nodes)
+    declared = params.read(file)
+    header = script.header or params.Parameters()
     if declared.nodes not in (None, count):
         found = f"found {count} nodes, but {declared.nodes:.12g} in {file.name} next to it"
         raise TraceError(source.path, None, f"{found}; use files from one BonnMotion run")

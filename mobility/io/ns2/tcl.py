@@ -103,10 +103,13 @@ class Ignored:
 
 def join_continuations(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, str]]:
     """Join lines that end in a backslash, and yield each result with the number of its first line."""
-    begin, parts, length = 0, [], 0
+    begin = 0
+    parts = []
+    length = 0
     for number, line in lines:
         if line.endswith("\\") and (len(line) - len(line.rstrip("\\"))) % 2:
-            begin, length = begin or number, length + len(line)
+            begin = begin or number
+            length = length + len(line)
             parts.append(line[:-1])
             if length > MAX_CONTINUED:
                 raise TraceError(
@@ -116,7 +119,9 @@ def join_continuations(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator
                 )
             continue
         yield (begin, " ".join((*parts, line))) if begin else (number, line)
-        begin, parts, length = 0, [], 0
+        begin = 0
+        parts = []
+        length = 0
     if begin:
         yield begin, " ".join(parts)
 

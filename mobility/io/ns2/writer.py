@@ -53,7 +53,8 @@ def _freeze_while_absent(trajectory: Trajectory) -> Trajectory:
     """Make an absent host stand still, and then jump to the position of its return."""
     if trajectory.always_present:
         return trajectory
-    times, points = list[float](), list[np.ndarray]()
+    times = list[float]()
+    points = list[np.ndarray]()
     for part_times, part_points in segments(trajectory, -MAX_MAGNITUDE, MAX_MAGNITUDE):
         times += [part_times[0], *part_times]
         points += [points[-1] if points else part_points[0], *part_points]
@@ -72,7 +73,8 @@ def _place(name: str, point: list[float]) -> list[str]:
 
 
 def _moves(name: str, trajectory: Trajectory) -> Iterator[str]:
-    times, points = trajectory.times.tolist(), trajectory.points.tolist()
+    times = trajectory.times.tolist()
+    points = trajectory.points.tolist()
     for t, until, origin, target in zip(times, times[1:], points, points[1:]):
         if origin == target:
             continue

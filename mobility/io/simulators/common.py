@@ -61,7 +61,9 @@ class Record(dict[str, Element]):
     """The fields of an XML element by tag, at any depth. Asking for a missing one raises TraceError."""
 
     def __init__(self, element: Element) -> None:
-        self.element, self.tag, self.line = element, element.tag, element.line
+        self.element = element
+        self.tag = element.tag
+        self.line = element.line
 
     def __missing__(self, tag: str) -> Element:
         raise TraceError(self.element.path, self.line, f"found <{self.tag}> without <{tag}>; add it")
@@ -103,7 +105,8 @@ class Snapshot:
 
 def add_snapshots(snapshots: Iterable[Snapshot], samples: Samples) -> tuple[float, float] | None:
     """Add snapshots, and return their first and last time. A host that misses one is absent. Raises TraceError."""
-    span, seen = None, dict[str, float]()
+    span = None
+    seen = dict[str, float]()
     previous = math.inf  # the time before this one, even if several snapshots share a time
     for snapshot in snapshots:
         time = snapshot.time
@@ -125,7 +128,8 @@ def sample_snapshots(
     movement: Movement, target: Target, degrees: bool = False
 ) -> Iterator[tuple[float, list[tuple[str, list[float]]]]]:
     """Yield each step's time, and the hosts present with their positions. In degrees, x is the longitude."""
-    times, trajectories = sample_times(movement, target), movement.trajectories
+    times = sample_times(movement, target)
+    trajectories = movement.trajectories
     points = np.stack([points_at(trajectory, times) for trajectory in trajectories], axis=1)
     present = np.column_stack([present_at(trajectory, times) for trajectory in trajectories])
     if degrees and movement.origin:

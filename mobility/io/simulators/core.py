@@ -33,7 +33,8 @@ def _build_movement(source: Source, samples: Samples, script: str) -> Movement:
 
 
 def _read_xml(source: Source) -> Movement:
-    samples, script = Samples(source), ""
+    samples = Samples(source)
+    script = ""
     for opens, element in elements(source.path):
         if not opens or (parent := element.parent) is None:
             continue
@@ -52,17 +53,23 @@ def _read_xml(source: Source) -> Movement:
 
 def _blocks(path: Path) -> Iterator[tuple[int, list[str], dict[str, tuple[int, str]]]]:
     """Yield each top-level block: its line, the words before its brace, and its settings with their lines."""
-    depth, start, title, settings = 0, 0, list[str](), dict[str, tuple[int, str]]()
+    depth = 0
+    start = 0
+    title = list[str]()
+    settings = dict[str, tuple[int, str]]()
     previous = ""
     for line, text in content_lines(path):
         key = text.split(None, 1)[0]
         if depth == 0:
-            start, title, settings = line, text.partition("{")[0].split(), {}
+            start = line
+            title = text.partition("{")[0].split()
+            settings = {}
         elif depth == 1 and key in _SETTINGS:
             settings.setdefault(key, (line, text.removeprefix(key).strip("{} \t")))
         elif text.startswith("file=") or previous == "scriptfile":  # older files name the script in the next line
             settings["file"] = line, text.removeprefix("file=")
-        previous, unescaped = text, re.sub(r"\\.", "", text)
+        previous = text
+        unescaped = re.sub(r"\\.", "", text)
         depth += unescaped.count("{") - unescaped.count("}")
         if depth < 0 or line == start and "{" not in text:
             raise line_error(path, line, "node n1 {")
@@ -73,7 +80,9 @@ def _blocks(path: Path) -> Iterator[tuple[int, list[str], dict[str, tuple[int, s
 
 
 def _read_imn(source: Source) -> Movement:
-    path, samples, script = source.path, Samples(source), ""
+    path = source.path
+    samples = Samples(source)
+    script = ""
     for start, title, settings in _blocks(path):
         match title:
             case ["node", _] if "type" in settings and settings["type"][1] in _NETWORKS:

@@ -24,12 +24,16 @@ _MAX_NEMS = 65534  # ids have 16 bits
 
 
 def _read(source: Source) -> Movement:
-    path, samples, others, last = source.path, Samples(source), set[str](), -math.inf
+    path = source.path
+    samples = Samples(source)
+    others = set[str]()
+    last = -math.inf
     for line, text in content_lines(path):
         if not (event := _EVENT.match(text)):
             raise line_error(path, line, "time nem:ID event ...")
         time = 0.0 if event[1].lower() == "-inf" else number(path, line, event[1])  # -Inf marks initial conditions
-        host, last = str(int(event[2])), max(last, time)
+        host = str(int(event[2]))
+        last = max(last, time)
         samples.declare(line, host)
         if event[3].lower() == "location":
             if not (place := _LOCATION.fullmatch(event[4])):

@@ -54,17 +54,20 @@ def _with_tail(movement: Movement) -> Movement:
 
 
 def _read_wiseml(source: Source) -> Movement:
-    path, samples = source.path, Samples(source)
+    path = source.path
+    samples = Samples(source)
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
     events = elements(path, namespaces=_WISEML_NAMESPACES, fragment=True)
     for record in records(events, ("timestamp", "node", *_WISEML_UNITS), ("position", *"xyz")):
-        element, line = record.element, record.line
+        element = record.element
+        line = record.line
         if record.tag == "timestamp":
             if (now := element.number()) < time and latest:
                 raise TraceError(path, line, f"found time {now:.15g} after {time:.15g}; put the timestamps in order")
             if now != time:
-                previous, time = time, now
+                previous = time
+                time = now
         elif record.tag == "node":
             samples.declare(line, host := element.require("id"))
             if record:
@@ -87,7 +90,10 @@ def _read_ansim(source: Source) -> Movement:
     fields = ("node_id", "start_time", "end_time", *_ANSIM_AXES)
     events = elements(source.path)
     for record in records(events, ("node", "position_change"), fields):
-        line, host, point, end = record.line, record["node_id"].text, record.point(*_ANSIM_AXES), 0.0
+        line = record.line
+        host = record["node_id"].text
+        point = record.point(*_ANSIM_AXES)
+        end = 0.0
         if record.tag == "node":
             samples.declare(line, host, once=True)
         else:
@@ -114,7 +120,9 @@ def _recognize_interval(head: Head) -> Match:
 
 
 def _read_interval(source: Source) -> Movement:
-    path, samples, header = source.path, Samples(source), dict[str, float]()
+    path = source.path
+    samples = Samples(source)
+    header = dict[str, float]()
     for line, text in content_lines(path, comments=True):
         if match := _DECLARED.fullmatch(text):
             header.setdefault(match[1], number(path, line, match[2]))

@@ -15,7 +15,8 @@ _MEASURED = re.compile("rssi|throughput|bandwidth", re.IGNORECASE)  # these also
 
 
 def _read(source: Source) -> Movement:
-    samples, step = Samples(source), source.options.step
+    samples = Samples(source)
+    step = source.options.step
     others = {path.name: word[0] for path in source.files if (word := _MEASURED.search(path.name))}
     if len(others) == len(source.files):
         found = f"by its name, this is Mininet-WiFi's replay of {min(others.values())} over time, which has no movement"
@@ -39,7 +40,8 @@ def _read(source: Source) -> Movement:
 
 
 def _write(movement: Movement, target: Target) -> Files:
-    times, packing = sample_times(movement, target), target.path.name.removeprefix(base_name(target.path))
+    times = sample_times(movement, target)
+    packing = target.path.name.removeprefix(base_name(target.path))
     if times[0]:
         found = f"the movement begins at {times[0]:.15g} s, but a replay begins at 0"
         raise TraceError(target.path, None, f'{found}; use time_zero = "first"')

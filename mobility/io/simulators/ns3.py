@@ -38,13 +38,17 @@ class _Course(NamedTuple):
 
 
 def _read(source: Source) -> Movement:
-    path, samples, courses = source.path, Samples(source), dict[str, _Course]()
+    path = source.path
+    samples = Samples(source)
+    courses = dict[str, _Course]()
     for line, text in content_lines(path):
         if not (match := _LINE.fullmatch(text)):
             raise line_error(path, line, "now=+0ns node=0 pos=x:y:z vel=x:y:z")
-        time, host = round(number(path, line, match[1], _NS), 9), match[2]
+        time = round(number(path, line, match[1], _NS), 9)
+        host = match[2]
         values = numbers(path, line, match.groups()[2:])
-        course, before = _Course(line, time, values[:3], values[3:]), courses.get(host)
+        course = _Course(line, time, values[:3], values[3:])
+        before = courses.get(host)
         if before and time < before.time:
             found = f"found time {time:.15g} s after {before.time:.15g} s"
             raise TraceError(path, line, f"{found}; give the output of one simulation, in order")
@@ -61,14 +65,16 @@ def _read(source: Source) -> Movement:
 
 
 def _write(movement: Movement, target: Target) -> Files:
-    rows, span = list[tuple[float, str]](), extent(movement)
+    rows = list[tuple[float, str]]()
+    span = extent(movement)
     for name, trajectory in zip(movement.names, movement.trajectories):
         [(times, points)] = segments(trajectory, *span)
         points = np.pad(points, ((0, 0), (0, 3 - movement.dimensions)))
         durations = np.diff(times, append=times[-1])
         velocities = np.diff(points, axis=0, append=points[-1:]) / np.where(durations < _NS, np.inf, durations)[:, None]
         for time, point, velocity in zip(times.tolist(), points.tolist(), velocities.tolist()):
-            pos, vel = ":".join(map(str, point)), ":".join(map(str, velocity))
+            pos = ":".join(map(str, point))
+            vel = ":".join(map(str, velocity))
             rows.append((time, f"now={time / _NS:+.0f}ns node={name} pos={pos} vel={vel}\n"))
     return {target.path: "".join(text for _, text in sorted(rows, key=lambda row: row[0]))}
 

@@ -35,7 +35,8 @@ def _recognize(head: Head) -> Match:
 
 
 def _read(source: Source) -> Movement:
-    path, samples = source.path, Samples(source)
+    path = source.path
+    samples = Samples(source)
     rows = content_lines(path)
     line, header = next(rows, (1, ""))
     if len(header.split()) not in (6, 8):

@@ -48,7 +48,8 @@ def _point(element: Element) -> list[float]:
 
 def _xml_snapshots(source: Source) -> Iterator[Snapshot]:
     path = source.path
-    owners, step = dict[str, str](), None
+    owners = dict[str, str]()
+    step = None
     for opens, element in elements(path):
         if element.tag == "timestep":
             if step:
@@ -62,7 +63,9 @@ def _xml_snapshots(source: Source) -> Iterator[Snapshot]:
 
 def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
     path = source.path
-    rows, owners, step = content_lines(path), dict[str, str](), None
+    rows = content_lines(path)
+    owners = dict[str, str]()
+    step = None
     line, header = next(rows, (1, ""))
     separator = ";" if ";" in header else ","
     columns = header.split(separator)
@@ -83,7 +86,10 @@ def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
                 yield step
             step = Snapshot(path, line, time)
         for kind in kinds:
-            name, x, y, z = row[f"{kind}_id"], row[f"{kind}_x"], row[f"{kind}_y"], row.get(f"{kind}_z")
+            name = row[f"{kind}_id"]
+            x = row[f"{kind}_x"]
+            y = row[f"{kind}_y"]
+            z = row.get(f"{kind}_z")
             if (actual := _kind(row, kind)) not in _KINDS:
                 source.count("container records skipped")
             elif name or x or y or z:
@@ -106,7 +112,8 @@ def _kind(row: dict[str, str], kind: str) -> str:
 
 def _shawn_snapshots(source: Source) -> Iterator[Snapshot]:
     path = source.path
-    step, placed = None, None
+    step = None
+    placed = None
     for opens, element in elements(path):
         if element.tag == "node" and not opens and element is not placed:
             raise TraceError(path, element.line, "found <node> without <location>; add it")
@@ -161,7 +168,8 @@ def _read_omnet(source: Source) -> Movement:
     events = elements(source.path, drop=nameless)
     latest: dict[str, tuple[float, int, list[float]]] = {}  # time, line, and the place unless it was destroyed
     for record in records(events, ("create", "waypoint", "destroy"), ("nodeid", "time", "xpos", "ypos", "zpos")):
-        host, time = record["nodeid"].text, record["time"].number()
+        host = record["nodeid"].text
+        time = record["time"].number()
         if point := [] if record.tag == "destroy" else record.point("xpos", "ypos", "zpos"):
             samples.add(record.line, host, time, *point)
         else:

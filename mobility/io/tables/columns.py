@@ -142,7 +142,8 @@ class Layout:
         return len(set(labels)) == len(labels) and len(times) > max(2, len(records) / 2)
 
     def _unit(self, role: str, units: Mapping[str, float], option: str | None) -> str | None:
-        stated, allowed = self._units.get(role), [option] if option else list(units)
+        stated = self._units.get(role)
+        allowed = [option] if option else list(units)
         if stated and stated not in allowed:
             raise self._error(f"found {role} in {quote(stated)}; expected {' or '.join(allowed)}")
         return stated or option

@@ -27,7 +27,8 @@ _DAY = 86400.0  # s
 
 def read(read_rows: Callable[[Path, Source], Rows], source: Source) -> Movement:
     """Read all files of a source. A file without a host column is one host. Raises TraceError."""
-    reader, degrees = _Reader(read_rows, source), set[bool]()
+    reader = _Reader(read_rows, source)
+    degrees = set[bool]()
     for path in source.files:
         degrees.add(reader.read_file(path).degrees)
         if len(degrees) > 1:
@@ -41,14 +42,16 @@ def read(read_rows: Callable[[Path, Source], Rows], source: Source) -> Movement:
 
 class _Reader:
     def __init__(self, read_rows: Callable[[Path, Source], Rows], source: Source) -> None:
-        self._read_rows, self._source = read_rows, source
+        self._read_rows = read_rows
+        self._source = source
         self._clocks: dict[str, float] = {}  # each host's latest time, in tables without dates
         self.samples = Samples(source)
         self.unused: dict[str, None] = {}  # headings, in order
 
     def read_file(self, path: Path) -> Layout:
         layout, first, rows = self._open(path)
-        host, node = self.samples.begin(path), layout.index.get("node")
+        host = self.samples.begin(path)
+        node = layout.index.get("node")
         if node is None:
             self.samples.declare(1, host, once=True)
         if not self._source.options.columns:
@@ -83,7 +86,8 @@ class _Reader:
     def _add_row(
         self, path: Path, line: int, cells: Sequence[str], layout: Layout, host: str, marks_absence: bool
     ) -> None:
-        index, scale = layout.index, layout.scale
+        index = layout.index
+        scale = layout.scale
         text = _time_text(cells, layout)
         if text in _MISSING:
             self._source.count("untimed points skipped")
@@ -150,7 +154,8 @@ def _time_text(cells: Sequence[str], layout: Layout) -> str:
 
 def _coordinate(path: Path, line: int, cells: Sequence[str], layout: Layout, axis: str) -> float:
     """Parse x or y. Degrees may have their hemisphere as a suffix or in the next column."""
-    word, hemisphere = cells[layout.index[axis]].strip(), ""
+    word = cells[layout.index[axis]].strip()
+    hemisphere = ""
     if layout.degrees and word.endswith(_HEMISPHERES[axis]) and word not in _MISSING:
         word, hemisphere = word[:-1], word[-1]
     elif (column := layout.index.get(f"{axis}_sign")) is not None:

@@ -15,7 +15,8 @@ from roamcast.mobility.movement import Movement
 
 def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
     """Return headings and rows. Each host has rows at the first and last time; empty coordinates mark an absence."""
-    origin, (first, last) = movement.origin, extent(movement)
+    origin = movement.origin
+    (first, last) = extent(movement)
     axes = (["lat", "lon", "alt_m"] if origin else ["x_m", "y_m", "z_m"])[: movement.dimensions]
     rows: list[tuple[object, ...]] = []
     for name, trajectory in zip(movement.names, movement.trajectories):

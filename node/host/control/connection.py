@@ -201,7 +201,8 @@ class Connection:
 
     def _publish(self, request: dict[str, Any]) -> dict[str, Any]:
         attributes = flatten(protocol.decode_attributes(request["attributes"]))
-        payload, options = b"", NO_OPTIONS
+        payload = b""
+        options = NO_OPTIONS
         if len(request) > 2:  # more than "do" and "attributes"
             attributes |= destination_attributes(request.get("area"), request.get("radius"))
             payload = protocol.decode_bytes("payload", request.get("payload", ""))
@@ -322,7 +323,8 @@ class Connection:
         except BlockingIOError:
             sent = 0
         except OSError:
-            sent, self._closing = len(batch), True
+            sent = len(batch)
+            self._closing = True
         self._queued_bytes -= sent
         if sent < len(batch):
             self._queue.appendleft(batch[sent:])

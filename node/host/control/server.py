@@ -52,7 +52,9 @@ class ControlServer:
         records: RecordLog | None = None,
         totals: Totals | None = None,
     ) -> None:
-        self.broker, self.tick, self.records = broker, tick, records
+        self.broker = broker
+        self.tick = tick
+        self.records = records
         self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must be reproducible from the journal
         self.callbacks = CallbackGroup()
         self.connections: dict[str, Connection] = {}  # by the name of the attached client
@@ -138,7 +140,8 @@ def _listen(path: Path) -> socket.socket:
             if (code := probe.connect_ex(str(path))) != errno.ECONNREFUSED:
                 raise OSError(os.strerror(code or errno.EADDRINUSE))
         path.unlink()
-    listener, mask = socket.socket(socket.AF_UNIX), os.umask(0o777 & ~MODE)
+    listener = socket.socket(socket.AF_UNIX)
+    mask = os.umask(0o777 & ~MODE)
     try:
         listener.bind(str(path))
     except OSError:

@@ -96,7 +96,8 @@ def _device_topology(device: Device) -> dict[str, Any]:
 
 def _neighbor(broker: Broker, neighbor: NodeId) -> dict[str, Any]:
     # The protocols' own estimate of the loss starts from a pessimistic prior, which would mislead an operator.
-    beacons, signal = broker.neighbors.beacons(neighbor), broker.qualities.signal(neighbor)
+    beacons = broker.neighbors.beacons(neighbor)
+    signal = broker.qualities.signal(neighbor)
     silence = broker.endpoint.env.now() - broker.neighbors.heard_at(neighbor)
     return {
         "node": neighbor,

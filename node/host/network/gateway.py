@@ -111,7 +111,9 @@ class _InterfaceReceiver:
     """Tells the gateway on which interface a datagram has arrived."""
 
     def __init__(self, gateway: GatewayTransport, transport: UdpTransport, broker: Receiver) -> None:
-        self._owner, self._transport, self._broker = gateway, transport, broker
+        self._owner = gateway
+        self._transport = transport
+        self._broker = broker
 
     def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
         return self._owner.dispatch(self._transport, self._broker, datagram, signal, source)

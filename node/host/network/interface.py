@@ -17,9 +17,12 @@ import trio
 
 from roamcast.node.host import DaemonError
 
-SIOCGIFFLAGS, SIOCGIFADDR, SIOCGIFBRDADDR = 0x8913, 0x8915, 0x8919  # netdevice(7)
+SIOCGIFFLAGS = 0x8913  # netdevice(7)
+SIOCGIFADDR = 0x8915  # netdevice(7)
+SIOCGIFBRDADDR = 0x8919  # netdevice(7)
 SIOCGIWMODE = 0x8B07  # wireless.h
-IFF_UP, IFF_RUNNING = 0x1, 0x40
+IFF_UP = 0x1
+IFF_RUNNING = 0x40
 LINKS, IPV4, IPV6 = 0x1, 0x10, 0x100  # multicast groups, rtnetlink(7)
 LINK_SCOPE, TENTATIVE = 0x20, 0x40  # of an address in if_inet6
 MANAGED = 2

@@ -5,8 +5,10 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 
-NLMSG_ERROR, NLMSG_DONE = 2, 3
-REQUEST, DUMP = 1, 0x300
+NLMSG_ERROR = 2
+NLMSG_DONE = 3
+REQUEST = 1
+DUMP = 0x300
 HEADER = struct.Struct("=IHHII")  # length, kind, flags, sequence, port
 
 
@@ -23,7 +25,8 @@ def messages(data: bytes) -> Iterator[tuple[int, bytes]]:
 
 def attributes(data: bytes, offset: int, end: int | None = None) -> dict[int, bytes]:
     """Return the attributes from `offset` on, by type. Raises ValueError if one is truncated."""
-    found, end = {}, len(data) if end is None else end
+    found = {}
+    end = len(data) if end is None else end
     while offset + 4 <= end:
         length, kind = struct.unpack_from("=HH", data, offset)
         if length < 4 or offset + length > end:

@@ -25,8 +25,16 @@ from roamcast.node.host.network.netlink import (
 )
 from roamcast.node.util.containers import BoundedDict
 
-NETLINK_GENERIC, CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 16, 3, 1, 2  # linux/genetlink.h
-GET_STATION, IFINDEX, MAC, STATION_INFO, SIGNAL = 17, 3, 6, 21, 7  # linux/nl80211.h
+NETLINK_GENERIC = 16  # linux/genetlink.h
+CONTROLLER = 16  # linux/genetlink.h
+GET_FAMILY = 3  # linux/genetlink.h
+FAMILY_ID = 1  # linux/genetlink.h
+FAMILY_NAME = 2  # linux/genetlink.h
+GET_STATION = 17  # linux/nl80211.h
+IFINDEX = 3  # linux/nl80211.h
+MAC = 6  # linux/nl80211.h
+STATION_INFO = 21  # linux/nl80211.h
+SIGNAL = 7  # linux/nl80211.h
 RTM_GETNEIGH, NDA_DST, NDA_LLADDR = 30, 1, 2  # linux/rtnetlink.h, linux/neighbour.h
 GENERIC = struct.Struct("=BBH")  # command, version, reserved
 NEIGHBOR = struct.Struct("=BxxxiHBB")  # family, interface, state, flags, type

@@ -205,7 +205,8 @@ class UdpTransport:
             except OSError:  # an error report for an earlier outgoing datagram
                 self.unsent += 1
                 return
-            address, source_port = sender[0], sender[1]
+            address = sender[0]
+            source_port = sender[1]
             if self._is_echo(address, source_port, datagram):
                 continue
             self.received += 1
@@ -288,7 +289,8 @@ class UdpTransport:
             self._changed(state, tick)
 
     def _changed(self, state: InterfaceState | None, tick: Callable[[], object]) -> None:
-        before, self._state = self._state, state
+        before = self._state
+        self._state = state
         name = self.interface
         if state is None:
             print_status(f"{name} has vanished; the node continues and uses it again when it returns")

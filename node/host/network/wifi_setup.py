@@ -71,7 +71,8 @@ class Network:
 # ---- parsing the output of iw
 def parse_interfaces(text: str) -> list[Interface]:
     """Parse `iw dev`. A P2P device gets an empty name."""
-    found, phy = [], 0
+    found = []
+    phy = 0
     for line in text.splitlines():
         words = line.split()
         if match := re.match(r"phy#(\d+)", line):
@@ -91,7 +92,9 @@ def parse_interfaces(text: str) -> list[Interface]:
 
 def parse_phy(text: str) -> Phy:
     """Parse `iw phy NAME info`, as printed by iw 4 to 6."""
-    modes, channels, listing = set(), [], False
+    modes = set()
+    channels = []
+    listing = False
     for line in text.splitlines():
         if line.strip().endswith(":"):
             listing = line.strip() == "Supported interface modes:"
@@ -243,7 +246,8 @@ def up(interface: Interface, network: Network, megahertz: int, base_rate: float 
     """
     rate = min(DSSS + OFDM if megahertz < 3000 else OFDM, key=lambda known: abs(known - base_rate))
     mcast = "mcast-rate", f"{rate / 1e6:g}"
-    dev, type_ = interface.name, TYPES[network.mode]
+    dev = interface.name
+    type_ = TYPES[network.mode]
     addresses = list(network.addresses)
     if not any(":" not in address for address in addresses):
         addresses.append(link_local(interface.address))
@@ -301,7 +305,8 @@ def down(interface: Interface) -> list[Step]:
 
 def explain(step: Step, output: str) -> str:
     """Return an error message for a command that failed with this output."""
-    command, output = " ".join(step.command), " ".join(output.split()) or "no output"
+    command = " ".join(step.command)
+    output = " ".join(output.split()) or "no output"
     advice = "fix that and start again"
     if "RF-kill" in output or "-132" in output:
         advice = "the radio is blocked: `rfkill unblock wifi`; Raspberry Pi OS blocks it until a country is set"

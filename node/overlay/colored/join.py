@@ -21,8 +21,11 @@ class Joiner:
     """Asks one broker at a time to become the parent. The tree handles the acceptance (PLACED)."""
 
     def __init__(self, ctx: Context) -> None:
-        self._endpoint, self._neighbors, self._relay = ctx.endpoint, ctx.neighbors, ctx.relay
-        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
+        self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
+        self._relay = ctx.relay
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
         self.asked: LinkId | None = None  # the link of the pending request
         self.depths: dict[NodeId, int] = {}  # of the neighbors that are in the tree
         self._tried: SeenSet[NodeId] = SeenSet(MAX_TRIED)  # in this round

@@ -29,8 +29,11 @@ class Proposals:
     """This broker's role in the exchanges of the current period."""
 
     def __init__(self, ctx: Context, tree: NewTree) -> None:
-        self._endpoint, self._neighbors, self._channels = ctx.endpoint, ctx.neighbors, ctx.channels
-        self._local, self._config = ctx.endpoint.local.node, ctx.endpoint.config
+        self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
+        self._channels = ctx.channels
+        self._local = ctx.endpoint.local.node
+        self._config = ctx.endpoint.config
         self._tree = tree
         self.allowed = False  # nodes never propose on their own; code that calls `exchange` sets this everywhere
         self.role: Role | None = None
@@ -49,7 +52,10 @@ class Proposals:
 
     def end_period(self, announced: bool) -> None:
         """Discard the period's state, and report the outcome of this broker's own proposal."""
-        done, self._done, self.role, self.ready = self._done, None, None, {}
+        done = self._done
+        self._done = None
+        self.role = None
+        self.ready = {}
         if done is not None:  # deferred, because the callback may propose again
             self._endpoint.env.call_later(0.0, lambda: done("exchanged" if announced else "refused"))
 
@@ -60,7 +66,9 @@ class Proposals:
 
     def _participate(self, message: wire.Propose, index: int, in_link: LinkId | None) -> str | None:
         """Store this broker's role and forward the proposal, or return the reason for refusing it."""
-        cycle, old, last = message.cycle, message.old, len(message.cycle) - 1
+        cycle = message.cycle
+        old = message.old
+        last = len(message.cycle) - 1
         if not 2 <= last < MAX_CYCLE or not 0 <= old < last or len(set(cycle)) <= last:
             return "no_cycle"
         if not self.allowed or self.role is not None or message.color != self._tree.color:

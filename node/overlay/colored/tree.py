@@ -30,13 +30,19 @@ class ColoredTree(Tree):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__()
-        self._endpoint, self._neighbors, self._relay = ctx.endpoint, ctx.neighbors, ctx.relay
-        self._channels, self._listener = ctx.channels, ctx.listener
-        self._env, self._local = ctx.endpoint.env, ctx.endpoint.local.node
+        self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
+        self._relay = ctx.relay
+        self._channels = ctx.channels
+        self._listener = ctx.listener
+        self._env = ctx.endpoint.env
+        self._local = ctx.endpoint.local.node
         self._config = config = ctx.endpoint.config
         self._is_root = self._local == config.root
         self.color = 0  # of the new tree; the two colors before it are those of the current and the old one
-        self.old, self.current, self.new = Layer(), Layer(), Layer()
+        self.old = Layer()
+        self.current = Layer()
+        self.new = Layer()
         self.depth = 0  # in the current tree
         self.unacknowledged: set[LinkId] = set()  # children that have not acknowledged the last RECOLOR
         self._recolored_at = 0.0  # s
@@ -47,7 +53,8 @@ class ColoredTree(Tree):
         # (4.1) subtracts h * delta_min, which is too early for a broker that an exchange has moved down
         self.recolor_timeout = config.lease + config.diameter * config.hop_delay_max + TIMEOUT_MARGIN  # s
         self._timer: Timer | None = None
-        self.joiner, self.proposals = Joiner(ctx), Proposals(ctx, self)
+        self.joiner = Joiner(ctx)
+        self.proposals = Proposals(ctx, self)
         self._waitlist = Waitlist()
         self.relay_handlers = {
             wire.AskPlace: self._on_join_request,
@@ -115,13 +122,19 @@ class ColoredTree(Tree):
             self._remove_pointers(link, notify=True)
         if self._is_root:
             self.new.parent = None
-        self.old, self.current, self.new = self.current, self.new, self.new.successor()
-        self.color, self.depth, self._generation = message.color, message.depth, self._generation + 1
-        self.unacknowledged, self._recolored_at = set(self.new.children), self._env.now()
+        self.old = self.current
+        self.current = self.new
+        self.new = self.new.successor()
+        self.color = message.color
+        self.depth = message.depth
+        self._generation = self._generation + 1
+        self.unacknowledged = set(self.new.children)
+        self._recolored_at = self._env.now()
         if self.unacknowledged:
             self._channels.send(sorted(self.unacknowledged), message._replace(depth=message.depth + 1))
         self.new.exchanged = bool(message.exchanges)
-        role, announced = self.proposals.role, dict(message.exchanges)
+        role = self.proposals.role
+        announced = dict(message.exchanges)
         if role is not None and role.link_token in announced:
             self.new.exchange(role, announced[role.link_token])
         self.proposals.end_period(role is not None and role.link_token in announced)
@@ -151,7 +164,9 @@ class ColoredTree(Tree):
         self.joiner.start()
 
     def _reset(self, parent: LinkId | None) -> None:
-        self.old, self.current, self.new = Layer(parent), Layer(parent), Layer(parent)
+        self.old = Layer(parent)
+        self.current = Layer(parent)
+        self.new = Layer(parent)
         self._generation += COLORS
         self.proposals.end_period(False)
         self.joiner.stop()
@@ -187,7 +202,9 @@ class ColoredTree(Tree):
             self._endpoint.dropped("bad_place")
             return
         self._reset(link)
-        self.color, self.depth, self.new.exchanged = message.color, message.depth, message.exchanged
+        self.color = message.color
+        self.depth = message.depth
+        self.new.exchanged = message.exchanged
         self.set_timer(self.recolor_timeout)
         self._sync_links()
 
@@ -291,7 +308,8 @@ class ColoredTree(Tree):
             layer.exchanged ^= rng.random() < probability
         self.unacknowledged ^= {link for link in links if rng.random() < probability / 2}
         if rng.random() < probability:
-            self.color, self.depth = rng.randrange(COLORS), rng.randrange(self._config.diameter + 2)
+            self.color = rng.randrange(COLORS)
+            self.depth = rng.randrange(self._config.diameter + 2)
         if links and rng.random() < probability:
             side, is_new_end, is_old_end = (rng.random() < 0.5 for _ in range(3))
             self.proposals.role = Role(0, side, rng.choice(links), rng.choice(links), is_new_end, is_old_end)

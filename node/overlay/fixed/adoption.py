@@ -33,8 +33,11 @@ class Adoption:
     """Accepts a new child, or refers it upstream for a lower depth or downstream for a lower degree."""
 
     def __init__(self, ctx: Context, tree: RootedTree, neighbors: RoutedNeighbors) -> None:
-        self._endpoint, self._env, self._config = ctx.endpoint, ctx.endpoint.env, ctx.endpoint.config
-        self._tree, self._neighbors = tree, neighbors
+        self._endpoint = ctx.endpoint
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._tree = tree
+        self._neighbors = neighbors
         self._reserved: dict[NodeId, float] = {}  # accepted brokers that have yet to join, with the expiry (s)
         self._referrals = 0
 
@@ -50,7 +53,8 @@ class Adoption:
         self._endpoint.unicast(sender.node, wire.AdoptReply(request.request, answer, contacts, path))
 
     def _decide(self, node: NodeId, request: wire.AdoptRequest) -> tuple[str, list[NodeId]]:
-        tree, now = self._tree, self._env.now()
+        tree = self._tree
+        now = self._env.now()
         if node in tree.root_path:
             return "reject", []
         if request.lost is not None and self._probe_if_silent(request.lost):

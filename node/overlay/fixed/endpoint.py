@@ -29,7 +29,8 @@ class PeerCache:
     """The paper's global cache. Silent brokers stay until they are evicted, so that a partition can heal."""
 
     def __init__(self, endpoint: Endpoint) -> None:
-        self._env, self._local = endpoint.env, endpoint.local.node
+        self._env = endpoint.env
+        self._local = endpoint.local.node
         self._entries: BoundedDict[NodeId, _Entry] = BoundedDict(MAX_CACHED)
 
     def heard(self, node: NodeId, address: Address) -> None:

@@ -38,9 +38,14 @@ class Merge:
     """Runs a round of pings every `leader_interval`, and reports other trees to the leader."""
 
     def __init__(self, ctx: Context, tree: RootedTree, neighbors: RoutedNeighbors, repair: Repair) -> None:
-        self._endpoint, self._channels = ctx.endpoint, ctx.channels
-        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
-        self._tree, self._neighbors, self._cache, self._repair = tree, neighbors, neighbors.cache, repair
+        self._endpoint = ctx.endpoint
+        self._channels = ctx.channels
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._tree = tree
+        self._neighbors = neighbors
+        self._cache = neighbors.cache
+        self._repair = repair
         addresses = seeds.parse(self._config.seeds, default_port=seeds.unpack(neighbors.address)[1])
         self._seeds = [_Seed(address) for address in addresses if address != neighbors.address]
         self._rounds = self._env.random.randrange(MEMBER_SEED_ROUNDS)
@@ -51,7 +56,8 @@ class Merge:
     def _round(self) -> None:
         self._env.call_later(self._config.leader_interval * self._env.random.uniform(0.9, 1.1), self._round)
         self._rounds += 1
-        is_root, ping = self._tree.parent is None, wire.Ping(0, self._tree_id())
+        is_root = self._tree.parent is None
+        ping = wire.Ping(0, self._tree_id())
         if is_root or self._rounds % MEMBER_SEED_ROUNDS == 0:
             for seed in self._seeds:
                 callbacks = partial(self._seed_answered, seed), partial(self._seed_failed, seed)
@@ -62,7 +68,8 @@ class Merge:
     def _seed_answered(self, seed: _Seed, node: NodeId, pong: wire.Pong) -> None:
         if seed.reported:
             self._env.record("seed_reached", address=str(seed), peer=node)
-        seed.failures, seed.reported = 0, False
+        seed.failures = 0
+        seed.reported = False
         self._on_pong(node, pong)
 
     def _seed_failed(self, seed: _Seed) -> None:

@@ -40,7 +40,9 @@ class RoutedNeighbors(Neighbors):
         assert isinstance(endpoint, RoutedEndpoint)
         super().__init__(endpoint, *arguments)
         endpoint.neighbors = self.two_way
-        self.cache, self.address, self._send_to = endpoint.cache, endpoint.env.source(), endpoint.send_to
+        self.cache = endpoint.cache
+        self.address = endpoint.env.source()
+        self._send_to = endpoint.send_to
         self._used_at: dict[NodeId, float] = {}
         self._request = self._env.random.getrandbits(16)  # so that replies to an earlier incarnation do not match
         self._pending: dict[int, _Pending] = {}
@@ -50,8 +52,10 @@ class RoutedNeighbors(Neighbors):
         """Make the sender of the current datagram a neighbor."""
         entry = self._table[node]
         if not entry.two_way:
-            entry.beacon_at, entry.loss = self._env.now(), PRIOR_LOSS
-            entry.probe_after, entry.probed_silence = (1 + JITTER_MARGIN) * entry.interval, -1.0
+            entry.beacon_at = self._env.now()
+            entry.loss = PRIOR_LOSS
+            entry.probe_after = (1 + JITTER_MARGIN) * entry.interval
+            entry.probed_silence = -1.0
             self._encoder.full_requested = True
             self._up(entry)
         if entry.two_way:
@@ -84,19 +88,22 @@ class RoutedNeighbors(Neighbors):
         self._transmit(number)
 
     def _transmit(self, number: int) -> None:
-        pending, now = self._pending.get(number), self._env.now()
+        pending = self._pending.get(number)
+        now = self._env.now()
         if pending is None:
             return
         if pending.tries == len(REQUEST_TIMEOUTS):
             self._pending.pop(number).failed()
             return
         timeout = REQUEST_TIMEOUTS[pending.tries] + self._monitor.round_trip(now)
-        pending.tries, pending.sent_at = pending.tries + 1, now
+        pending.tries = pending.tries + 1
+        pending.sent_at = now
         self._env.call_later(timeout, partial(self._transmit, number))
         self._send_to(pending.address, pending.message)
 
     def _on_reply(self, sender: Peer, reply: wire.Pong | wire.AdoptReply) -> None:
-        pending, now = self._pending.get(reply.request), self._env.now()
+        pending = self._pending.get(reply.request)
+        now = self._env.now()
         if pending is not None and isinstance(reply, wire.Pong) == isinstance(pending.message, wire.Ping):
             del self._pending[reply.request]
             self._monitor.sample(now - pending.sent_at, now)  # a lower bound after a retry

@@ -62,8 +62,10 @@ class Repair:
     """Asks one candidate at a time, follows its referrals, and joins the broker that accepts."""
 
     def __init__(self, ctx: Context, tree: RootedTree, neighbors: RoutedNeighbors) -> None:
-        self._env, self._listener = ctx.endpoint.env, ctx.listener
-        self._tree, self._neighbors = tree, neighbors
+        self._env = ctx.endpoint.env
+        self._listener = ctx.listener
+        self._tree = tree
+        self._neighbors = neighbors
         self._search: _Search | None = None
 
     def start(self, lost: LinkId | None, old_path: Route, old_depth: int, relatives: wire.Relatives | None) -> None:
@@ -90,9 +92,11 @@ class Repair:
             self._give_up(search)
             return
         search.requests += 1
-        candidate, lost_parent = search.candidates[0], search.lost and search.lost.other_end(self._tree.local)
+        candidate = search.candidates[0]
+        lost_parent = search.lost and search.lost.other_end(self._tree.local)
         request = wire.AdoptRequest(0, candidate.depth, lost_parent)
-        answered, failed = partial(self._on_reply, search), partial(self._next_candidate, search)
+        answered = partial(self._on_reply, search)
+        failed = partial(self._next_candidate, search)
         self._neighbors.request(candidate.contact[1], request, answered, failed)
 
     def _next_candidate(self, search: _Search) -> None:
@@ -109,7 +113,8 @@ class Repair:
         self._env.call_later(delay, partial(self._ask, search))
 
     def _on_reply(self, search: _Search, node: NodeId, reply: wire.AdoptReply) -> None:
-        candidate, local = search.candidates[0], self._tree.local
+        candidate = search.candidates[0]
+        local = self._tree.local
         if reply.answer == "accept":
             self._neighbors.connect(node)
             path = reconfiguration_path(search.old_path, (local, node), reply.path)

@@ -60,7 +60,8 @@ class FixedTree(RootedTree):
         self._announce_relatives()
 
     def _announce_relatives(self) -> None:
-        links, ancestors = self.children(), self._cache.contacts([] if self.parent is None else [self.parent])
+        links = self.children()
+        ancestors = self._cache.contacts([] if self.parent is None else [self.parent])
         if self._relatives is not None:
             ancestors = (ancestors + self._relatives.ancestors)[:MAX_ANCESTORS]
         message = wire.Relatives(ancestors, self._cache.contacts(link.other_end(self.local) for link in links))

@@ -81,9 +81,13 @@ class Join:
     """Originates this root's joins, and forwards or answers those of other roots."""
 
     def __init__(self, ctx: Context, tree: TreeNode) -> None:
-        self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
-        self._relay, self._listener = ctx.relay, ctx.listener
-        self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
+        self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
+        self._relay = ctx.relay
+        self._listener = ctx.listener
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._local = ctx.endpoint.local.node
         self._tree = tree
         self._request = self._env.random.getrandbits(31)  # so that replies to an earlier incarnation do not match
         self.pending: _Outgoing | None = None
@@ -130,7 +134,8 @@ class Join:
 
     def block_walks(self) -> None:
         """Refuse walks during an exchange, and invalidate those that have already passed this node."""
-        self._blocked, self._valid_walks = True, SeenSet(MAX_VALID_WALKS)
+        self._blocked = True
+        self._valid_walks = SeenSet(MAX_VALID_WALKS)
 
     def unblock_walks(self) -> None:
         self._blocked = False
@@ -158,7 +163,8 @@ class Join:
 
     # ---- step 1: JOIN
     def _on_join(self, sender: Peer, message: wire.Join) -> None:
-        route, walk = message.route, message.walk
+        route = message.route
+        walk = message.walk
         chain = (*route, *walk[1:])
         if len(route) < 2 or len(set(chain)) != len(chain) or (walk and walk[0] != route[-1]):
             self._endpoint.dropped("bad_route")
@@ -292,7 +298,9 @@ class Join:
 
     def _activate(self, index: int, message: wire.Activate) -> None:
         """Forward ACTIVATE and make the next hop the parent. If the route is broken, restart the repair from here."""
-        route, tree, lost = message.route, self._tree, _lost_link(message)
+        route = message.route
+        tree = self._tree
+        lost = _lost_link(message)
         next_hop = self._next_hop(route, index)
         if next_hop is None:
             uplink = None if tree.parent is None else tree.links[tree.parent]
@@ -353,7 +361,9 @@ class Join:
                     self._listener.replaced(lost, lost, new, path or None, role)
 
     def _on_replaced(self, sender: Peer, message: wire.Replaced) -> None:
-        lost, new, path = LinkId(*message.reconfiguration_id), LinkId(*message.new), message.path
+        lost = LinkId(*message.reconfiguration_id)
+        new = LinkId(*message.new)
+        path = message.path
         index = route_index(path, self._local, sender.node)
         if not index or {path[0], path[-1]} != {lost.low, lost.high}:
             self._endpoint.dropped("bad_route")

@@ -64,9 +64,13 @@ class Merge:
     """Detects neighboring trees and, at the leader, joins them."""
 
     def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
-        self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
-        self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
-        self._tree, self._join = tree, join
+        self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._local = ctx.endpoint.local.node
+        self._tree = tree
+        self._join = join
         self._statuses = tree.neighbor_statuses
         self._windows: BoundedDict[NodeId, tuple[float, int]] = BoundedDict(MAX_WINDOWS)  # leader -> start, offers
         self._leader: NodeId | None = None  # at the last `tree_changed`
@@ -97,7 +101,8 @@ class Merge:
 
     # ---- step 1: offers
     def _check_neighbor(self, node: NodeId) -> None:
-        other, tree = self._statuses[node], self._tree
+        other = self._statuses[node]
+        tree = self._tree
         if other.leader == tree.leader or other.seeking or not tree.has_leader or node in tree.links:
             return
         should_join = other.leader < tree.leader or other.depth >= DEPTH_LIMIT
@@ -135,13 +140,15 @@ class Merge:
         now = self._env.now()
         start, count = self._windows.get(message.leader, (now, 0))
         if now - start >= OFFER_WINDOW:
-            start, count = now, 0
+            start = now
+            count = 0
         if count < limit:
             self._windows.put(message.leader, (start, count + 1))
             self._forward(message)
 
     def _forward(self, message: wire.Offer) -> None:
-        tree, route = self._tree, (*message.route, self._local)
+        tree = self._tree
+        route = (*message.route, self._local)
         if tree.parent is None:
             self._collect(self._to_offer(message))
         elif not message.route:  # triggered by a HELLO, which other nodes have received too

@@ -43,15 +43,18 @@ JOINS_PER_ATTEMPT = 4
 MAX_SEEN_REQUESTS = 128
 DENSE_CELL = 32  # a cell with more neighbors is dense
 DENSE_CELL_REPLIES = 8  # expected number per request
-RECEIVERS_PER_TOKEN, MAX_RESPONSE_COST = 4, 8
-BACKOFF_SLOT, MAX_BACKOFF = 0.03, 3.0  # s
+RECEIVERS_PER_TOKEN = 4
+MAX_RESPONSE_COST = 8
+BACKOFF_SLOT = 0.03  # s
+MAX_BACKOFF = 3.0  # s
 FORWARD_JITTER = 0.004  # s
 REPLY_WINDOW = 0.03  # s from the first reply to the selection
 LIKELY_PARENTS = 2  # asked before a broadcast
 RECENT_INTERVALS = 1.25  # of beacons; a neighbor that has been silent for longer may have left
 HOPS_PER_ETX = 4  # the cost of one more expected transmission: a lossy link is also likely to break
 MAX_LIKELY_COST = 8  # hops
-POOR_COST, SWITCH_GAIN = 6, 3  # a link that costs this many hops is given up for one that is this many times cheaper
+POOR_COST = 6  # hops; a link that costs this much is given up for a better one
+SWITCH_GAIN = 3  # the factor by which that link must be cheaper
 SPARE_REPLIES = 2  # forwarded per request even if they are no improvement
 BUSY_BACKOFF = 0.05  # s, after a refusal by a root that is being repaired itself
 
@@ -120,10 +123,15 @@ class Repair:
     """Runs this orphan's route discovery, and forwards or answers the requests of other orphans."""
 
     def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
-        self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
-        self._relay, self._listener = ctx.relay, ctx.listener
-        self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
-        self._tree, self._join = tree, join
+        self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
+        self._relay = ctx.relay
+        self._listener = ctx.listener
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self._local = ctx.endpoint.local.node
+        self._tree = tree
+        self._join = join
         self._request = self._first_request = self._env.random.getrandbits(31)  # the current repair's range
         self._seen: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(MAX_SEEN_REQUESTS)
         self._by_etx = self._config.parent_selection == "etx"
@@ -145,7 +153,9 @@ class Repair:
     def start(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
         """Search for a new link, given the position before the loss. `lost` is None after an interrupted merge."""
         self._set_phase(Phase.COLLECTING)
-        self._lost, self._old_path, self._old_depth = lost, old_path, old_depth
+        self._lost = lost
+        self._old_path = old_path
+        self._old_depth = old_depth
         self._attempt = 0
         self._heard_higher_orphan = self._join.granted_as_orphan = self._found_leader = False
         self._first_request = (self._request + 1) & 0xFFFFFFFF
@@ -205,7 +215,9 @@ class Repair:
 
     def _ask(self, neighbors: list[NodeId]) -> None:
         """Send a request to these neighbors alone. This counts as attempt 0."""
-        self._joins, self._candidates, self._asked = 0, [], len(neighbors)
+        self._joins = 0
+        self._candidates = []
+        self._asked = len(neighbors)
         request = self._new_request()
         for node in neighbors:
             self._relay.send(node, request, tries=2)
@@ -237,7 +249,8 @@ class Repair:
 
     def on_broadcast_rreq(self, sender: Peer, message: wire.Rreq) -> None:
         """Rebroadcast a request from the parent, or handle one that has just crossed a non-tree link."""
-        tree, route = self._tree, message.route
+        tree = self._tree
+        route = message.route
         if self._local in route:  # an echo
             return
         if not self._is_valid(sender, message) or message.crossing is not None:
@@ -284,8 +297,11 @@ class Repair:
 
     def _reply_or_forward(self, message: wire.Rreq, crossing: int) -> None:
         """Apply the depth rule. `crossing` is the index of the candidate's far end in the route."""
-        tree, route = self._tree, (*message.route, self._local)
-        orphan, sender, seeking = route[0], route[-2], tree.state in SEEKING
+        tree = self._tree
+        route = (*message.route, self._local)
+        orphan = route[0]
+        sender = route[-2]
+        seeking = tree.state in SEEKING
         if tree.state is TreeState.ATTACHING or not set(route[:crossing]).isdisjoint(tree.root_path):
             return  # this node may be in the orphan's own subtree
         if not self._admit(message) or (message.crossing is None and not self._join.has_capacity(sender)):
@@ -314,7 +330,8 @@ class Repair:
 
     def on_rrep(self, sender: Peer, message: wire.Rrep) -> None:
         """Forward a reply along the reverse route. At the orphan, add its candidate."""
-        route, crossing = message.route, message.crossing
+        route = message.route
+        crossing = message.crossing
         hops_back = route_index(route[::-1], self._local, sender.node)
         index = len(route) - 1 - hops_back
         if not hops_back or not 0 < crossing < len(route) or message.path[:1] != route[-1:]:
@@ -341,7 +358,8 @@ class Repair:
 
     def _is_among_best(self, reply: wire.Rrep) -> bool:
         """Return whether to forward a reply, and remember its rank."""
-        key, rank = (reply.route[0], reply.request), (reply.seeking, reply.depth + reply.cost + len(reply.route))
+        key = (reply.route[0], reply.request)
+        rank = (reply.seeking, reply.depth + reply.cost + len(reply.route))
         best = self._forwarded.get(key, [])
         self._forwarded.put(key, sorted([*best, rank])[:SPARE_REPLIES])
         return len(best) < SPARE_REPLIES or rank < best[0]

@@ -20,8 +20,11 @@ class Reroot:
     """The `ExchangeableTree` operations of the MAODV tree."""
 
     def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
-        self._endpoint, self._neighbors, self._channels = ctx.endpoint, ctx.neighbors, ctx.channels
-        self._tree, self._join = tree, join
+        self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
+        self._channels = ctx.channels
+        self._tree = tree
+        self._join = join
         self._plan: Plan | None = None  # held, but not yet committed
         self._below = False  # this broker is known to be below the old link
         self._invalidated = False
@@ -38,7 +41,8 @@ class Reroot:
         tree = self._tree
         if self._plan is not None or not tree.has_leader or not self._is_feasible(plan):
             return False
-        self._plan, self._invalidated = plan, False
+        self._plan = plan
+        self._invalidated = False
         self._below = plan.is_old_end and tree.parent == plan.inward
         if plan.is_old_end:
             self._old_link = plan, tree.links[plan.inward]
@@ -47,7 +51,8 @@ class Reroot:
         return True
 
     def commit(self, plan: Plan) -> bool:
-        tree, below = self._tree, self._below
+        tree = self._tree
+        below = self._below
         if plan != self._plan or self._invalidated or not self._is_feasible(plan):
             return False
         self._unlock()
@@ -77,7 +82,8 @@ class Reroot:
         self._invalidated = self._plan is not None and (self._plan.is_old_end or self._below)
 
     def on_turn(self, link: LinkId, message: wire.Turn) -> None:
-        plan, peer = self._plan, link.other_end(self._endpoint.local.node)
+        plan = self._plan
+        peer = link.other_end(self._endpoint.local.node)
         if peer != self._tree.parent or self._tree.links.get(peer) != link:
             self._endpoint.dropped("not_parent")
         elif plan and plan.new.link_token == message.link_token and plan.inward == peer and not plan.is_old_end:
@@ -90,5 +96,6 @@ class Reroot:
         return plan.inward in links and (self.may_link(plan.outward) if plan.is_new_end else plan.outward in links)
 
     def _unlock(self) -> None:
-        self._plan, self._below = None, False
+        self._plan = None
+        self._below = False
         self._join.unblock_walks()

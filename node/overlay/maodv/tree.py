@@ -44,9 +44,13 @@ class RootedTree(Tree, ABC):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__()
-        self._endpoint, self._relay = ctx.endpoint, ctx.relay
-        self._channels, self._listener = ctx.channels, ctx.listener
-        self._env, self._config, self.local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
+        self._endpoint = ctx.endpoint
+        self._relay = ctx.relay
+        self._channels = ctx.channels
+        self._listener = ctx.listener
+        self._env = ctx.endpoint.env
+        self._config = ctx.endpoint.config
+        self.local = ctx.endpoint.local.node
         self.links: dict[NodeId, LinkId] = {}
         self.neighbor_statuses: dict[NodeId, wire.Hello] = {}
         self.state = TreeState.LEADER
@@ -266,7 +270,8 @@ class RootedTree(Tree, ABC):
             self._endpoint.dropped("bad_path")
             return
         same_leader = message.leader == self.leader
-        received, known = (message.epoch, message.sequence), (self.leader_epoch, self.sequence)
+        received = (message.epoch, message.sequence)
+        known = (self.leader_epoch, self.sequence)
         if same_leader and received < known:
             self._endpoint.dropped("stale_beacon")
             return
@@ -277,7 +282,9 @@ class RootedTree(Tree, ABC):
             return
         if fresh or self.state is TreeState.ATTACHING:
             self._leader_heard_at = self._env.now()
-        self.leader, self.leader_epoch, self.sequence = message.leader, message.epoch, message.sequence
+        self.leader = message.leader
+        self.leader_epoch = message.epoch
+        self.sequence = message.sequence
         self.depth = message.depth + 1
         self.root_path = root_path
         self._set_state(state)
@@ -301,8 +308,12 @@ class Maodv(RootedTree):
         self.repair = Repair(ctx, self, self.join)
         self.merge = Merge(ctx, self, self.join)
         self._reroot = reroot = Reroot(ctx, self, self.join)
-        self.link_to, self.may_link, self.hold = reroot.link_to, reroot.may_link, reroot.hold
-        self.commit, self.release, self.missed = reroot.commit, reroot.release, reroot.missed
+        self.link_to = reroot.link_to
+        self.may_link = reroot.may_link
+        self.hold = reroot.hold
+        self.commit = reroot.commit
+        self.release = reroot.release
+        self.missed = reroot.missed
         self.relay_handlers |= {
             wire.Rreq: self.repair.on_relayed_rreq,
             wire.Rrep: self.repair.on_rrep,

@@ -133,7 +133,8 @@ class AnnouncedFilters:
         return not (self.wildcard_active and subscription.hash == WILDCARD.hash)
 
     def _queue_sub(self, subscription: Filter, now: float, since: float | None) -> None:
-        key, self._digest = subscription.hash, None
+        key = subscription.hash
+        self._digest = None
         self.requested_since[key] = now if since is None else since
         self.since = earliest(self.since, since)
         if key in self.to_unsub:
@@ -191,7 +192,9 @@ class AnnouncedFilters:
     def take_subscriptions(self) -> tuple[dict[FilterHash, Filter], float | None]:
         """Remove and return the unsent filters, with the time from which they request backfill."""
         taken = self.to_sub | self.to_repeat, self.since
-        self.to_sub, self.to_repeat, self.since = {}, {}, None
+        self.to_sub = {}
+        self.to_repeat = {}
+        self.since = None
         return taken
 
 

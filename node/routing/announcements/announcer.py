@@ -48,9 +48,13 @@ class Announcer:
         has_room: Callable[[LinkId], bool],
         on_progress: Callable[[LinkId], None],
     ) -> None:
-        self._env, self._limiter = host.env, host.limiter
-        self._link, self._announced, self._demand = link, announced, demand
-        self._has_room, self._on_progress = has_room, on_progress
+        self._env = host.env
+        self._limiter = host.limiter
+        self._link = link
+        self._announced = announced
+        self._demand = demand
+        self._has_room = has_room
+        self._on_progress = on_progress
         self._lane = Lane(host.work, self._resumed, self._is_ready)
         self._compares = announced.cover is not None or demand.advertised_on(link) is not None
         self._additions_pending = False
@@ -124,7 +128,8 @@ class Announcer:
         return self._compares or bool(self._lane) or not self._has_room(self._link)
 
     def _submit_addition(self, job: Job, since: float | None) -> None:
-        self._additions_pending, self._pending_since = True, earliest(self._pending_since, since)
+        self._additions_pending = True
+        self._pending_since = earliest(self._pending_since, since)
         if self._announced.wildcard_active:
             self.enable_wildcard()  # for the backfill
         self._submit(job)
@@ -142,7 +147,8 @@ class Announcer:
 
     def _finish_if_idle(self) -> None:
         if not self._lane:
-            self._additions_pending, self._pending_since = False, None
+            self._additions_pending = False
+            self._pending_since = None
             if not self._announced.overflowed:
                 self._announced.disable_wildcard()
 
@@ -152,7 +158,8 @@ class Announcer:
         yield 2
         if not self._is_missing(key):
             return
-        announced, subscription = self._announced, self._demand.table.filter(key)
+        announced = self._announced
+        subscription = self._demand.table.filter(key)
         yield update_cost(subscription)
         if not (yield from self._is_advertised(subscription)) or (yield from self._is_covered(subscription)):
             return
@@ -164,7 +171,9 @@ class Announcer:
 
     def _announce(self, subscription: Filter, since: float | None, replaced: list[Filter]) -> bool:
         """Announce a filter and return True, or fall back to the wildcard if the link is full."""
-        announced, now, since = self._announced, self._env.now(), self._backfill_from(since)
+        announced = self._announced
+        now = self._env.now()
+        since = self._backfill_from(since)
         if exceeded := announced.exceeded_by(subscription, replaced):
             unit, limit = exceeded
             self._limiter.limit_reached("wildcard_link_full", limit, f"{unit}, link {self._link}")
@@ -175,7 +184,8 @@ class Announcer:
 
     def _review(self, key: FilterHash) -> Job:
         """Withdraw a filter that is no longer needed, after announcing the filters that it covered."""
-        announced, demand = self._announced, self._demand
+        announced = self._announced
+        demand = self._demand
         yield 2
         subscription = announced.filters.get(key)
         if subscription is None or demand.is_deferred(key):
@@ -190,7 +200,8 @@ class Announcer:
         yield update_cost(subscription)
 
     def _synchronize(self) -> Job:
-        announced, since = self._announced, self._pending_since
+        announced = self._announced
+        since = self._pending_since
         announced.overflowed = False
         previous = list(announced.filters)
         for key in [key for key, _ in self._demand.table]:
@@ -201,7 +212,8 @@ class Announcer:
                 announced.request_backfill(key, since)
 
     def _request_backfill(self, key: FilterHash, since: float) -> Job:
-        announced, table = self._announced, self._demand.table
+        announced = self._announced
+        table = self._demand.table
         if key in announced.filters:
             announced.request_backfill(key, since)
         elif announced.wildcard_active:
@@ -234,7 +246,8 @@ class Announcer:
                 self._announced.withdraw(subscription.hash)
 
     def _is_missing(self, key: FilterHash) -> bool:
-        demand, link = self._demand, self._link
+        demand = self._demand
+        link = self._link
         return key not in self._announced.filters and demand.is_needed(link, key) and not demand.is_held(link, key)
 
     def _is_covered(self, subscription: Filter) -> Generator[int, None, bool]:

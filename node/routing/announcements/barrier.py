@@ -42,6 +42,8 @@ class Barrier:
         """Run the waiting actions."""
         if self._timer is not None:
             self._timer.cancel()
-            waiting, self._waiting, self._timer = self._waiting, [], None
+            waiting = self._waiting
+            self._waiting = []
+            self._timer = None
             for action in waiting:
                 action()

@@ -59,7 +59,9 @@ class MergedFilters(AnnouncedFilters):
         due, since = super().take_subscriptions()
         if due or self.to_unsub:
             self._lane.submit(self._merge(), "merge")
-        merged, self._merged, self.to_unsub = self._merged, None, {}
+        merged = self._merged
+        self._merged = None
+        self.to_unsub = {}
         if merged is not None:
             hashes = {merger.hash for merger in merged}
             self.to_unsub = {key: None for key in self._mergers if key not in hashes}

@@ -16,7 +16,8 @@ def fingerprint(path: Path) -> str | None:
             return None
         with path.open("rb") as file:
             while chunk := file.read(CHUNK):
-                size, crc = size + len(chunk), zlib.crc32(chunk, crc)
+                size = size + len(chunk)
+                crc = zlib.crc32(chunk, crc)
     except OSError:
         return None
     return f"{size} crc32:{crc:08x}"

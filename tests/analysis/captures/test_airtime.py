@@ -17,7 +17,8 @@ from tests.analysis.support.captures import (
     with_radiotap,
 )
 
-PLAIN, WIRED = build.ieee802_11(1, hello(1, 1)), build.ethernet(1, hello(1, 1))
+PLAIN = build.ieee802_11(1, hello(1, 1))
+WIRED = build.ethernet(1, hello(1, 1))
 
 
 def test_a_multicast_takes_as_long_as_a_broadcast(tmp_path):
@@ -72,13 +73,16 @@ def test_airtime_follows_from_the_radiotap_header(tmp_path, form):
 
 
 def test_the_frames_of_an_aggregate_share_one_preamble(tmp_path):
-    first, later = 36 + 4 * 4, 8 * 104 / 65
+    first = 36 + 4 * 4
+    later = 8 * 104 / 65
     actual = decode_100_byte_frames(tmp_path, *(ht(7, 0, *item) for item in ((1, 0), (1, 0), (2, 4), (2, 12), (2, 4))))
     assert 1e6 * actual["estimated_airtime"].to_numpy() == pytest.approx([first, later, first, later, first])
 
 
 def test_frames_with_one_tsft_are_an_aggregate(tmp_path):
-    first, later, (present, fields) = 36 + 4 * 4, 8 * 104 / 65, ht(7)
+    first = 36 + 4 * 4
+    later = 8 * 104 / 65
+    (present, fields) = ht(7)
     actual = decode_100_byte_frames(
         tmp_path, *((present | 1, struct.pack("<Q", time) + fields) for time in (0, 0, 7, 7, 90))
     )

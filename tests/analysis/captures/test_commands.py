@@ -71,7 +71,8 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
         assert (hearing.beacons_missed == 0).all()
     assert output(run, "hidden")[["a", "b"]].to_numpy().tolist() == [[0, 2], [1, 3], [2, 4]]
     sent = pd.DataFrame(list(records("traffic").sent.explode().dropna())).groupby("type")[["messages", "bytes"]].sum()
-    airtime, medium = output(run, "airtime").set_index("type"), records("radio_traffic").sum(numeric_only=True)
+    airtime = output(run, "airtime").set_index("type")
+    medium = records("radio_traffic").sum(numeric_only=True)
     assert airtime[["messages", "bytes"]].to_dict() == sent.to_dict()
     attempts = 1 + medium.retries / (medium.broadcasts + medium.unicasts)  # Ethernet captures lack the retries
     assert 0.999 <= medium.airtime / airtime.airtime.sum() <= attempts + 0.001
@@ -120,7 +121,8 @@ def test_the_airtime_view_equals_the_full_analysis(spark, folder, output):
 
 @pytest.mark.extended
 def test_the_number_of_jobs_does_not_grow_with_the_runs(spark, folder):
-    context, jobs = spark.sparkContext, []
+    context = spark.sparkContext
+    jobs = []
     for count in (2, 40):
         context.setJobGroup(f"airtime of {count}", "")
         view = tables.view(spark, "airtime", {str(index): folder / "limited" for index in range(count)})

@@ -21,15 +21,18 @@ from tests.analysis.support.captures import (
     mac,
 )
 
-CELL, BROADCAST = "02:72:6f:61:6d:63", "ff:ff:ff:ff:ff:ff"
+CELL = "02:72:6f:61:6d:63"
+BROADCAST = "ff:ff:ff:ff:ff:ff"
 MESSAGES = [wire.Beat(3, 0), wire.Reset(9), wire.Data(((5, 9, 0),), wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"x"))]
 
 
 def random_frame(link_type: int, rng: random.Random):
-    station, target = mac(rng.randrange(256)).hex(":"), rng.choice([BROADCAST, mac(rng.randrange(256)).hex(":")])
+    station = mac(rng.randrange(256)).hex(":")
+    target = rng.choice([BROADCAST, mac(rng.randrange(256)).hex(":")])
     a, b = rng.sample(range(1, 255), 2)
     ip = rng.choice([IP(src=f"10.0.0.{a}", dst=f"10.0.1.{b}"), IPv6(src=f"fe80::{a}", dst=f"fe80::{b}")])
-    peer, messages = Peer(rng.randrange(1000), rng.randint(1, 9)), rng.sample(MESSAGES, rng.randint(1, 3))
+    peer = Peer(rng.randrange(1000), rng.randint(1, 9))
+    messages = rng.sample(MESSAGES, rng.randint(1, 3))
     datagram = UDP(sport=wire.PORT, dport=wire.PORT) / wire.encode(peer, rng.randrange(2**32), messages)
     packet = ip / rng.choice([datagram, datagram, UDP(sport=9, dport=9) / rng.randbytes(30), TCP()])
     protocol = 0x0800 if IP in packet else 0x86DD
@@ -37,7 +40,10 @@ def random_frame(link_type: int, rng: random.Random):
         return Ether(src=station, dst=target) / rng.choice([packet, Dot1Q(vlan=7) / packet])
     if link_type in (headers.SLL, headers.SLL2):
         header = CookedLinux() if link_type == headers.SLL else CookedLinuxV2(ifindex=rng.randint(1, 9))
-        header.pkttype, header.lladdrtype, header.lladdrlen, header.proto = rng.randrange(5), 1, 6, protocol
+        header.pkttype = rng.randrange(5)
+        header.lladdrtype = 1
+        header.lladdrlen = 6
+        header.proto = protocol
         header.src = bytes.fromhex(station.replace(":", ""))
         return header / packet
     frame = Dot11(
@@ -77,7 +83,8 @@ def scapy_row(frame) -> dict:
 @pytest.mark.parametrize("write", [wrpcap, pytest.param(wrpcapng, marks=pytest.mark.extended)])
 @pytest.mark.parametrize("link_type", headers.LINK_NAMES)
 def test_rows_agree_with_scapy(tmp_path, link_type, write):
-    rng, path = random.Random(link_type), tmp_path / "capture"
+    rng = random.Random(link_type)
+    path = tmp_path / "capture"
     frames = [random_frame(link_type, rng) for _ in range(24)]
     for index, frame in enumerate(frames):
         frame.time = build.SECOND + index / 8

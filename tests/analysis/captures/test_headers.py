@@ -28,9 +28,11 @@ from tests.analysis.support.captures import (
 
 HELLO = hello(1, 1)
 AIR = build.radiotap(1, HELLO)
-PLAIN, WIRED = build.ieee802_11(1, hello(1, 1)), build.ethernet(1, hello(1, 1))
+PLAIN = build.ieee802_11(1, hello(1, 1))
+WIRED = build.ethernet(1, hello(1, 1))
 
-QOS, BODY = b"\x88" + PLAIN[1:24], PLAIN[24:]
+QOS = b"\x88" + PLAIN[1:24]
+BODY = PLAIN[24:]
 
 SEQUENCED = PLAIN + zlib.crc32(PLAIN).to_bytes(4, "little")
 
@@ -184,7 +186,10 @@ def test_an_offloaded_checksum_is_not_a_bit_error(tmp_path, ip, state):
     assert actual["malformed"].drop_null().to_pylist() == ["udp: bad checksum"] * (state == "damaged")
 
 
-SIGNAL, ANTENNA, VHT, NEXT = 1 << 5, 1 << 11, 1 << 21, RADIOTAP_NAMESPACE | EXTENDED
+SIGNAL = 1 << 5
+ANTENNA = 1 << 11
+VHT = 1 << 21
+NEXT = RADIOTAP_NAMESPACE | EXTENDED
 
 HEADERS = {  # bitmaps, fields, the signals in them, the one that counts
     "antennas only": ([NEXT, SIGNAL | ANTENNA | NEXT, SIGNAL | ANTENNA], b"\xba\0\xc4\1", "-70,-60", -60),

@@ -71,7 +71,8 @@ def test_the_analysis_reports_the_signals_of_hosts_only(tmp_path, study):
 def test_a_fade_is_the_signal_minus_the_path_loss_model(tmp_path, gain):
     files = {"0.air.pcap": capture(datagram(1, gain - 64), datagram(1, gain - 88))}
     run = field_run(tmp_path, files, path_loss={"signal": -30, "distance": 1, "exponent": 3})
-    run.scenario["radio"]["tx_power"], run.scenario["hosts"]["1"] = 15, {"tx_power": 15 + gain}
+    run.scenario["radio"]["tx_power"] = 15
+    run.scenario["hosts"]["1"] = {"tx_power": 15 + gain}
     trajectories = [mobility.Trajectory([0], [[0, 0]]), mobility.Trajectory([0, 2], [[6, 8], [114, 152]])]
     mobility.write(mobility.Movement(["0", "1"], trajectories, 30), run.path / "trace.movements.gz")
     result = read_signals(run)

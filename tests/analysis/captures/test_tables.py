@@ -188,7 +188,8 @@ def rows(summaries):
 
 def test_one_sniffer_gives_every_table(summaries, rows):
     assert summaries["walk"].counts == (19, 18, 1)
-    measured, reported = [("a", node, None) for node in range(3)], [("0", 1, 4), ("1", 0, 5), ("1", 2, 5), ("2", 1, 5)]
+    measured = [("a", node, None) for node in range(3)]
+    reported = [("0", 1, 4), ("1", 0, 5), ("1", 2, 5), ("2", 1, 5)]
     assert rows("walk", "hearing", "receiver sender said") == measured + reported
     assert rows("walk", "hearing", "frames beacons beacons_missed loss datagrams datagrams_missed")[0] == (
         7,
@@ -263,7 +264,8 @@ def test_hidden_terminals(rows, case):
 
 @pytest.mark.parametrize("case", HIDDEN | WARNINGS)
 def test_diagnostics(summaries, case):
-    expected, actual = (HIDDEN | WARNINGS)[case][-1], list(map(str, check_captures(summaries[case])))
+    expected = (HIDDEN | WARNINGS)[case][-1]
+    actual = list(map(str, check_captures(summaries[case])))
     assert [expected in line for line in actual] == [True] * bool(expected), actual
 
 

@@ -38,7 +38,8 @@ def write_logs(folder, nodes=(0, 1, 2)):
     }
     for k in range(10, 10 + SECONDS):
         for source in nodes:
-            t, event = k + source / 4, f"{source}.100.{k - 9}"
+            t = k + source / 4
+            event = f"{source}.100.{k - 9}"
             logs[source].append(
                 record(
                     t - CLOCK_ZERO[source],

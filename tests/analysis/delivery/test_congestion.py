@@ -40,7 +40,10 @@ def classify(path, cases) -> list[str]:
     log = Log(2 * len(cases), 10.0 * len(cases) + 10, deadline=5.0)
     log.up(*range(log.hosts))
     for index, (fate, evidence, _) in enumerate(cases):
-        near, far, t, event = 2 * index, 2 * index + 1, 10.0 * index + 5.5, f"{2 * index}.1.1"
+        near = 2 * index
+        far = 2 * index + 1
+        t = 10.0 * index + 5.5
+        event = f"{2 * index}.1.1"
         log.contact(near, far, 0.0, t + 0.1 if "moved" in evidence else None)
         log.subscribe(far, 0.0, "app", [("case", "=", [index])], f"{index:016x}")
         log.publish(near, t, event, {"case": index})

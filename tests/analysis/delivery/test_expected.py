@@ -12,8 +12,10 @@ from tests.analysis.support.intervals import FRAME, SPAN
 
 @given(FRAME, SPAN)
 def test_overlapping_intervals_of_several_filters(frame, span):
-    subscriptions, client = frame.assign(client="c", hash=(frame.index % 2).astype(str)), (0, "c")
-    uptime, own = UptimeIndex(frame), frame[frame["node"] == 0]
+    subscriptions = frame.assign(client="c", hash=(frame.index % 2).astype(str))
+    client = (0, "c")
+    uptime = UptimeIndex(frame)
+    own = frame[frame["node"] == 0]
     subscribers = SubscriptionIndex(subscriptions, subscriptions, uptime).subscribers(frozenset({"0", "1"}))
     intervals = list(zip(own["up"], own["down"], strict=True))
     covered = {t: any(up <= t <= down for up, down in intervals) for t in np.arange(span[0], span[1] + 0.1, 0.5)}

@@ -28,7 +28,8 @@ def outcomes(tmp_path_factory):
         log.subscribe(host, 2.0, "app", [], "00")
 
     def event(number: int, *to: tuple[int, int], delivered: tuple[int, ...] = ()) -> str:
-        name, t = f"0.1.{number}", 10.0 + number
+        name = f"0.1.{number}"
+        t = 10.0 + number
         log.publish(0, t, name, {})
         log.add(0, t, "forwarded", event=name, to=[links[0, 1]], **{"from": None})
         log.add(1, t, "forwarded", event=name, to=[links[pair] for pair in to], **{"from": links[0, 1]})

@@ -60,7 +60,8 @@ def test_records_match_what_the_node_matches():
     }
     events = [{name: rng.choice(VALUES) for name in rng.sample(NAMES, rng.randint(0, 3))} for _ in range(200)]
     records = {hash_: as_json(f.as_record()) for hash_, f in node_filters.items()}
-    index, matched = FilterIndex(records), 0
+    index = FilterIndex(records)
+    matched = 0
     for event in events:
         wanted = {hash_ for hash_, f in node_filters.items() if f.matches(event)}
         attributes = as_json(filters.attributes_as_record(event))

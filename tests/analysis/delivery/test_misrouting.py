@@ -13,7 +13,11 @@ from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from tests.analysis.support.chain import associations, chain, delivery
 
-A, B, C, D, SHORTCUT = "0-1.00000001", "1-2.00000002", "1-3.00000003", "3-4.00000004", "0-2.00000005"
+A = "0-1.00000001"
+B = "1-2.00000002"
+C = "1-3.00000003"
+D = "3-4.00000004"
+SHORTCUT = "0-2.00000005"
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,8 @@ from roamcast import topologies
 from roamcast.analysis.driver import analyse_run
 from roamcast.emulation import runner
 
-GRACE, DEADLINE = 2.0, 3.0
+GRACE = 2.0
+DEADLINE = 3.0
 CHURN = {
     "run": {"duration": 60, "warm_up": 8, "grace": GRACE, "deadline": DEADLINE, "capture": False, "seed": 6},
     "hosts": {"count": 14},
@@ -60,7 +61,8 @@ def spans(records, opening: str, closing: str, key, end: float) -> dict:
             changes[key(record)].append((record["t"], opens, number))
     result = {}
     for name, history in changes.items():
-        result[name], since = [], None
+        result[name] = []
+        since = None
         for t, opens, _ in sorted(history):
             if opens and since is None:
                 since = t
@@ -80,7 +82,8 @@ class Oracle:
     """A literal implementation of docs/concepts/delivery.md."""
 
     def __init__(self, records) -> None:
-        self.records, end = records, CHURN["run"]["duration"]
+        self.records = records
+        end = CHURN["run"]["duration"]
         self.alive = spans(records, "host_up", "host_down", lambda r: r["host"], end)
         self.radio = {
             pair: intersect(intersect(own, self.alive[pair[0]]), self.alive[pair[1]])
@@ -126,7 +129,8 @@ class Oracle:
                 for up, down in own:
                     t = max(at.get(tail, end * 2), up)
                     if down > t <= end and t < at.get(head, end * 2):
-                        at[head], changed = t, True
+                        at[head] = t
+                        changed = True
         return at
 
     def distances(self, source, t) -> dict:
@@ -143,7 +147,8 @@ class Oracle:
             if any(up <= t < down for up, down in own):
                 neighbors[i].append((j, link))
                 neighbors[j].append((i, link))
-        before, queue = {source: None}, deque([source])
+        before = {source: None}
+        queue = deque([source])
         while queue:
             near = queue.popleft()
             for far, link in neighbors[near]:
@@ -160,7 +165,8 @@ class Oracle:
 
     def forwarding_path(self, source, target, t):
         """Like `path`, but continue over half-open links where necessary."""
-        paths, queue = {source: []}, deque([source])
+        paths = {source: []}
+        queue = deque([source])
         while queue:
             both = list(queue)
             for near in both:
@@ -178,14 +184,12 @@ class Oracle:
 
     def split_cause(self, source, target, t) -> str:
         """Return the loss cause for two hosts in different fragments."""
-        hosts, half = (
-            set(),
-            [
-                (near, far)
-                for (link, near, far), own in self.ends.items()
-                if any(up <= t < down for up, down in own) and self.gone.get((link, far), t + 1) <= t
-            ],
-        )
+        hosts = set()
+        half = [
+            (near, far)
+            for (link, near, far), own in self.ends.items()
+            if any(up <= t < down for up, down in own) and self.gone.get((link, far), t + 1) <= t
+        ]
         for host in (source, target):
             hosts |= {other for other in self.alive if self.path(host, other, t) is not None}
         seek = {
@@ -201,7 +205,8 @@ class Oracle:
     def reason(
         self, event: str, source: int, published: float, node: int, reached: float | None, delivered: float | None
     ) -> str:
-        trace, deadline = self.by_event[event], published + DEADLINE
+        trace = self.by_event[event]
+        deadline = published + DEADLINE
         if reached is None:
             return "partitioned"
         if delivered is not None:
@@ -270,17 +275,23 @@ def matching(records, kind: str) -> set:
 @pytest.mark.extended
 def test_every_outcome_equals_the_recomputation(analysed):
     records, window, pairs = analysed
-    oracle, end = Oracle(records), CHURN["run"]["duration"]
+    oracle = Oracle(records)
+    end = CHURN["run"]["duration"]
     wants = subscriptions(records, end)
     trajectories = topologies.build(CHURN).movement().trajectories
-    seen, reasons = set(), defaultdict(int)
+    seen = set()
+    reasons = defaultdict(int)
     for record in records["published"]:
-        event, source, t = record["event"], record["node"], record["t"]
+        event = record["event"]
+        source = record["node"]
+        t = record["t"]
         if not window[0] <= t <= window[1]:
             continue
         kind = next(a["value"]["s"] for a in record["attributes"] if a["name"] == "kind")
-        hashes, until = matching(records, kind), t + DEADLINE
-        arrivals, distances = oracle.arrivals(source, t, until), oracle.distances(source, t)
+        hashes = matching(records, kind)
+        until = t + DEADLINE
+        arrivals = oracle.arrivals(source, t, until)
+        distances = oracle.distances(source, t)
         since_change = min((t - down for *_, own in oracle.tree.values() for _, down in own if down <= t), default=None)
         for node, client in {(node, client) for node, client, hash_ in wants if hash_ in hashes}:
             own = sorted(span for hash_ in hashes for span in wants.get((node, client, hash_), ()))

@@ -23,7 +23,8 @@ def folder(request, tmp_path):
 
 
 def test_write_and_read(folder):
-    path, content = folder / "a b/run_id=é/data.gz", gzip.compress(b"line\n")
+    path = folder / "a b/run_id=é/data.gz"
+    content = gzip.compress(b"line\n")
     write_atomic(path, content)
     assert as_path(str(path)) == pickle.loads(pickle.dumps(path)) == path
     assert path.is_file() and path.parent.is_dir() and path.stat().st_size == len(content)

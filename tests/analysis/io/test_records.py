@@ -86,7 +86,8 @@ def parse(lines: list[bytes]) -> records.ParsedLines:
 
 @pytest.mark.parametrize("group_size", [1, 2, 7])
 def test_a_malformed_line_affects_no_other(group_size):
-    lines, expected = [], []
+    lines = []
+    expected = []
     for start in range(0, len(MALFORMED), group_size):
         bad = MALFORMED[start : start + group_size]
         lines += [VALID, *bad, VALID]
@@ -121,7 +122,8 @@ def test_an_attribute_needs_exactly_one_valid_value(value):
     assert list(parse(lines).kind) == ["published", None]
 
 
-LINK, EVENT = {"link": "1-2.0000000a", "neighbor": 2}, {"client": "a", "event": "0.1.1"}
+LINK = {"link": "1-2.0000000a", "neighbor": 2}
+EVENT = {"client": "a", "event": "0.1.1"}
 DELIVERED = {"kind": "delivered", **EVENT, "hops": 1, "published": 1.0, "recovered": False}
 
 

@@ -9,7 +9,8 @@ from tests.analysis.support.summaries import write_grid
 
 
 def test_a_table_round_trips_and_documents_its_columns(tmp_path):
-    written, content = write_grid(tmp_path), (tmp_path / "runs.parquet").read_bytes()
+    written = write_grid(tmp_path)
+    content = (tmp_path / "runs.parquet").read_bytes()
     table = study_table.read(tmp_path)
     assert table.keys == written.keys and [row[:3] for row in table.rows] == [row[:3] for row in written.rows]
     study_table.write(tmp_path, table)

@@ -46,7 +46,8 @@ def analysed(tmp_path_factory):
 
 def spans(changes, end):
     """[(up, down)] from [(t, rises)]."""
-    result, since = [], None
+    result = []
+    since = None
     for t, opens in sorted(changes):
         if opens and since is None:
             since = t
@@ -66,7 +67,9 @@ def uptime(records, end):
 
 def test_delivery_and_bound_match_a_plain_python_recount(analysed):
     path, records, result = analysed
-    end, grace, deadline = 80.0, 3.0, 8.0
+    end = 80.0
+    grace = 3.0
+    deadline = 8.0
     alive = uptime(records, end)
     wanted = defaultdict(set)  # node -> kinds; the model's clients never leave
     for r in records["subscribed"]:
@@ -86,7 +89,8 @@ def test_delivery_and_bound_match_a_plain_python_recount(analysed):
     got = {(r["event"], r["node"]): r["t"] for r in records["delivered"]}
     counts = dict.fromkeys(("expected", "delivered", "reachable", "node_down", "local"), 0)
     for event in records["published"]:
-        p, source = event["t"], event["node"]
+        p = event["t"]
+        source = event["node"]
         if not 5.0 <= p <= 72.0:
             continue
         kind = next(a["value"]["s"] for a in event["attributes"] if a["name"] == "kind")
@@ -134,7 +138,8 @@ def test_every_metric_is_present(analysed):
 
 def test_the_breakdown_does_not_depend_on_how_outcomes_are_split(analysed):
     result = analysed[2]
-    outcomes, window = result.tables.read("outcomes"), result.run.window
+    outcomes = result.tables.read("outcomes")
+    window = result.run.window
     parts = [aggregate.partial_counts(part, window) for part in (outcomes[100:], outcomes[:0], outcomes[:100])]
     for merged, single in zip(aggregate.merge_counts(parts, window)[:-1], result.breakdown[:-1], strict=True):
         pd.testing.assert_frame_equal(merged, single)

@@ -29,7 +29,8 @@ def test_the_cost_of_a_run(tmp_path):
     log.up(0, 1, 2)
     links = [log.link(0, 1, 1.0), log.link(1, 2, 1.0, down=20.0, nonce=2), log.link(1, 2, 21.0, down=25.0, nonce=3)]
     for number, wanted in ((1, True), (2, False)):
-        event, t = f"0.1.{number}", 5.0 * number
+        event = f"0.1.{number}"
+        t = 5.0 * number
         log.publish(0, t, event, {"kind": "a"})
         log.add(0, t, "forwarded", event=event, to=[links[0]], **{"from": None})
         log.add(1, t, "forwarded", event=event, to=[links[1]], **{"from": links[0]})

@@ -75,7 +75,8 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
         log.contact(i, i + 1, 0.0)
     log.subscribe(3, 1.0, "app", [("kind", "=", ["a"])], "aa")
     for number, delay, recovered in ((1, 0.1, False), (2, 2.0, True), (3, 8.0, True), (4, None, False)):
-        t, event = 5.0 + 2 * number, f"0.1.{number}"
+        t = 5.0 + 2 * number
+        event = f"0.1.{number}"
         log.publish(0, t, event, {"kind": "a"})
         for host in range(3 if number == 1 else 2):
             log.add(host, t, "forwarded", event=event, to=[links[host]], **{"from": links[host - 1] if host else None})

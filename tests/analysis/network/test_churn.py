@@ -13,7 +13,11 @@ from roamcast.emulation import runner
 from roamcast.topologies.churn import is_down
 from tests.support import netns, runs
 
-HOSTS, START, END, GRACE, DEADLINE = 5, 1.0, 18.0, 0.5, 2.0
+HOSTS = 5
+START = 1.0
+END = 18.0
+GRACE = 0.5
+DEADLINE = 2.0
 CLIQUE = f"""
 [run]
 duration = {END + DEADLINE}
@@ -53,7 +57,8 @@ def recount(directory, scenario) -> dict[str, float]:
     first_start = {host: until for host, since, until in periods if since == 0}
     assert first_start and len(departures) > 4
     arrivals = {(r["event"], r["node"]): r["t"] for r in reversed(runs.of_kind(directory, "delivered"))}
-    everyone, stayed_up = [], []
+    everyone = []
+    stayed_up = []
     for event in runs.of_kind(directory, "published"):
         time = event["t"]
         for host in set(range(HOSTS)) - {event["node"]}:
@@ -90,5 +95,6 @@ def test_analysed_metrics_match_a_recount(tmp_path, world, tolerance):
     departures = sorted((f.host, f.at) for f in scenario.all_faults() if f.action != "start" and 0 < f.at < END)
     recorded = sorted((r["host"], r["t"]) for r in runs.of_kind(directory, "host_down") if r["t"] < END)
     assert recorded == [(host, pytest.approx(time, abs=10 * tolerance)) for host, time in departures]
-    expected, metrics = recount(directory, scenario), analyse_run(directory).numbers
+    expected = recount(directory, scenario)
+    metrics = analyse_run(directory).numbers
     assert {key: metrics[key] for key in expected} == pytest.approx(expected, rel=tolerance)

@@ -110,13 +110,16 @@ def test_random_cases_agree_with_brute_force(seed):
     result = outages_of(tree, radio)
     assert len(result) > 8
     for row in result[result["outcome"] != "returned"].itertuples():
-        outcome, at = "ended", END
+        outcome = "ended"
+        at = END
         for t in [t for t in changes if row.lost <= t < END]:
             if connected(working, t, row.i, row.j):
-                outcome, at = "joined", t
+                outcome = "joined"
+                at = t
                 break
             if not connected(radio, t, row.i, row.j):
-                outcome, at = "parted" if t > row.lost else "apart", t
+                outcome = "parted" if t > row.lost else "apart"
+                at = t
                 break
         assert (row.outcome, row.seconds) == (outcome, at - row.lost)
     for row in result[result["outcome"] == "returned"].itertuples():
@@ -134,7 +137,8 @@ def test_the_estimate_uses_censored_durations():
 @pytest.mark.parametrize("seed", range(4))
 def test_the_estimate_matches_scipy(seed):
     rng = np.random.default_rng(seed)
-    seconds, joined = np.sort(rng.integers(1, 30, 60)).astype(float), rng.random(60) < 0.7
+    seconds = np.sort(rng.integers(1, 30, 60)).astype(float)
+    joined = rng.random(60) < 0.7
     expected = stats.ecdf(stats.CensoredData.right_censored(seconds, ~joined)).sf.evaluate(seconds)
     assert survival(seconds, joined) == pytest.approx(expected)
 

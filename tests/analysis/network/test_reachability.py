@@ -26,7 +26,8 @@ def test_random_contacts(seed):
     columns = np.array(contacts, dtype=float).reshape(-1, 4).T
     graph = ContactGraph(*columns, hosts)
     for _ in range(30):
-        source, start = rng.randrange(hosts), round(rng.uniform(0, 50), 1)
+        source = rng.randrange(hosts)
+        start = round(rng.uniform(0, 50), 1)
         assert graph.earliest_arrivals(source, start, start + 10).time.tolist() == earliest(
             contacts, hosts, source, start, start + 10
         )

@@ -13,7 +13,8 @@ from tests.analysis.support.intervals import FRAME, SPAN
 
 @given(FRAME, SPAN)
 def test_timeline_queries_agree_with_a_linear_scan(frame, span):
-    up, down = frame["up"].to_numpy(), frame["down"].to_numpy()
+    up = frame["up"].to_numpy()
+    down = frame["down"].to_numpy()
     with mock.patch.object(timeline, "STRIDE", 2):
         result = timeline.Timeline(up, down).rows(*span)
     assert result.tolist() == np.flatnonzero((up <= span[1]) & (down >= span[0])).tolist()

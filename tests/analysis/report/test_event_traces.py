@@ -40,10 +40,13 @@ def test_losses_match_the_outcomes(result, lost):
 
 
 def test_the_path_follows_the_tree_and_contains_the_failed_hop(result):
-    data, links = trace_events(result)[0], result.tree_links
+    data = trace_events(result)[0]
+    links = result.tree_links
     assert sum(loss["near"] is not None for loss in data["losses"]) > 5
     for loss in data["losses"]:
-        event, path, t = data["events"][loss["event"]], loss["path"], loss["t"] * TICK
+        event = data["events"][loss["event"]]
+        path = loss["path"]
+        t = loss["t"] * TICK
         if path is None:
             assert loss["near"] is None
             continue
@@ -56,7 +59,8 @@ def test_the_path_follows_the_tree_and_contains_the_failed_hop(result):
 
 
 def test_hops_and_deliveries_match_the_records(result):
-    events, read = trace_events(result)[0]["events"], result.tables.read
+    events = trace_events(result)[0]["events"]
+    read = result.tables.read
     all_hops = [hop for event in events.values() for hop in hops(event)]
     assert len(events) == len(read("published"))
     assert len(all_hops) == sum(map(len, read("forwarded")["to"].to_pylist()))

@@ -81,7 +81,8 @@ def test_errors(options, message):
 def test_labels_fit_and_do_not_overlap(options):
     figure = figures.draw(figures.summarize(RUNS, **options))
     figure.draw_without_rendering()
-    [axes], content = figure.axes, figure.get_tightbbox()
+    [axes] = figure.axes
+    content = figure.get_tightbbox()
     assert (content.min >= 0).all() and (content.max <= figure.get_size_inches() + 0.01).all()
     for labels in (axes.get_xticklabels(), axes.get_yticklabels()):
         assert not any(a.overlaps(b) for a, b in pairwise(label.get_window_extent() for label in labels))

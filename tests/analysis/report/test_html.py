@@ -19,7 +19,8 @@ def playback_data(text: str) -> dict:
 @pytest.mark.extended
 def test_a_field_run_has_no_map_bound_or_partitions(tmp_path):
     log = network(6, 60.0, 4, radius=200.0, side=400.0, kinds=3, loss=0.1, deadline=5.0, world="field")
-    log.movement, log.lines[-1] = None, []
+    log.movement = None
+    log.lines[-1] = []
     log.scenario.pop("mobility")
     log.manifest |= {
         "nodes": list(range(6)),
@@ -113,7 +114,8 @@ def test_field_losses_may_mean_that_hosts_were_out_of_range(tmp_path, world, nod
             if record["kind"] in ("published", "forwarded", "delivered"):
                 log.add(record["node"], t, "event_sent", event=record["event"], recipient=None)
     if world == "field":
-        log.movement, log.lines[-1] = None, []
+        log.movement = None
+        log.lines[-1] = []
         log.scenario.pop("mobility")
         clocks = [{"node": i, "method": "neighbors", "error": 0.0004} for i in range(6)]
         log.manifest |= {"nodes": list(range(6)), "excluded": [], "clocks": clocks}

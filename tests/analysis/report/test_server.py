@@ -30,7 +30,8 @@ def make_run(path: Path, report: str | None = None, **manifest: object) -> Path:
 
 @pytest.fixture
 def folder(tmp_path):
-    runs, outside = tmp_path / "runs", make_run(tmp_path / "outside", "secret")
+    runs = tmp_path / "runs"
+    outside = make_run(tmp_path / "outside", "secret")
     make_run(runs / "good", "<p>report</p>")
     make_run(runs / "fresh")
     (runs / "away").symlink_to(outside)

@@ -163,7 +163,8 @@ def test_a_missing_bucket(expected, bucket, tmp_path):
 
 
 def test_an_unreachable_server(expected, bucket, tmp_path, monkeypatch):
-    closed, not_spark = f"127.0.0.1:{servers.free_port()}", ENVIRONMENT["AWS_ENDPOINT_URL_S3"].replace("http", "sc")
+    closed = f"127.0.0.1:{servers.free_port()}"
+    not_spark = ENVIRONMENT["AWS_ENDPOINT_URL_S3"].replace("http", "sc")
     monkeypatch.setitem(ENVIRONMENT, "AWS_ENDPOINT_URL_S3", f"http://{closed}")
     for arguments, message in [
         (["run", "--master", f"spark://{closed}"], f"no Spark master answers at {closed}"),

@@ -21,7 +21,8 @@ pytestmark = pytest.mark.extended
 
 @pytest.mark.parametrize("name", reference.NAMES)
 def test_both_drivers_write_the_same_tables(spark, tmp_path, name):
-    path, tables = reference.extract(name, tmp_path), RunTables(tmp_path / "warehouse", name)
+    path = reference.extract(name, tmp_path)
+    tables = RunTables(tmp_path / "warehouse", name)
     log = path / "nodes" / "1.jsonl"
     log.write_bytes(log.read_bytes() * 2)  # a bad copy
     analyse_large_run(spark, read(path), tables, partition_bytes=400_000, bucket_records=600)
@@ -33,7 +34,8 @@ def test_both_drivers_write_the_same_tables(spark, tmp_path, name):
 
 
 def test_a_run_without_events_is_committed(spark, tmp_path):
-    run, tables = read(Log(2, 20.0).write(tmp_path / "run")), RunTables(tmp_path / "warehouse", "empty")
+    run = read(Log(2, 20.0).write(tmp_path / "run"))
+    tables = RunTables(tmp_path / "warehouse", "empty")
     analyse_large_run(spark, run, tables)
     assert tables.is_current(run) and tables.marker()["summary"]["numbers"]["expected"] == 0
 
@@ -55,7 +57,8 @@ assert not {"roamcast.analysis.io.ingest", "roamcast.analysis.stages"} & sys.mod
 
 
 def test_a_cluster_recovers_from_a_killed_executor(tmp_path):
-    path, tables = reference.extract("churn", tmp_path), RunTables(tmp_path / "warehouse", "churn")
+    path = reference.extract("churn", tmp_path)
+    tables = RunTables(tmp_path / "warehouse", "churn")
     command = [sys.executable, "-c", CLUSTER_DRIVER, path, tables.root]
     environment = ENVIRONMENT | {"PYTHONPATH": f"{ROOT / 'src'}:{ROOT}", "JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
     subprocess.run(command, env=environment, cwd=tmp_path, check=True, timeout=600)

@@ -34,7 +34,8 @@ def job_count(spark) -> int:
 @pytest.mark.extended
 @pytest.mark.parametrize("count", [10, 100])
 def test_one_job_analyses_all_runs_but_the_damaged_one(spark, tmp_path, capsys, count):
-    runs, warehouse = tiny_runs(tmp_path, count), Warehouse(tmp_path / "warehouse")
+    runs = tiny_runs(tmp_path, count)
+    warehouse = Warehouse(tmp_path / "warehouse")
     unreadable = runs[7] / "nodes" / "2.jsonl"
     unreadable.unlink()
     unreadable.symlink_to(tmp_path)
@@ -48,7 +49,8 @@ def test_one_job_analyses_all_runs_but_the_damaged_one(spark, tmp_path, capsys, 
 
 
 def test_only_new_runs_are_analysed(spark, tmp_path):
-    runs, warehouse = tiny_runs(tmp_path, 2), Warehouse(tmp_path / "warehouse")
+    runs = tiny_runs(tmp_path, 2)
+    warehouse = Warehouse(tmp_path / "warehouse")
     analyse_runs(spark, runs[:1], warehouse)
     written = {path: path.stat().st_mtime_ns for path in warehouse.root.rglob("*") if path.is_file()}
     assert states(analyse_runs(spark, runs, warehouse)) == ["unchanged", "analysed"]
@@ -60,7 +62,8 @@ def test_only_new_runs_are_analysed(spark, tmp_path):
 
 @pytest.mark.extended
 def test_a_changed_run_replaces_its_earlier_analysis(spark, tmp_path):
-    run, warehouse = tiny_run(tmp_path / "run"), Warehouse(tmp_path / "warehouse")
+    run = tiny_run(tmp_path / "run")
+    warehouse = Warehouse(tmp_path / "warehouse")
     analyse_runs(spark, [run], warehouse)
     scenario = run / "scenario.toml"
     scenario.write_text(scenario.read_text().replace("deadline = 5.0", "deadline = 0.05"))
@@ -83,7 +86,8 @@ def test_a_killed_worker_leaves_no_partial_run_and_a_rerun_completes_it(spark, t
         def partition(self, run_id):
             return crashing(super().partition(run_id), after="outcomes")
 
-    runs, warehouse = tiny_runs(tmp_path, 2), Warehouse(tmp_path / "warehouse")
+    runs = tiny_runs(tmp_path, 2)
+    warehouse = Warehouse(tmp_path / "warehouse")
     analyse_runs(spark, runs[:1], warehouse)
     with pytest.raises(AnalysisError, match="worker died"):
         analyse_runs(spark, runs[1:], CrashingWarehouse(warehouse.root))

@@ -103,7 +103,8 @@ def test_charts_over_bins_have_intervals_over_seeds(results):
 
 @pytest.mark.extended
 def test_loss_causes_equal_the_metrics_and_include_zeros(results):
-    causes, metrics = results.to_pandas("loss_causes"), results.metrics().set_index("run_id")
+    causes = results.to_pandas("loss_causes")
+    metrics = results.metrics().set_index("run_id")
     assert len(causes) == 3 * causes.reason.nunique() and causes.lost.min() == 0
     assert all(row.lost == metrics.loc[row.run_id, f"lost_{row.reason}"] for row in causes.itertuples())
     assert causes.groupby("run_id").share.sum().to_dict() == pytest.approx((1 - metrics.ratio).to_dict())

@@ -83,7 +83,8 @@ def test_comparing_by_a_key_holds_the_others_fixed_and_applies_holm_to_all(tmp_p
 
 
 def test_confounders_and_settings_without_a_partner_are_reported():
-    base, far = samples([1]), samples([1], PATH | {"radio.range": 200.0})
+    base = samples([1])
+    far = samples([1], PATH | {"radio.range": 200.0})
     assert "also differ in radio.range" in str(Results(base + far).compare("reconcile"))
     assert "no partner for path, range=200" in str(Results(base + samples([1], PATH) + far).compare("reconcile"))
     with pytest.raises(AnalysisError, match="run.world: no two settings differ in this alone"):
@@ -114,7 +115,8 @@ def test_the_command_writes_json_and_csv(tmp_path):
     write_grid(tmp_path)
     for name in ("x.json", "x.csv"):
         assert here("compare", ".", "--where", "churn.uptime=60", "--out", name, cwd=tmp_path).returncode == 0
-    document, table = json.loads((tmp_path / "x.json").read_text()), pd.read_csv(tmp_path / "x.csv")
+    document = json.loads((tmp_path / "x.json").read_text())
+    table = pd.read_csv(tmp_path / "x.csv")
     assert document["test"] == "paired t" and document["settings"] == {"node.reconcile": ["timed", "path"]}
     assert list(table.p) == pytest.approx([row["p"] for row in document["numbers"]])
     for name in ("x.txt", "runs.csv"):

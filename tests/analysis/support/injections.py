@@ -91,7 +91,8 @@ def link(at: float, action: str, *ends: int) -> Table:
 
 def flips(times: int, later: float = 0.0) -> list[Table]:
     """At each injection, cut the current path, and restore the other one `later` s afterwards."""
-    faults, relays = [link(0, "cut", 0, 3)], [1, 3]
+    faults = [link(0, "cut", 0, 3)]
+    relays = [1, 3]
     for t in injection_times(times):
         faults += [link(t + later, "restore", 0, relays[1]), link(t, "cut", 0, relays[0])]
         relays.reverse()

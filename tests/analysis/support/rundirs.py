@@ -22,7 +22,8 @@ class Log:
     """Collects records and writes a run directory of them."""
 
     def __init__(self, hosts: int, duration: float, **run: object) -> None:
-        self.hosts, self.lines = hosts, defaultdict(list)
+        self.hosts = hosts
+        self.lines = defaultdict(list)
         self.scenario = {
             "run": {
                 "name": "made",
@@ -98,7 +99,8 @@ class Log:
         (path / "nodes").mkdir(parents=True)
         (path / "scenario.toml").write_text(tomli_w.dumps(self.scenario))
         (path / "manifest.json").write_text(json.dumps(self.manifest))
-        world, ended = self.lines[-1], self.manifest.get("ended")
+        world = self.lines[-1]
+        ended = self.manifest.get("ended")
         media = self.scenario["run"].get("world") in WORLDS_WITH_MEDIUM
         if (
             world
@@ -261,7 +263,8 @@ def _event(
     for (i, j), link in tree.items():
         beside[i].append((j, link))
         beside[j].append((i, link))
-    event, kind = f"{source}.1.{sequence}", rng.randrange(kinds)
+    event = f"{source}.1.{sequence}"
+    kind = rng.randrange(kinds)
     log.publish(source, t, event, {"kind": f"k{kind}", "seq": sequence, "urgent": bool(sequence % 2)})
     queue = [(source, None, 0, t)]
     while queue:

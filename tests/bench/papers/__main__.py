@@ -25,7 +25,8 @@ from tests.bench.papers.pages import PAGES, Page, blocks, figures_by_seeds
 
 def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float, reuse_old: bool = False) -> int:
     """Execute seeds while another is expected to end within `seconds`. Return the number of seeds in `out`."""
-    deadline, per_run = time.monotonic() + seconds, 0.0
+    deadline = time.monotonic() + seconds
+    per_run = 0.0
     with store.locked_folder(out, "evaluation", evaluation.name, "page") as folder:
         for seed in range(1, page.seeds + 1):
             panels = [panel for panel in evaluation.panels if seed <= page.max_seeds.get(panel.figure, seed)]
@@ -53,8 +54,10 @@ def main() -> None:
     parser.add_argument("--reuse-old", action="store_true", help="also reuse the runs of other versions of the code")
     parser.add_argument("--write", action="store_true", help="replace the page's measured block and figures")
     args = parser.parse_args()
-    evaluation, page = papers.load(args.name), PAGES[args.name]
-    out, stamp = args.keep or measured.ROOT / "reproduction" / args.name, measured.stamp(load=False)
+    evaluation = papers.load(args.name)
+    page = PAGES[args.name]
+    out = args.keep or measured.ROOT / "reproduction" / args.name
+    stamp = measured.stamp(load=False)
     seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes, args.reuse_old)
     if not seeds:
         sys.exit(f"{out}: no seed is complete; give more --minutes")

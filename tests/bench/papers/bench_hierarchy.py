@@ -17,8 +17,11 @@ from roamcast.emulation.worlds.sim.garbage_collection import reduced_gc
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/self-stabilizing.md", "tests/bench/papers/bench_hierarchy.py --write"
-SIZE, LIFETIME, REFRESH = 300_000, 600, 60
+PAGE = ROOT / "docs/results/self-stabilizing.md"
+COMMAND = "tests/bench/papers/bench_hierarchy.py --write"
+SIZE = 300_000
+LIFETIME = 600
+REFRESH = 60
 
 
 def row(rate: int, classes: int) -> str:
@@ -28,7 +31,8 @@ def row(rate: int, classes: int) -> str:
     hierarchy.warm_up()
     began = time.process_time()
     found = hierarchy.measure()
-    took, tree = time.process_time() - began, CompleteTree(SIZE, rate, LIFETIME, REFRESH)
+    took = time.process_time() - began
+    tree = CompleteTree(SIZE, rate, LIFETIME, REFRESH)
     if found["wrong"]:
         sys.exit(f"{found['wrong']} table entries are wrong")
     return (

@@ -17,8 +17,10 @@ from roamcast.emulation.reproduction.verdicts import format_point
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/planned.md", "tests/bench/papers/bench_underlay.py --write FILE.brite ..."
-SEEDS, BROKERS = 50, 100
+PAGE = ROOT / "docs/results/planned.md"
+COMMAND = "tests/bench/papers/bench_underlay.py --write FILE.brite ..."
+SEEDS = 50
+BROKERS = 100
 DEGREES = {"2": (2, 2), "3": (3, 3), "4 or 5": (4, 5), "6 to 9": (6, 9), "10 or more": (10, np.inf)}
 PERCENTILES = (10, 50, 90)
 

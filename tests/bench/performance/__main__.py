@@ -86,7 +86,8 @@ def _simulations(compared: list[Build], rounds: int, scenarios: dict[str, str]) 
         before = median(run.cpu for run in results[0])
         for build, runs in zip(compared, results, strict=True):
             cpu = [run.cpu for run in runs]
-            seconds, ratio = f"{median(cpu):.1f} ({min(cpu):.1f} to {max(cpu):.1f})", f"{before / median(cpu):.2f}"
+            seconds = f"{median(cpu):.1f} ({min(cpu):.1f} to {max(cpu):.1f})"
+            ratio = f"{before / median(cpu):.2f}"
             yield name, build.name, seconds, ratio, f"{runs[0].receptions:,}", f"{runs[0].delivered:,}"
 
 

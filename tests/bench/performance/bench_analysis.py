@@ -22,7 +22,8 @@ from tests.bench.performance import long_run
 from tests.bench.processes import measure
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/performance.md", "tests/bench/performance/bench_analysis.py --write"
+PAGE = ROOT / "docs/results/performance.md"
+COMMAND = "tests/bench/performance/bench_analysis.py --write"
 TARGETS = {"chain-5": 3, "park-30": 8}  # s from the end of the simulation to the table
 TRIES = 3
 
@@ -52,7 +53,9 @@ def costs(folder: Path, millions: list[float]) -> str:
         records, frames = long_run.lengthen(run, round(size * 1e6), round(size * 1e5))
         for command in ("capture ingest", "analyse", "capture frames"):
             usage = measure([ROOT / "roamcast", *command.split(), run])
-            wall, spent, most = usage.elapsed, usage.cpu["total"], usage.memory["total"]
+            wall = usage.elapsed
+            spent = usage.cpu["total"]
+            most = usage.memory["total"]
             text += f"| {records:,} | {frames:,} | `{command}` | {wall:.0f} | {spent:.0f} | {most:,.0f} |\n"
             print(text.splitlines()[-1], file=sys.stderr)
         shutil.rmtree(run)

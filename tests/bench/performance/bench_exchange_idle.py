@@ -22,7 +22,8 @@ from tests.bench import measured
 from tests.node.support.radio_world import RadioWorld
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/performance/bench_exchange_idle.py --write"
+PAGE = ROOT / "docs/results/exchange.md"
+COMMAND = "tests/bench/performance/bench_exchange_idle.py --write"
 NODES = 6
 LOADS = {"beacons only": (60, 0), "20 events a second, to all brokers": (10, 20)}  # s, events a second
 
@@ -59,13 +60,12 @@ def counted() -> None:
 def table() -> str:
     with tempfile.TemporaryDirectory() as folder:
         tool = ["valgrind", "--tool=cachegrind", "--cache-sim=no", f"--cachegrind-out-file={folder}/%p"]
-        command, environment = (
-            [*tool, sys.executable, "-m", "tests.bench.performance.bench_exchange_idle", "--counted"],
-            {**os.environ, "PYTHONHASHSEED": "0"},
-        )
+        command = [*tool, sys.executable, "-m", "tests.bench.performance.bench_exchange_idle", "--counted"]
+        environment = {**os.environ, "PYTHONHASHSEED": "0"}
         children = subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout.split()
         counts = [int(re.findall(r"summary: (\d+)", Path(folder, child).read_text())[0]) for child in children]
-    off, on = counts[: len(counts) // 2], counts[len(counts) // 2 :]
+    off = counts[: len(counts) // 2]
+    on = counts[len(counts) // 2 :]
     lines = ["| load | million instructions without | with the exchange | added |", "|---|---|---|---|"]
     for at, name in enumerate(LOADS, 1):
         before, after = off[at] - off[0], on[at] - on[0]

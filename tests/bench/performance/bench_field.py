@@ -35,11 +35,9 @@ class Node:
     """A daemon in a namespace of its own."""
 
     def __init__(self, tag: str, number: int, folder: Path, settings: str = "") -> None:
-        self.space, self.control, self.records = (
-            f"{tag}-{number}",
-            folder / f"{number}.sock",
-            folder / f"{number}.jsonl",
-        )
+        self.space = f"{tag}-{number}"
+        self.control = folder / f"{number}.sock"
+        self.records = folder / f"{number}.jsonl"
         ip("netns", "add", self.space)
         ip(
             "-n",
@@ -118,8 +116,11 @@ def measure(seconds: int, folder: Path) -> str:
 
 
 def report(nodes: list[Node], clients: list[Client], seconds: int, folder: Path) -> str:
-    used, records, journals = [node.processor() for node in nodes], size(folder, "jsonl"), size(folder, "journal")
-    began, got = time.monotonic(), 0
+    used = [node.processor() for node in nodes]
+    records = size(folder, "jsonl")
+    journals = size(folder, "journal")
+    began = time.monotonic()
+    got = 0
     for k in range(seconds):
         clients[0].publish({"kind": "temp", "value": k, "where": "bench"})
         time.sleep(max(began + k + 1 - time.monotonic(), 0.0))
@@ -132,7 +133,8 @@ def report(nodes: list[Node], clients: list[Client], seconds: int, folder: Path)
         (size(folder, name) - before) / took / len(nodes)
         for name, before in (("jsonl", records), ("journal", journals))
     ]
-    share, slowdown = statistics.mean(shares), PI_SECONDS / five_bodies()
+    share = statistics.mean(shares)
+    slowdown = PI_SECONDS / five_bodies()
     rows = {
         "CPU, share of one core on this machine": f"{share:.1f} %",
         f"CPU, estimate for a Raspberry Pi 4 at {slowdown:.1f} times that": f"{share * slowdown:.0f} %",
@@ -154,7 +156,8 @@ def five_bodies() -> float:
         ([float(k), 0.1 * k, 0.01 * k], [0.01 * k, 1.0 / (k + 1), 0.0], 39.5 if k == 0 else 0.01 / k) for k in range(5)
     ]
     pairs = [(a, b) for i, a in enumerate(bodies) for b in bodies[i + 1 :]]
-    began, dt = time.process_time(), 0.0001
+    began = time.process_time()
+    dt = 0.0001
     for _ in range(STEPS):
         for ([x1, y1, z1], v1, m1), ([x2, y2, z2], v2, m2) in pairs:
             dx, dy, dz = x1 - x2, y1 - y2, z1 - z2

@@ -21,7 +21,9 @@ from tests.node.support.field_hosts import serves, until
 COMMAND = "tests/bench/performance/bench_node_memory.py --write"
 HEADER = "| `encryption` | deliveries | resident at the start, MB | at the end | of that, not libraries | target |\n"
 HEADER += "|---|---|---|---|---|---|\n"
-NODES, RATE, TARGET = 3, 10, 45  # events per second; MB
+NODES = 3
+RATE = 10  # events per second
+TARGET = 45  # MB
 
 
 def measure(encryption: str, seconds: int) -> str:
@@ -32,7 +34,8 @@ def measure(encryption: str, seconds: int) -> str:
         ip("netns", "add", f"{tag}-air")
         stack.callback(ip, "netns", "delete", f"{tag}-air")
         ip("-n", f"{tag}-air", "link", "add", "air", "up", "type", "bridge")
-        nodes, clients = [], []
+        nodes = []
+        clients = []
         for number in range(NODES):
             nodes.append(Node(tag, number, folder, f'keys = "{folder}/keys"\n[node]\nencryption = {encryption}\n'))
             stack.callback(nodes[-1].end)
@@ -40,7 +43,8 @@ def measure(encryption: str, seconds: int) -> str:
             clients.append(stack.enter_context(Client(nodes[-1].control)))
             clients[-1].subscribe("value >= 0")
         time.sleep(5)
-        delivered, idle = 0, max(node.resident() for node in nodes)
+        delivered = 0
+        idle = max(node.resident() for node in nodes)
         for value in range(RATE * seconds):
             clients[0].publish({"value": value}, bytes(1000))
             time.sleep(1 / RATE)

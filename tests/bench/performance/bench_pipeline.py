@@ -34,7 +34,8 @@ class Benchmark:
     """Each public method measures one case, and returns a Markdown table."""
 
     def __init__(self, baseline: Path, folder: Path) -> None:
-        self._baseline, self._folder = baseline / "roamcast", folder
+        self._baseline = baseline / "roamcast"
+        self._folder = folder
         self._small_baseline: list[Usage] = []
         self._round = folder / "round"
         if not self._round.exists():
@@ -89,7 +90,8 @@ class Benchmark:
         return usage
 
     def _compare(self, run: Path) -> tuple[Usage, Usage]:
-        old, expected = self._analyse_old(run), _counts(run)
+        old = self._analyse_old(run)
+        expected = _counts(run)
         shutil.rmtree(run / "tables")
         new = _analyse(run)
         assert _counts(run) == expected

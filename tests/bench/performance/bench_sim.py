@@ -22,7 +22,8 @@ class Run(NamedTuple):
 def run(build: Build, scenario: str) -> Run:
     """Simulate a scenario given in TOML. Raises RuntimeError if the run fails."""
     with tempfile.TemporaryDirectory() as folder:
-        file, out = Path(folder, "park.toml"), Path(folder, "run")
+        file = Path(folder, "park.toml")
+        out = Path(folder, "run")
         file.write_text(scenario)
         command = [*build.command, "run", file, "--no-analysis", "--out", out]
         with subprocess.Popen(command, env=build.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
@@ -31,5 +32,6 @@ def run(build: Build, scenario: str) -> Run:
         if status:
             raise RuntimeError(f"the run failed ({build.name}):\n{output}")
         manifest = json.loads((out / "manifest.json").read_text())
-    cpu, memory = usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6
+    cpu = usage.ru_utime + usage.ru_stime
+    memory = usage.ru_maxrss * 1024 / 1e6
     return Run(cpu, memory, manifest["fidelity"]["receptions"], manifest["workload"]["delivered"])

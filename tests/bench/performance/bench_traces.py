@@ -35,7 +35,8 @@ FILES = (  # part, description, file name, hosts
     ("bonnmotion", "BonnMotion, gzipped", "b.movements.gz", 10_000),
     ("ns2", "ns-2", "c.ns_movements", 100),
 )
-WALKING, DRIVING = (0.5, 2.0), (1.0, 20.0)  # m/s
+WALKING = (0.5, 2.0)  # m/s
+DRIVING = (1.0, 20.0)  # m/s
 CROWDS = (  # hosts, side of the square in m, speeds, duration in s
     (100, 1100, WALKING, 900),
     (1000, 3500, WALKING, 900),
@@ -50,7 +51,8 @@ CROWDS = (  # hosts, side of the square in m, speeds, duration in s
 
 def million(hosts: int) -> mobility.Movement:
     """Return random waypoints at full precision. There are no pauses, because ns-2 needs no line for them."""
-    draw, each = np.random.default_rng(1), WAYPOINTS // hosts
+    draw = np.random.default_rng(1)
+    each = WAYPOINTS // hosts
     times = np.cumsum(draw.uniform(50, 100, (hosts, each)), axis=1)
     parts = [mobility.Trajectory(row - row[0], draw.random((each, 2)) * 1000) for row in times]
     return mobility.Movement([str(k) for k in range(hosts)], parts, max(part.times[-1] for part in parts))

@@ -32,7 +32,8 @@ def roamcast(command: list[str], env: dict[str, str], rate: float | None) -> flo
     `command` starts Roamcast's command line, and `env` is added to this process's environment.
     """
     with _two_hosts(env) as hosts:
-        brokers, sockets = [], [hosts.folder / f"{host}.sock" for host in (0, 1)]
+        brokers = []
+        sockets = [hosts.folder / f"{host}.sock" for host in (0, 1)]
         for host, control in enumerate(sockets):
             config = control.with_suffix(".toml")
             config.write_text(
@@ -66,7 +67,8 @@ class _Hosts:
         self.folder = Path(resources.enter_context(tempfile.TemporaryDirectory()))
         self.log = self.folder / "errors"
         self.namespaces = [f"bench-{os.getpid()}-{host}" for host in (0, 1)]
-        self._resources, self._env = resources, os.environ | env
+        self._resources = resources
+        self._env = os.environ | env
         self._processes: list[subprocess.Popen] = []
 
     def start(self, host: int, command: list[str], output: Path = Path(os.devnull)) -> subprocess.Popen:
@@ -121,7 +123,8 @@ def _measure(
     hosts.wait_for("a route to the subscriber", probe_arrives)
     time.sleep(0.5)  # for the remaining probes
     count = round(rate * PACED_SECONDS) if rate else UNPACED_EVENTS
-    before, began = sum(map(_cpu_time, brokers)), time.monotonic()
+    before = sum(map(_cpu_time, brokers))
+    began = time.monotonic()
     for number in range(count):
         if rate:
             time.sleep(max(began + number / rate - time.monotonic(), 0.0))

@@ -64,7 +64,8 @@ def measure(hours: int) -> list[float]:
 def _restarts(duration: float) -> Iterator[dict[str, object]]:
     """Yield the faults of hosts that stop or crash, and return, until `duration` (s)."""
     for host in CHURNING_HOSTS:
-        rng, at = random.Random(host), 0.0
+        rng = random.Random(host)
+        at = 0.0
         while (at := at + rng.uniform(*UPTIME)) + max(DOWNTIME) < duration:
             yield {"at": at, "host": host, "action": rng.choice(["stop", "crash"])}
             at += rng.uniform(*DOWNTIME)

@@ -18,8 +18,12 @@ from tests.node.optimize.test_associativity import VARIANTS, Network
 from tests.node.support.optimize_world import paths_from
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/protocols/bench_associativity.py --write"
-BROKERS, VALUES, WIDEST, SEEDS = 30, 100, 25, 20
+PAGE = ROOT / "docs/results/exchange.md"
+COMMAND = "tests/bench/protocols/bench_associativity.py --write"
+BROKERS = 30
+VALUES = 100
+WIDEST = 25
+SEEDS = 20
 HEAD = (
     f"| metric, drop; {SEEDS} seeds | links crossed per delivery | hops of a delivery | largest degree | exchanges "
     "| ZONE, DREQ, PREP, NREP |\n|---|---|---|---|---|---|"

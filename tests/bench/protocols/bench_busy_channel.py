@@ -30,7 +30,8 @@ from tests.bench import measured
 from tests.support import ns3_reference
 from tests.system import repairs
 
-PAGE, COMMAND = measured.ROOT / "docs/results/busy-channel.md", "tests/bench/protocols/bench_busy_channel.py --write"
+PAGE = measured.ROOT / "docs/results/busy-channel.md"
+COMMAND = "tests/bench/protocols/bench_busy_channel.py --write"
 SCENARIOS = measured.ROOT / "topologies/envelope"
 PROTOCOLS = {"default": {}} | {name: {"node.tree": "none", "node.strategy": name} for name in FLOODING_STRATEGIES}
 COLUMNS = ("default", "flood", "counter_flood")
@@ -62,8 +63,10 @@ def simulate(row: str, overrides: dict[str, Any]) -> dict[str, Any]:
     """Run a row's scenario, and return its metrics and the durations (s) of its repairs."""
     name, row_overrides = ROWS[row]
     scenario = topologies.load(SCENARIOS / f"{name}.toml", row_overrides | overrides)
-    collector, (first, last) = MetricsCollector(scenario), scenario.run.window
-    changes, early = [], []
+    collector = MetricsCollector(scenario)
+    (first, last) = scenario.run.window
+    changes = []
+    early = []
 
     def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
         collector.record(t, node, kind, fields)
@@ -118,7 +121,8 @@ def measure(runs: list[Run], folder: Path) -> None:
     commit = measured.commit()
     folder.mkdir(parents=True, exist_ok=True)
     for run in runs:
-        start, overrides = time.process_time(), PROTOCOLS[run.protocol] | {"run.seed": run.seed}
+        start = time.process_time()
+        overrides = PROTOCOLS[run.protocol] | {"run.seed": run.seed}
         result = compare_with_ns3() if run.row == NS3 else simulate(run.row, overrides)
         cpu = round(time.process_time() - start, 1)
         partial = run.path(folder).with_suffix(".part")
@@ -178,7 +182,8 @@ def criteria(results: Results) -> Iterator[Criterion]:
     yield Criterion("load-50", "% of the bound, worst seed", across("load-50", "ratio_to_bound", 100, min), "≥", 99)
     peak = np.fmax.reduce([results.mean(row, "goodput") for row in LOADS])
     for row in LOADS:
-        goodput, load = across(row, "goodput"), results.mean(row, "offered") / peak
+        goodput = across(row, "goodput")
+        load = results.mean(row, "offered") / peak
         yield Criterion(row, "deliveries/s, against plain flooding", goodput, ">", goodput[1], 0)
         if load >= 1:
             yield Criterion(row, f"% of their peak, at {load:.1f} times saturation", [100 * goodput[0] / peak], "≥", 80)

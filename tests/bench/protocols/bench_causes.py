@@ -19,7 +19,8 @@ from tests.analysis.support.injections import INJECTIONS
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/losses.md", "tests/bench/protocols/bench_causes.py --write"
+PAGE = ROOT / "docs/results/losses.md"
+COMMAND = "tests/bench/protocols/bench_causes.py --write"
 HEAD = "| injection | cause | losses | named rightly |\n|---|---|---|---|"
 
 
@@ -28,7 +29,8 @@ def line(name: str, world: str, seeds: int) -> str:
     for seed in range(1, seeds + 1):
         with tempfile.TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:
             found = run_injection(INJECTIONS[name], Path(folder) / "run", patch, TIMES, seed, world)
-        right, losses = right + int(is_identified(INJECTIONS[name], found).sum()), losses + len(found)
+        right = right + int(is_identified(INJECTIONS[name], found).sum())
+        losses = losses + len(found)
     return (
         f"| {name} | `{INJECTIONS[name].reason}` | {losses} | {100 * right / losses:.1f} % |"
         if losses

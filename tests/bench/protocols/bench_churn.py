@@ -36,7 +36,8 @@ def main() -> None:
     args = parser.parse_args()
     figure, losses, airtime = pages.blocks(PAGE, "bash")
     sweep, plot = figure.splitlines()
-    study, stamp = (args.study or ROOT / STUDY).resolve(), measured.stamp(load=False)
+    study = (args.study or ROOT / STUDY).resolve()
+    stamp = measured.stamp(load=False)
     if args.study is None:
         run(sweep, study)
     stamp += f"The runs were recorded by version {roamcast.load(study).runs[0].version}.\n"

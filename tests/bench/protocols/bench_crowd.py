@@ -16,7 +16,8 @@ from tests.support.crowded_cell import CRASH, END, settling
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "docs/results/protocols.md"
 COMMAND = "tests/bench/protocols/bench_crowd.py --write"
-HOSTS, SEEDS = (30, 50, 80, 100, 120), (1, 2, 3)
+HOSTS = (30, 50, 80, 100, 120)
+SEEDS = (1, 2, 3)
 HEAD = "| hosts | one tree after the start, seeds 1 to 3 | after the leader's crash |\n|---|---|---|\n"
 
 

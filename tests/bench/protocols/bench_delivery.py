@@ -23,7 +23,8 @@ from roamcast.emulation.studies import engine, store
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/protocols.md", "tests/bench/protocols/bench_delivery.py --write"
+PAGE = ROOT / "docs/results/protocols.md"
+COMMAND = "tests/bench/protocols/bench_delivery.py --write"
 SIDE, HOSTS = 600.0, 30  # m: park-30's density
 SEEDS = 10
 COMMON = {

@@ -17,9 +17,11 @@ from roamcast.emulation.studies.backends import run_and_analyse
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/protocols.md", "tests/bench/protocols/bench_healing.py --write"
+PAGE = ROOT / "docs/results/protocols.md"
+COMMAND = "tests/bench/protocols/bench_healing.py --write"
 SEEDS = {30: 10, 100: 6, 200: 6}  # by hosts
-FAULT, END = 20, 45  # s
+FAULT = 20  # s
+END = 45  # s
 CURES = {
     "leases": {"strategy": "leased", "lease": 6, "refresh": 4, "diameter": 60, "hop_delay_max": 0.025},
     "digest": {"digest": True},

@@ -23,9 +23,13 @@ from roamcast.node import schema
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/protocols/bench_interest.py --write"
-HOSTS, GROUPS, SEEDS = 30, 5, 6
-WARM_UP, DURATION = 40, 80  # s
+PAGE = ROOT / "docs/results/exchange.md"
+COMMAND = "tests/bench/protocols/bench_interest.py --write"
+HOSTS = 30
+GROUPS = 5
+SEEDS = 6
+WARM_UP = 40  # s
+DURATION = 80  # s
 OPTIMIZERS = ("none", "ci", "mst", "mit", "associativity")
 ROWS = {  # name -> label, speeds in m/s
     "teams": ("still, each group together", None),
@@ -80,7 +84,8 @@ def scenario(row: str, optimize: str, seed: int) -> topologies.Scenario:
 
 def measure(given: topologies.Scenario) -> Numbers:
     """Return the columns of one run, and `breaches`: duplicate, unpublished or unsubscribed deliveries."""
-    collector, counts = MetricsCollector(given), Counter[str]()
+    collector = MetricsCollector(given)
+    counts = Counter[str]()
 
     def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
         collector.record(t, node, kind, fields)
@@ -123,7 +128,8 @@ def line(label: str, optimize: str, runs: dict[int, Numbers], base: dict[int, Nu
 
 def table(rows: list[str], seeds: range) -> str:
     headings = ("hosts", "`optimize`", *COMPARED, *PLAIN)
-    lines, breaches = [f"| {' | '.join(headings)} |", "|---" * len(headings) + "|"], 0.0
+    lines = [f"| {' | '.join(headings)} |", "|---" * len(headings) + "|"]
+    breaches = 0.0
     for row in rows:
         runs: dict[str, dict[int, Numbers]] = {optimize: {} for optimize in OPTIMIZERS}
         for seed in seeds:

@@ -22,7 +22,8 @@ from roamcast.analysis.io import run as runs
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/losses.md", "tests/bench/protocols/bench_losses.py --write"
+PAGE = ROOT / "docs/results/losses.md"
+COMMAND = "tests/bench/protocols/bench_losses.py --write"
 PARK = "park-30"
 NO_REPLAY = {"node.replay_window": 0}
 SETTINGS: dict[str, dict[str, object]] = {  # values as --set takes them

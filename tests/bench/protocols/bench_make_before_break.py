@@ -21,8 +21,10 @@ from tests.bench import measured
 from tests.bench.protocols.bench_delivery import COMMON, HOSTS, SIDE
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/protocols/bench_make_before_break.py --write"
-WARM_UP, DEADLINE = 10, 5  # s
+PAGE = ROOT / "docs/results/exchange.md"
+COMMAND = "tests/bench/protocols/bench_make_before_break.py --write"
+WARM_UP = 10  # s
+DEADLINE = 5  # s
 FADING = {"radio.model": "log_distance", "radio.tx_power": 13.1, "radio.shadowing": 0}
 VARIANTS: dict[str, dict[str, object]] = {
     "": FADING,

@@ -15,7 +15,9 @@ from tests.bench import measured
 from tests.node.support.optimize_world import World, random_problem
 
 COMMAND = "tests/bench/protocols/bench_optimize.py --write"
-SEEDS, PERIODS, EVENTS = 5, 30, 50  # events of a job in a period
+SEEDS = 5
+PERIODS = 30
+EVENTS = 50  # of a job in a period
 
 
 def row(heuristic: str) -> str:
@@ -30,7 +32,8 @@ def row(heuristic: str) -> str:
         world.run(1)
         seconds += time.process_time() - began
         costs = [problem.true_cost(tree) for tree in (tree, *(step.after for step in world.steps))]
-        exchanges, late = exchanges + len(world.steps), late + len(world.steps) - earlier
+        exchanges = exchanges + len(world.steps)
+        late = late + len(world.steps) - earlier
         rises += sum(after > before for before, after in zip(costs, costs[1:]))
         ratio += costs[-1] / costs[0] / SEEDS
     return (

@@ -18,7 +18,8 @@ from tests.bench import measured
 from tests.system import repairs
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/protocols.md", "tests/bench/protocols/bench_radio_repair.py --write"
+PAGE = ROOT / "docs/results/protocols.md"
+COMMAND = "tests/bench/protocols/bench_radio_repair.py --write"
 HEAD = (
     "| `hello_interval`, s | repairs | median, s | 95th perc., s | worst, s | within 2 s | delivered "
     "| bytes per delivery | closed in error | cut off / radio back / open at the end |\n"
@@ -54,7 +55,12 @@ def _flaps(directory: Path) -> int:
 
 def measure(path: Path, interval: float, seeds: range) -> str:
     """The table's row of one interval."""
-    seconds, sent, flaps, got, due, other = [], 0, 0, 0, 0, [0, 0, 0]
+    seconds = []
+    sent = 0
+    flaps = 0
+    got = 0
+    due = 0
+    other = [0, 0, 0]
     for seed in seeds:
         overrides = {"node.hello_interval": interval, "run.seed": seed, "run.capture": False}
         scenario = topologies.load(path, overrides)
@@ -67,7 +73,8 @@ def measure(path: Path, interval: float, seeds: range) -> str:
             flaps += _flaps(directory)
         seconds += found.seconds
         other = [a + b for a, b in zip(other, found[1:])]
-        got, due = got + had, due + should
+        got = got + had
+        due = due + should
     seconds.sort()
     row = (
         f"{interval:g}",

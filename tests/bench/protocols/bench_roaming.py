@@ -20,7 +20,10 @@ from roamcast.emulation.observe import observe
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-COLUMNS, SPACING, DEVICES, SETTLED = 8, 80, 4, 15.0  # brokers a row, m, clients, s
+COLUMNS = 8  # brokers in a row
+SPACING = 80  # m
+DEVICES = 4
+SETTLED = 15.0  # s
 BROKERS = 2 * COLUMNS
 RADIOS = {"unit_disk": "range = 120", "log_distance": 'model = "log_distance"'}
 HEAD = (
@@ -35,13 +38,19 @@ def lasts(speed: float) -> float:
 
 
 def scenario(folder: Path, speed: float, seed: int, radio: str) -> topologies.Scenario:
-    draw, length = random.Random(f"{speed}/{seed}"), SPACING * (COLUMNS - 1)
+    draw = random.Random(f"{speed}/{seed}")
+    length = SPACING * (COLUMNS - 1)
     lines = [f"0 {SPACING * (k % COLUMNS)} {SPACING * (k // COLUMNS)}" for k in range(BROKERS)]
     for _ in range(DEVICES):
-        x, y, ahead, t = draw.uniform(0, length), draw.uniform(10, 70), draw.choice((0, length)), 0.0
+        x = draw.uniform(0, length)
+        y = draw.uniform(10, 70)
+        ahead = draw.choice((0, length))
+        t = 0.0
         way = [f"0 {x:.3f} {y:.3f}"]
         while t < lasts(speed):
-            t, x, ahead = t + abs(ahead - x) / speed, ahead, length - ahead
+            t = t + abs(ahead - x) / speed
+            x = ahead
+            ahead = length - ahead
             way.append(f"{t:.3f} {x} {y:.3f}")
         lines.append(" ".join(way))
     (folder / "walk.movements").write_text("\n".join(lines) + "\n")
@@ -126,7 +135,8 @@ def measure(speed: float, seeds: range, radio: str) -> str:
             if SETTLED <= t <= lasts(speed) - 10:
                 for device in range(BROKERS, BROKERS + DEVICES):
                     came = run.got.get(device, {}).get(event)
-                    owed, lost = owed + 1, lost + (came is None)
+                    owed = owed + 1
+                    lost = lost + (came is None)
                     late += came is not None and came > t + 1
 
     def both(values: list[float]) -> str:

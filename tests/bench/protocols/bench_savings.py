@@ -16,13 +16,15 @@ from roamcast.emulation.studies.savings import Estimate, estimate
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/self-stabilizing.md", "tests/bench/protocols/bench_savings.py --write"
+PAGE = ROOT / "docs/results/self-stabilizing.md"
+COMMAND = "tests/bench/protocols/bench_savings.py --write"
 CASES = (("park-12", "subscription"), ("park-12", "leased"), ("park-30", "subscription"))
 
 
 def simulated(scenario: topologies.Scenario) -> tuple[float, float]:
     """Events and filters that cross a link per second of the measured window."""
-    (low, high), counts = scenario.run.window, Counter()
+    (low, high) = scenario.run.window
+    counts = Counter()
 
     def count(at: float, node: int, kind: str, fields: dict) -> None:
         if low < at <= high and kind == "forwarded":

@@ -19,7 +19,8 @@ from typing import NamedTuple
 from tests.bench import measured
 from tests.node.security import fuzzer
 
-PAGE, COMMAND = measured.ROOT / "docs" / "security.md", "tests/bench/security/bench_fuzzing.py --write"
+PAGE = measured.ROOT / "docs" / "security.md"
+COMMAND = "tests/bench/security/bench_fuzzing.py --write"
 DATAGRAMS_PER_ROUND = 50_000
 SCHEDULE = ("no key", "outsider", "no key", "key holder")
 DURATIONS = (5.0, 10.0, 25.0)  # s of virtual time
@@ -36,7 +37,8 @@ class Round(NamedTuple):
 
 
 def run(seed: int) -> Round:
-    role, start = SCHEDULE[seed % len(SCHEDULE)], time.process_time()
+    role = SCHEDULE[seed % len(SCHEDULE)]
+    start = time.process_time()
     try:
         result = fuzzer.run_round(seed, role, DATAGRAMS_PER_ROUND, DURATIONS[seed % len(DURATIONS)])
     except Exception:  # a crash is a finding, and the other rounds go on

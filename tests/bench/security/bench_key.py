@@ -15,7 +15,8 @@ from typing import Any
 from roamcast.emulation.reproduction import simulators
 from tests.bench import measured
 
-PAGE, COMMAND = measured.ROOT / "docs" / "security.md", "tests/bench/security/bench_key.py --write"
+PAGE = measured.ROOT / "docs" / "security.md"
+COMMAND = "tests/bench/security/bench_key.py --write"
 HEAVY_LOAD = {
     "hosts.count": 20,
     "mobility.area": [490, 490],
@@ -59,7 +60,8 @@ def table_row(label: str) -> str:
         return " → ".join(format(scale * statistics.mean(run[metric] for run in runs), spec) for runs in (plain, keyed))
 
     changes = (f"{100 * (new['ratio_to_bound'] - old['ratio_to_bound']):+.1f}" for old, new in zip(plain, keyed))
-    traffic, delivery = means("bytes_per_host_second_after_warm_up", ",.0f"), means("ratio_to_bound", ".1f", 100)
+    traffic = means("bytes_per_host_second_after_warm_up", ",.0f")
+    delivery = means("ratio_to_bound", ".1f", 100)
     return f"| {label} | {seeds} | {traffic} | {delivery} % | {', '.join(changes)} |\n"
 
 

@@ -19,8 +19,10 @@ from tests.bench.security.bench_key import simulate
 from tests.node.support.radio_world import RadioWorld
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/security/bench_signatures.py --write"
-PAYLOADS, EVENTS = (0, 1000, 32768), 1000
+PAGE = ROOT / "docs" / "security.md"
+COMMAND = "tests/bench/security/bench_signatures.py --write"
+PAYLOADS = (0, 1000, 32768)
+EVENTS = 1000
 SEEDS = (1, 2)
 BYTES = "bytes_per_host_second_after_warm_up"
 ROWS: dict[str, dict[str, object]] = {

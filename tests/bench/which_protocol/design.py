@@ -31,7 +31,8 @@ PROTOCOLS = {
 }
 SYSTEMS = {"roamcast": [], "mqtt": ["--set=middleware.system=mqtt"], "zenoh": ["--set=middleware.system=zenoh"]}
 SCENARIOS = ("walking", "driving", "churn")  # files in this folder
-SIMULATED_SEEDS, REAL_TIME_SEEDS = 5, 3
+SIMULATED_SEEDS = 5
+REAL_TIME_SEEDS = 3
 BASE = "base scenario"
 
 

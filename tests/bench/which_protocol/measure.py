@@ -42,7 +42,8 @@ def _save(folder: Path, part: str, samples: list[Sample]) -> None:
 
 def simulate(folder: Path, protocol: str, seeds: range, jobs: int | None) -> None:
     """Sweep a protocol over all conditions. The sweep reuses the runs of the same code."""
-    stamp, base = measured.stamp(load=False), roamcast.Scenario(HERE / "simulated.toml", PROTOCOLS[protocol])
+    stamp = measured.stamp(load=False)
+    base = roamcast.Scenario(HERE / "simulated.toml", PROTOCOLS[protocol])
     settings = [{"label": label, **changes} for label, changes in CONDITIONS.items()]
     rows = roamcast.sweep(base, folder / protocol, settings=settings, seeds=seeds, jobs=jobs).outcome.table.rows
     _save(folder, protocol, [Sample(row.setting, row.seed, dict(row.numbers), stamp, row.failed) for row in rows])
@@ -60,7 +61,8 @@ def emulate(folder: Path, system: str, seeds: range, max_attempts: int) -> None:
 
 
 def _run(folder: Path, system: str, scenario: str, seed: int) -> Sample:
-    stamp, out = measured.stamp(load=False), folder / system / f"{scenario}-{seed}"
+    stamp = measured.stamp(load=False)
+    out = folder / system / f"{scenario}-{seed}"
     shutil.rmtree(out, ignore_errors=True)
     options = [f"--seed={seed}", f"--out={out}", "--no-analysis", "--quiet", *SYSTEMS[system]]
     command = [sys.executable, "-P", "-m", "roamcast.cli", "run", str(HERE / f"{scenario}.toml"), *options]

@@ -125,7 +125,8 @@ def _validity(data: Data) -> Iterator[str]:
 @matplotlib.rc_context(STYLE | {"svg.fonttype": "none"})
 def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name: str, lines: bool) -> str:
     """Draw a panel per metric, and return the Markdown for the image."""
-    figure, x = Figure(figsize=(7.5, 2.6), layout="constrained"), np.arange(len(points))
+    figure = Figure(figsize=(7.5, 2.6), layout="constrained")
+    x = np.arange(len(points))
     for axes, (metric, label) in zip(figure.subplots(1, len(METRICS)), METRICS.items(), strict=True):
         form = BY_KEY[metric].form
         factor, symbol = (1000, "ms") if form == "seconds" else (100, "%")

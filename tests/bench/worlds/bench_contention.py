@@ -16,14 +16,16 @@ from tests.support.contention import in_the_standard, on_the_medium
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "docs/results/worlds.md"
 COMMAND = "tests/bench/worlds/bench_contention.py --write"
-SECONDS, SEED = 20.0, 1
+SECONDS = 20.0
+SEED = 1
 HEAD = (
     "| senders | frames a second | in the standard | attempts that collide | in the standard |\n|---|---|---|---|---|\n"
 )
 
 
 def line(senders: int) -> str:
-    ours, standard = on_the_medium(senders, SECONDS, SEED), in_the_standard(senders, SECONDS, SEED)
+    ours = on_the_medium(senders, SECONDS, SEED)
+    standard = in_the_standard(senders, SECONDS, SEED)
     return (
         f"| {senders} | {ours.frames:,.0f} | {standard.frames:,.0f} "
         f"| {100 * ours.collided:.0f} % | {100 * standard.collided:.0f} % |\n"

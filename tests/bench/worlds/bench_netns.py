@@ -29,7 +29,8 @@ INVALID = 3  # exit code
 def run(hosts: int, duration: float, command: Sequence[str] = COMMAND, env: Mapping[str, str] | None = None) -> dict:
     """Return the fidelity table of one run without captures. Raises RuntimeError if the run fails."""
     with tempfile.TemporaryDirectory() as folder:
-        scenario, out = Path(folder, "park.toml"), Path(folder, "run")
+        scenario = Path(folder, "park.toml")
+        out = Path(folder, "run")
         # The kernel's default ARP table overflows at about 128 hosts.
         scenario.write_text(park(hosts, duration) + '[netns]\nneighbors = "permanent"\n')
         options = "--world", "netns", "--no-capture", "--no-analysis", "--out", out
@@ -41,7 +42,9 @@ def run(hosts: int, duration: float, command: Sequence[str] = COMMAND, env: Mapp
 
 def search(is_valid: Callable[[int], bool], first: int) -> int:
     """Return the most hosts that were valid, or 0: double or halve `first` until the verdict changes, then bisect."""
-    valid, invalid, hosts = 0, math.inf, first
+    valid = 0
+    invalid = math.inf
+    hosts = first
     for _ in range(MAX_RUNS):
         if is_valid(hosts):
             valid = hosts

@@ -18,7 +18,8 @@ from typing import Any
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/worlds.md", "tests/bench/worlds/bench_netns_delivery.py --write"
+PAGE = ROOT / "docs/results/worlds.md"
+COMMAND = "tests/bench/worlds/bench_netns_delivery.py --write"
 HEAD = (
     "| park-30, seed | of the bound: netns | sim | bytes per delivery: netns | sim | 95 % latency: netns | sim "
     "| delivered twice, unpublished, unsubscribed | the netns run is valid "

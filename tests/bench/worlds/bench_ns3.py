@@ -12,7 +12,8 @@ import argparse
 from tests.bench import measured
 from tests.support.ns3_reference import ROWS, Row
 
-PAGE, COMMAND = measured.ROOT / "docs/results/radio.md", "tests/bench/worlds/bench_ns3.py --write"
+PAGE = measured.ROOT / "docs/results/radio.md"
+COMMAND = "tests/bench/worlds/bench_ns3.py --write"
 HEAD = "| model | experiment | ns-3 | ours | tolerance | within it |\n|---|---|---|---|---|---|\n"
 
 

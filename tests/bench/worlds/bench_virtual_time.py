@@ -25,7 +25,8 @@ from tests.bench import measured
 from tests.support.guest import ordinary_user, roamcast
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE, COMMAND = ROOT / "docs/results/worlds.md", "tests/bench/worlds/bench_virtual_time.py --write"
+PAGE = ROOT / "docs/results/worlds.md"
+COMMAND = "tests/bench/worlds/bench_virtual_time.py --write"
 SAVED = ROOT / "runs" / "bench-virtual-time.json"
 SHORT = {"run.duration": 40, "run.warm_up": 10, "run.deadline": 5}
 TINY = {"run.duration": 8, "run.warm_up": 2, "run.deadline": 1, "hosts.count": 4, "mobility.area": [150, 150]}
@@ -70,7 +71,8 @@ def result(file: str, world: str, settings: dict[str, Any]) -> dict[str, Any]:
     if (key := " ".join(words)) not in saved:
         print(key, file=sys.stderr, flush=True)
         with tempfile.TemporaryDirectory() as folder:
-            out, before = Path(folder, "run"), sum(os.times()[2:4])
+            out = Path(folder, "run")
+            before = sum(os.times()[2:4])
             done = roamcast(ROOT, *words, "--out", out, timeout=None, **ordinary_user(Path(folder)))
             processor = sum(os.times()[2:4]) - before
             if done.returncode not in (0, 3):  # an invalid run is a result too
@@ -92,7 +94,8 @@ def large(quick: bool) -> str:
     for name, file, world, settings in LARGE[1:2] if quick else LARGE:
         with busy():
             found = result(file, world, TINY if quick else settings)
-        manifest, fidelity = found["manifest"], found["manifest"]["fidelity"]
+        manifest = found["manifest"]
+        fidelity = found["manifest"]["fidelity"]
         rows.append(
             [
                 f"{name}, {manifest['ended']:g} s, {world}",

@@ -29,7 +29,8 @@ def test_a_suitable_java_is_found(no_java, monkeypatch, tmp_path):
 
 
 def test_the_class_archive_is_replaced_in_the_background(tmp_path):
-    program, archive = tmp_path / "bin/python", tmp_path / java.CLASS_ARCHIVE
+    program = tmp_path / "bin/python"
+    archive = tmp_path / java.CLASS_ARCHIVE
     program.parent.mkdir()
     program.write_text('#!/bin/sh\necho "$JAVA_HOME $4" > pipe\n')
     program.chmod(0o755)

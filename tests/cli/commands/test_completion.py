@@ -60,7 +60,8 @@ def test_every_command_is_offered(offered):
 
 @pytest.mark.parametrize("name", commands())
 def test_every_flag_of_a_command_is_offered(offered, name):
-    module, parser = importlib.import_module(f"roamcast.cli.commands.{name}"), argparse.ArgumentParser()
+    module = importlib.import_module(f"roamcast.cli.commands.{name}")
+    parser = argparse.ArgumentParser()
     module.add_arguments(parser)
     flags = {flag for action in parser._actions for flag in action.option_strings}
     assert flags <= offered(name, "-")

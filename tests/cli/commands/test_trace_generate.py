@@ -22,7 +22,8 @@ def test_the_trace_is_the_movement_of_a_scenario_with_that_seed(tmp_path, model)
         "hosts": {"count": 5},
         "mobility": {"model": model, "area": [300, 200]},
     }
-    written, expected = mobility.read(tmp_path / "t.movements.gz"), topologies.build(tables).movement()
+    written = mobility.read(tmp_path / "t.movements.gz")
+    expected = topologies.build(tables).movement()
     assert written.duration == 40 and not written.warnings
     for one, other in zip(written.trajectories, expected.trajectories, strict=True):
         assert one.times.tolist() == other.times.tolist() and one.points.tolist() == other.points.tolist()

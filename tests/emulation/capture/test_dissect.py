@@ -146,7 +146,8 @@ def test_dissect_prints_one_line_per_frame(capture):
 @pytest.mark.parametrize("packed", [False, True], ids=["plain", "gzip"])
 @pytest.mark.parametrize("write", [wrpcap, wrpcapng])
 def test_a_truncated_capture_shows_its_complete_frames_and_a_warning(tmp_path, write, packed):
-    path, kept = tmp_path / "air.pcap", gzip.compress if packed else bytes
+    path = tmp_path / "air.pcap"
+    kept = gzip.compress if packed else bytes
     write(str(path), [frame(wire.encode(ME, number, MESSAGES)) for number in range(3)])
     whole = kept(path.read_bytes())
     path.write_bytes(whole)

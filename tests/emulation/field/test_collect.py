@@ -112,7 +112,8 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
     ],
 )
 def test_an_invalid_record_is_left_out_and_changes_no_time(tmp_path, spoiled):
-    sound, bad = node_records(0, 1), node_records(0, 1)
+    sound = node_records(0, 1)
+    bad = node_records(0, 1)
     bad.insert(40, spoiled(sound[40]))
     collect([write(tmp_path / "sound", n0=sound, n1=node_records(1, 0))], tmp_path / "a", NodeConfig())
     result = collect([write(tmp_path / "bad", n0=bad, n1=node_records(1, 0))], tmp_path / "b", NodeConfig())

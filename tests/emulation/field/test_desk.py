@@ -23,7 +23,8 @@ NODES = [10, 11, 12, 13, 14, 15]
 def test_a_node_hears_the_senders_whose_range_covers_it_unless_the_link_is_cut(tmp_path):
     cut = [{"at": 20.0, "link": [0, 1], "action": "cut"}]
     scenario = walks.scenario(tmp_path, {"hosts.0.range": 600, "faults": cut})
-    schedules, movement = desk.schedules(scenario, NODES), scenario.movement()
+    schedules = desk.schedules(scenario, NODES)
+    movement = scenario.movement()
     for t in range(-5, 100, 3):
         at = movement.positions(min(max(t, 0), 90))
         for a, b in permutations(range(6), 2):
@@ -66,7 +67,8 @@ def test_collect_reports_the_skew_and_clips_to_the_scenario_duration(tmp_path, c
         loaded = record(2, node, "schedule_loaded", start=start, duration=40.0, scenario_host=node)
         return with_records(node_records(node, 1 - node), *([loaded] if start else []))
 
-    logs, out = write(tmp_path / "logs", n0=log(0, 10.0), n1=log(1, start)), tmp_path / "desk"
+    logs = write(tmp_path / "logs", n0=log(0, 10.0), n1=log(1, start))
+    out = tmp_path / "desk"
     assert main(["fleet", "collect", "--no-analysis", str(logs), "--out", str(out)]) == code
     assert message in capsys.readouterr().out and bool(read(out).invalid_because) == bool(code)
     records = written(out)[0]

@@ -102,7 +102,10 @@ def test_collect_names_the_time_of_the_damage_and_leaves_the_checksums_out(tmp_p
 
 
 UNROTATED = node_records(0, None, until=20)
-STATE, EARLY, MIDDLE, LATE = UNROTATED[:3], UNROTATED[:8], UNROTATED[8:14], UNROTATED[14:]
+STATE = UNROTATED[:3]
+EARLY = UNROTATED[:8]
+MIDDLE = UNROTATED[8:14]
+LATE = UNROTATED[14:]
 
 
 def head(segment: int, before: list[dict], carried: int = 3) -> dict:
@@ -166,7 +169,8 @@ def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[
 
 @pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)
 def test_collect_drops_and_counts_duplicated_lines(tmp_path, lines):
-    result, copies = collect([write(tmp_path / "in", n0=lines)], tmp_path / "run"), len(lines) - len(LIFE)
+    result = collect([write(tmp_path / "in", n0=lines)], tmp_path / "run")
+    copies = len(lines) - len(LIFE)
     assert list(records.read(tmp_path / "run" / "nodes" / "0.jsonl")) == LIFE and result.skipped_lines == copies
     assert any("left out: duplicate" in note for note in result.notes) == bool(copies)
 

@@ -65,7 +65,8 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     settings = {"faults": POWER_CUT, "node.secret": "emulated"}
     scenario = walks.scenario(tmp_path, settings)
     path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk", scenario=scenario).path
-    truth, walk = simulate(scenario, tmp_path / "truth"), analyse_run(path, report=True).numbers
+    truth = simulate(scenario, tmp_path / "truth")
+    walk = analyse_run(path, report=True).numbers
     assert truth["bound"] < 0.9 and walk["bound"] == pytest.approx(truth["bound"], abs=0.02)
     assert walk["lost_partitioned"] == pytest.approx(truth["lost_partitioned"], rel=0.1)
     assert "bound from observed contacts" in (report := (path / "report.html").read_text())

@@ -13,7 +13,8 @@ from tests.support import pages, testbed
 from tests.support.command import here
 
 COMMANDS = [shlex.split(line)[1:] for block in pages.blocks(testbed.TUTORIAL, "sh") for line in block.splitlines()]
-POWER_CUT, UNREACHABLE = 2, 6
+POWER_CUT = 2
+UNREACHABLE = 6
 
 
 def test_the_tutorial_has_six_commands():
@@ -85,7 +86,9 @@ def walk(bed: testbed.Bed) -> None:
     def until(t: float) -> None:
         time.sleep(max(t - bed.elapsed(), 0))
 
-    first, last, victim = bed.devices[0], bed.devices[7], bed.devices[POWER_CUT]
+    first = bed.devices[0]
+    last = bed.devices[7]
+    victim = bed.devices[POWER_CUT]
     last.shell("mosquitto_sub -v -t 'sensors/+' > /tmp/received 2>&1 &")
     bed.begin_walk()
     until(26)  # the two ends of the line are four hops apart

@@ -38,7 +38,8 @@ def test_resuming_restores_subscriptions_and_skips_missed_events():
     ids=["clock stepped", "real-time clock", "clock reset", "clock saved earlier", "clock set by GPS"],
 )
 def test_the_scenario_clock(tmp_path, rebooted, wall, expected):
-    path, boot = tmp_path / "progress.json", "earlier" if rebooted else agent.boot_id()
+    path = tmp_path / "progress.json"
+    boot = "earlier" if rebooted else agent.boot_id()
     run = {"start": time.time() - wall, "monotonic": time.monotonic() - 500, "boot": boot, "duration": 1800}
     path.write_text(json.dumps({"time": 300, "boot": "earlier", "monotonic": 0}))
     clock = player.ScenarioClock(run, path)

@@ -13,7 +13,8 @@ CONTENT = bytes(range(251)) * 10_000
 
 
 def test_the_relay_carries_more_than_its_window_and_answers_after_a_half_close(tmp_path):
-    (client, near), (far, server) = socket.socketpair(), socket.socketpair()
+    (client, near) = socket.socketpair()
+    (far, server) = socket.socketpair()
     threads = [threading.Thread(target=lambda: (client.sendall(CONTENT), client.shutdown(socket.SHUT_WR)))]
     for end, names in ((near, "ab"), (far, "ba")):
         boxes = [Mailbox(tmp_path, name) for name in names]

@@ -12,7 +12,8 @@ def test_batches_are_split_at_message_boundaries():
     pieces = list(netlink._batches(whole))
     assert len(pieces) > 1 and sum(map(len, pieces)) == len(whole)
     for piece in pieces:
-        at, flags = 0, 0
+        at = 0
+        flags = 0
         while at < len(piece):
             assert not flags & netlink.ACKNOWLEDGE
             length, _, flags = struct.unpack_from("=IHH", piece, at)

@@ -16,8 +16,10 @@ class Loopback:
     """A bridge with a system that returns each message twice."""
 
     def __init__(self, delivered=()):
-        self.records, self.topics = [], set()
-        self.subscribe, self.unsubscribe = self.topics.add, self.topics.remove
+        self.records = []
+        self.topics = set()
+        self.subscribe = self.topics.add
+        self.unsubscribe = self.topics.remove
         self.bridge = Bridge(3, 1, "kind", lambda: 1.0, lambda t, *record: self.records.append(record), delivered)
 
     def publish(self, topic, message):

@@ -17,7 +17,8 @@ NANOSECOND = 1e-9
 @pytest.mark.parametrize("start", [0.0, 1e6])  # late in a run, times are rounded more coarsely
 @pytest.mark.parametrize("senders", [1, 2, 5, 20])
 def test_saturation_throughput_matches_the_standard(senders, start):
-    ours, standard = on_the_medium(senders, 2.0, 1, start), in_the_standard(senders, 5.0, 1)
+    ours = on_the_medium(senders, 2.0, 1, start)
+    standard = in_the_standard(senders, 5.0, 1)
     assert ours.frames == pytest.approx(standard.frames, rel=0.025)
     assert ours.collided == pytest.approx(standard.collided, abs=0.025)
 
@@ -25,7 +26,8 @@ def test_saturation_throughput_matches_the_standard(senders, start):
 @pytest.mark.parametrize("seed", range(4))
 def test_nobody_sends_while_it_senses_a_frame_or_within_difs_after_it(seed):
     """In a line, hidden terminals make frames overlap at any offset."""
-    frames, draw = [], random.Random(seed)
+    frames = []
+    draw = random.Random(seed)
     air = Air(line(6, 60.0), seed, tried=lambda transmission, arrived: frames.append(transmission))
     for _ in range(1500):
         sender = draw.randrange(6)

@@ -32,7 +32,9 @@ def test_a_strong_frame_survives_unless_the_receiver_is_locked_to_a_weak_one(del
 
 
 def test_interference_adds_up():
-    wanted, first, second = ((-150, 0), 0), ((0, 260), 2e-4), ((0, -260), 4e-4)
+    wanted = ((-150, 0), 0)
+    first = ((0, 260), 2e-4)
+    second = ((0, -260), 4e-4)
     assert heard_at_origin(wanted, first) == heard_at_origin(wanted, second) == [1]
     assert heard_at_origin(wanted, first, second) == []
     assert heard_at_origin(wanted, first, second, carrier_sense=False) == [1]
@@ -76,7 +78,8 @@ def test_broadcasts_arrive_with_the_probability_behind_the_link_records(distance
 
 def test_cached_powers_follow_movement_and_shadowing():
     movement = random_waypoint(5, (300, 300), (5, 20), (0, 0), 20, seed=1)
-    model, receivers = propagation_of(LogDistanceRadio(coherence=3), movement, 1), (4, 0, 1)
+    model = propagation_of(LogDistanceRadio(coherence=3), movement, 1)
+    receivers = (4, 0, 1)
     for time in np.arange(0, 20, 0.75):
         expected = [10 ** (model.power(2, host, time) / 10) * (host in receivers) for host in range(5)]
         assert model.powers(2, receivers, time) == pytest.approx(expected, rel=1e-9, abs=0)

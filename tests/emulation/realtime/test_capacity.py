@@ -14,6 +14,7 @@ def test_the_forecast_grows_with_hosts_and_events():
         return capacity.forecast(scenario, scenario.movement(), speed=1.0)
 
     park = os.path.join(os.path.dirname(topologies.__file__), "park-30.toml")
-    usual, busy = expected(park), expected(park, workload__publish_interval=0.01)
+    usual = expected(park)
+    busy = expected(park, workload__publish_interval=0.01)
     assert 0.05 < usual.processors < 0.5 and not usual.overloaded and "about 0.1 of" in str(usual)
     assert busy.processors > 10 * usual.processors and busy.overloaded and "more than" in str(busy)

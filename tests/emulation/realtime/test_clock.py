@@ -8,7 +8,8 @@ from roamcast.emulation.realtime.clock import RealTimeScheduler
 
 
 def test_actions_run_in_order_at_their_own_times_and_lateness_is_reported():
-    late, ran = [], []
+    late = []
+    ran = []
     scheduler = RealTimeScheduler(late.append)
     for at in (0.02, 0.01, 0.03, 0.01):
         scheduler.call_at(at, lambda at=at: ran.append((at, scheduler.now())))

@@ -18,7 +18,8 @@ def test_percentiles_are_accurate_to_ten_percent(values):
     processes = fidelity.allocate_stats(2)
     for k, value in enumerate(values):
         processes[k % 2].late(value)
-    found, ordered = fidelity.lateness(processes), sorted(values)
+    found = fidelity.lateness(processes)
+    ordered = sorted(values)
     assert found["samples"] == len(values)
     assert found["worst"] == pytest.approx(ordered[-1], abs=2e-6)
     for name, share in (("median", 0.5), ("p99", 0.99)):
@@ -95,7 +96,8 @@ def test_datagrams_lost_inside_a_host_are_counted():
     ):
         counters[k] = count
     assert fidelity.internal_losses("host 3", counters, 1, 0) == []
-    counters[fidelity.NODE_RECEIVED], counters[fidelity.BROADCASTS_READ] = 500, 100
+    counters[fidelity.NODE_RECEIVED] = 500
+    counters[fidelity.BROADCASTS_READ] = 100
     assert fidelity.internal_losses("host 3", counters, 1, 500)[0].startswith(
         "200 of 300 datagrams that host 3's node sent"
     )

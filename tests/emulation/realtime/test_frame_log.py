@@ -15,7 +15,8 @@ FRAMES = 400
 
 @pytest.mark.parametrize("radio", [{}, {"loss": 0.3, "retries": 2}, {"links": [(1, 2, 1.0)], "loss": 0.1}])
 def test_every_attempt_is_logged_and_every_frame_completes_once(tmp_path, radio):
-    decisions, done = FrameLog(tmp_path / "medium.jsonl"), []
+    decisions = FrameLog(tmp_path / "medium.jsonl")
+    done = []
     air = Air(line(5), tried=decisions.tried, done=done.append, **radio)  # hidden terminals, and hosts out of reach
     for k in range(FRAMES):
         to = None if k % 2 else (k // 2 + 1 + k % 3) % 5

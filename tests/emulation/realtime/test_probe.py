@@ -19,7 +19,8 @@ def test_expected_reception_of_a_row():
 
 
 def test_a_pair_exactly_at_the_range_is_not_checked():
-    radio, movement = UnitDiskRadio(range=100.0), line(2)
+    radio = UnitDiskRadio(range=100.0)
+    movement = line(2)
     found = probe.reception(movement, radio, propagation_of(radio, movement, 1), off=set())
     assert np.isnan(found[0, 1])
     for heard in ([set(), set()], [{1}, {0}]):

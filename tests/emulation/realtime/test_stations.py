@@ -5,7 +5,8 @@ from __future__ import annotations
 from roamcast.emulation.addresses import NOBODY, mac
 from roamcast.emulation.realtime.stations import Stations
 
-OTHER, THIRD = bytes.fromhex("0a0000000001"), bytes.fromhex("0a0000000002")
+OTHER = bytes.fromhex("0a0000000001")
+THIRD = bytes.fromhex("0a0000000002")
 
 
 def frame(to: bytes) -> bytes:

@@ -29,7 +29,8 @@ def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
         )
         figure = plots.chart(evaluation, panel, filled)
         figure.draw_without_rendering()
-        (axes,), whole = figure.axes, figure.bbox
+        (axes,) = figure.axes
+        whole = figure.bbox
         for word in (axes.yaxis.label, axes.xaxis.label, axes.title, *figure.legends):
             box = word.get_window_extent()
             assert whole.x0 <= box.x0 and whole.y0 <= box.y0 and box.x1 <= whole.x1 and box.y1 <= whole.y1, (

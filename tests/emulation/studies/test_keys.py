@@ -15,7 +15,8 @@ from roamcast.topologies import ScenarioError, study
 
 STILL = "run.duration = 60\nmobility.positions = [[0, 0], [90, 5], [170, 40]]\n"
 CARS = 'run.duration = 60\nmobility.trace = "mobility.tcl"\nmobility.unplaced = "origin"\n'
-LEG, LATE = '$ns_ at 0 "$node_(0) setdest 100 0 1"\n', '$ns_ at 30 "$g(0) start"\n'
+LEG = '$ns_ at 0 "$node_(0) setdest 100 0 1"\n'
+LATE = '$ns_ at 30 "$g(0) start"\n'
 
 
 def write(name, text):

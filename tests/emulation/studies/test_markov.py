@@ -91,7 +91,8 @@ def test_a_leaf_follows_the_solved_chain(subscriptions):
 
 
 def test_an_empty_system_is_the_limit_of_small_ones():
-    none, few = CompleteTree(0), CompleteTree(1e-9)
+    none = CompleteTree(0)
+    few = CompleteTree(1e-9)
     assert [none.probability(0), none.probability(1), none.emptying] == approx([1, 0, few.emptying])
 
 

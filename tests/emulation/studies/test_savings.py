@@ -36,7 +36,8 @@ def scenario(changes):
 )
 def test_on_a_fixed_tree_the_estimate_matches_a_run(node):
     fork = scenario(OVERLAPPING | {"node": node})
-    found, (events, control) = estimate(fork), simulated(fork)
+    found = estimate(fork)
+    (events, control) = simulated(fork)
     assert found.unfiltered == approx(5 / 2 * 4)
     assert found.events == approx(events, rel=0.02)
     assert found.control == approx(control, rel=0.1)

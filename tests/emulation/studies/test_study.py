@@ -40,7 +40,8 @@ def test_the_command_sweeps_on_spark_and_reuses_its_results(tmp_path):
 
 @pytest.mark.extended
 def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
-    given, out = write_study(tmp_path), tmp_path / "out"
+    given = write_study(tmp_path)
+    out = tmp_path / "out"
     progress = []
     first = study.sweep(given, out, lambda *counts: progress.append(counts))
     assert (first.done, first.reused, first.other_code) == (4, 0, 0) and progress == [(done, 4, 0) for done in range(5)]
@@ -110,7 +111,8 @@ def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, m
 def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys):
     def work(run, pending, ended, *_):
         for given in pending:
-            node, seed = given["scenario"]["node"], given["scenario"]["run"]["seed"]
+            node = given["scenario"]["node"]
+            seed = given["scenario"]["run"]["seed"]
             ratio = node["hello_interval"] * (1 if seed == 1 or node["digest"] else 0.5)
             ended(given, {"numbers": {"ratio": ratio, "latency_median": None}})
 
@@ -213,7 +215,8 @@ def test_a_sweep_warns_that_it_keeps_no_journal(tmp_path):
 def test_a_killed_sweep_keeps_its_finished_runs(tmp_path, number):
     write_study(tmp_path, STUDY.replace("1-2", "1-5"))
     process = start("sweep", "mine.toml", "-j", "2", cwd=tmp_path, start_new_session=True)
-    folder, until = tmp_path / "studies" / "mine" / "results", time.monotonic() + 300
+    folder = tmp_path / "studies" / "mine" / "results"
+    until = time.monotonic() + 300
     while time.monotonic() < until and len(list(folder.glob("*.json"))) < 3:
         time.sleep(0.02)
     process.send_signal(number)

@@ -47,7 +47,8 @@ def test_one_host_that_is_down_changes_nothing_for_the_others():
 def test_spread_hosts_start_in_sequence_regardless_of_the_driver():
     workload = table(publish=(Publish(hosts=(2, 0, 1), at=10, every=6, spread=6, until=20, event={"a": 2}),))
     for only in (None, [2], [0], [1]):
-        clock, seen = Clock(), []
+        clock = Clock()
+        seen = []
 
         class Broker:
             def __init__(self, host):

@@ -5,7 +5,8 @@ import pytest
 from roamcast.emulation import runner
 from tests.support.scenarios import chain, codes, flow
 
-SUBSCRIBE, PUBLISH = "workload.subscribe[0]", "workload.publish[0]"
+SUBSCRIBE = "workload.subscribe[0]"
+PUBLISH = "workload.publish[0]"
 FLOOD = {"node.tree": "none", "node.strategy": "flood", "node.flood_rate": 200}
 SMALL_CACHE = {"node.recovery": "push", "node.cache_bytes": 4000}
 WARNINGS = [

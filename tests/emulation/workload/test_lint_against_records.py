@@ -27,7 +27,8 @@ class Records:
     """emulation.worlds.sim.world.Recorders in memory."""
 
     def __init__(self, clock: Clock) -> None:
-        self.clock, self.all = clock, list[dict[str, Any]]()
+        self.clock = clock
+        self.all = list[dict[str, Any]]()
 
     def node_records(self, node: int):
         return lambda kind, **fields: self.all.append({"t": self.clock.time, "host": node, "kind": kind, **fields})
@@ -81,7 +82,9 @@ def simulate(scenario: topologies.Scenario) -> list[dict[str, Any]]:
 
 def subscription_intervals(records: list[dict[str, Any]], table: int) -> list[tuple[int, float, float]]:
     """(host, from, until) of each subscription of a table."""
-    found, since, wanted = [], dict[int, float](), parse(FILTERS[table]).hash.hex()
+    found = []
+    since = dict[int, float]()
+    wanted = parse(FILTERS[table]).hash.hex()
     for one in records:
         own = one["kind"].endswith("subscribed") and one["hash"] == wanted
         if own and one["kind"] == "subscribed":
@@ -95,7 +98,8 @@ def subscription_intervals(records: list[dict[str, Any]], table: int) -> list[tu
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_the_records_and_the_warnings_account_for_every_table(seed):
     scenario = topologies.build(tables(random.Random(seed)))
-    run, records = scenario.run, simulate(scenario)
+    run = scenario.run
+    records = simulate(scenario)
     warnings = {warning.key: warning.code for warning in runner.warnings(scenario)}
     events = [(r["attributes"][0]["value"]["n"], r["host"], r["t"]) for r in records if r["kind"] == "published"]
     measured = [event for event in events if run.window[0] <= event[2] <= run.last_measured]

@@ -67,7 +67,9 @@ PUBLISH = "[[workload.publish]]\nevent = {{ a = {} }}\n{}\n"
     ],
 )
 def test_the_expected_count_is_the_mean_of_the_drawn_counts(keys):
-    hosts, seeds, end = 5, 40, 1000.0
+    hosts = 5
+    seeds = 40
+    end = 1000.0
     row = Publish.model_validate({"event": {"a": 1}, **keys})
     found = sum(len(times(end, hosts, host, seed, **keys)) for host in range(hosts) for seed in range(seeds))
     assert found / seeds == pytest.approx(row.expected_events(hosts, end), rel=0.02)

@@ -106,7 +106,8 @@ def test_a_day_has_its_highest_rate_at_noon():
     by_hour = Counter(int(time % 1000 // 250) for time in found)
     assert near(len(found), 20_000)
     depth = 0.6  # (1 - 0.25) / (1 + 0.25)
-    day, night = 5000 * (1 + depth * 2 / math.pi), 5000 * (1 - depth * 2 / math.pi)
+    day = 5000 * (1 + depth * 2 / math.pi)
+    night = 5000 * (1 - depth * 2 / math.pi)
     assert near(by_hour[1] + by_hour[2], 2 * day) and near(by_hour[0] + by_hour[3], 2 * night)
     shifted = Counter(int(time % 1000 // 500) for time in times(end=20_000.0, noon=250.0, **row))
     assert shifted[0] > 2 * shifted[1]

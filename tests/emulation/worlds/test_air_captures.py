@@ -132,7 +132,8 @@ def test_a_host_that_leaves_the_range_costs_retries(run):
 
 def test_a_host_that_is_absent_from_the_trace_goes_down_and_comes_back(run):
     assert times(run, 2, "node_started", "node_stopped") == pytest.approx([2, 8, 11], abs=0.1)
-    own, other = frames(run, "captures/2.air.pcap"), frames(run, "captures/0.air.pcap")
+    own = frames(run, "captures/2.air.pcap")
+    other = frames(run, "captures/0.air.pcap")
     heard = other[other["station"] == addresses.mac(2).hex(":")]
     for t in (own["t"], heard["t"], pd.Series(times(run, 2, "delivered"))):
         assert 1.99 < t.min() < 8 and t.max() > 11 and not t.between(8.5, 10.99).any()
@@ -147,7 +148,8 @@ def test_hwsim_captures_what_a_monitor_in_the_kernel_sees(hwsim):
 
 
 def test_the_fades_of_hwsim_are_the_shadowing_of_the_model(hwsim):
-    given, rows = topologies.load(hwsim / "scenario.toml"), signals(hwsim)
+    given = topologies.load(hwsim / "scenario.toml")
+    rows = signals(hwsim)
     model = propagation_of(given.radio, given.movement(), given.run.seed)
     shadowing = [model.shadowing(row.sender, row.receiver, row.t) for row in rows.itertuples()]
     assert rows["fade"].std() > 1 and (rows["fade"] - shadowing).abs().max() < 0.51  # signals are whole dB

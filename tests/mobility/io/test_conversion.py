@@ -47,7 +47,8 @@ def assert_same_movement(one: mobility.Movement, other: mobility.Movement, toler
 
 
 def _pair(presence=None, zero=0.0, x=500.0):
-    times, points = zero + np.array([0.0, 10]), np.array([[x, 0], [x + 10, 0]])
+    times = zero + np.array([0.0, 10])
+    points = np.array([[x, 0], [x + 10, 0]])
     return Movement(["b", "a"], [Trajectory(times, points, presence), Trajectory(times, points)], zero + 10)
 
 
@@ -135,7 +136,8 @@ def test_the_sampling_error_is_exact(tmp_path, motion, error):
 
 def test_contacts_need_a_range_and_cannot_become_positions(tmp_path):
     pair = Movement(["0", "1"], [Trajectory(np.zeros(1), np.zeros((1, 2)))] * 2, 2)
-    format, target = replace(FORMATS["csv"], capabilities=Capabilities(motion="contacts")), Target(tmp_path, 1.0)
+    format = replace(FORMATS["csv"], capabilities=Capabilities(motion="contacts"))
+    target = Target(tmp_path, 1.0)
     with pytest.raises(TraceError, match="give a radio range"):
         fit(pair, format, target, None)
     contacts, [loss] = fit(pair, format, target, 5.0)

@@ -198,7 +198,8 @@ def test_random_movements_without_params_are_read(tmp_path):
     """Short paths in whole numbers must not look like contacts by chance."""
     draw = np.random.default_rng(5)
     for _ in range(200):
-        hosts, count = draw.integers(1, 6), draw.integers(2, 4)
+        hosts = draw.integers(1, 6)
+        count = draw.integers(2, 4)
         end = int(draw.integers(50, 900))
         lines = [
             " ".join(f"{t} {draw.integers(0, 500)} {draw.integers(0, 500)}" for t in np.linspace(0, end, count))

@@ -29,7 +29,8 @@ FACTS = {
     path: facts for path, facts in json.loads((TRACES / "expected.json").read_text()).items() if "read_as" in facts
 }
 WRITTEN = [name for name, format in FORMATS.items() if format.write]
-BONN, RADIUS = Origin(50.73, 7.1), 150.0
+BONN = Origin(50.73, 7.1)
+RADIUS = 150.0
 TIMES = np.array([0.0, 2.5, 4.0, 7.0, 12.0])
 WALK = np.array([[210.0, 320], [240.5, 320], [240.5, 320], [260, 355.25], [330, 370]])
 STAND = Trajectory(np.zeros(1), np.array([[400.0, 400]]))
@@ -73,7 +74,8 @@ class Example:
         if FORMATS[name].write:
             self.path, self.options, _ = _write(name, MOVEMENTS["plain"], folder)
         elif name == "graph":
-            self.path, self.options = folder / "x.json", {"format": name}
+            self.path = folder / "x.json"
+            self.options = {"format": name}
             self.path.write_text('{"links": [\n{"source": "a", "target": "b", "cost": 1.5}\n]}\n')
         else:
             real = [path for path, facts in FACTS.items() if facts["read_as"]["format"] == name]
@@ -163,7 +165,8 @@ def test_heights_are_dropped_on_request_and_from_gps_logs(tmp_path, name):
 
 
 def test_the_format_is_recognized_or_suggested_without_a_file_ending(example, tmp_path):
-    name, path = example.options["format"], tmp_path / "trace"
+    name = example.options["format"]
+    path = tmp_path / "trace"
     path.write_bytes(example.data)
     if FORMATS[name].recognize(Head(path)) is Match.SURE:
         assert mobility.format_of(path) == name

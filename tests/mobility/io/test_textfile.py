@@ -167,7 +167,8 @@ def test_gzip_output_is_reproducible(tmp_path):
 
 
 def test_all_files_are_written_or_none(tmp_path):
-    folder, file = tmp_path / "hosts", tmp_path / "x"
+    folder = tmp_path / "hosts"
+    file = tmp_path / "x"
     write_files(folder, {folder / "a": "1"})
     for path, names in ((folder, [folder / "b"]), (file, [file, folder]), (file, [file / "../b"])):
         with pytest.raises(TraceError):

@@ -28,8 +28,10 @@ from roamcast.mobility.models import (
 )
 
 TRACES = Path(__file__).resolve().parents[2] / "data" / "traces"
-AREA, SPEED = (600.0, 400.0), (1.0, 5.0)
-UNIFORM, ONE_OVER_V = stats.uniform(1, 4).cdf, stats.loguniform(1, 5).cdf
+AREA = (600.0, 400.0)
+SPEED = (1.0, 5.0)
+UNIFORM = stats.uniform(1, 4).cdf
+ONE_OVER_V = stats.loguniform(1, 5).cdf
 LEVEL = 0.002  # significance level of each of about fifty tests
 
 
@@ -120,7 +122,8 @@ def test_manhattan_starts_and_stays_in_the_steady_state():
     seen = np.random.default_rng(1).choice(drawn, 20_000, p=1 / drawn / (1 / drawn).sum())
     border, inner = 2000, 600 + 5 * 400  # m of street
     for t in (0.0, 10.0, 300.0):
-        points, speed = movement.positions(t), speeds(movement, t)
+        points = movement.positions(t)
+        speed = speeds(movement, t)
         assert (points.round(6) % (100, 200) == 0).any(axis=1).all()
         assert_share(to_border(points) == 0, border / (border + 0.4 * inner), wrong=border / (border + inner))
         assert_share(speed == 0, 6 / (6 + (100 / drawn).mean()), wrong=6 / (6 + 100 / 10))
@@ -219,7 +222,9 @@ def test_static_positions():
 
 @pytest.mark.parametrize("model", [*(kind(area=(60, 40)) for kind in MODELS.values()), pairs(pGroupChange=1)])
 def test_paths_respect_the_limits_and_depend_only_on_the_seed(model):
-    short, long, other = model.movement(6, 200, 1), model.movement(6, 900, 1), model.movement(6, 200, 2)
+    short = model.movement(6, 200, 1)
+    long = model.movement(6, 900, 1)
+    other = model.movement(6, 200, 2)
     assert short.positions(200) == pytest.approx(long.positions(200))
     assert (short.positions(0) != other.positions(0)).any() == model.seeded
     low, high = getattr(model, "speed", (0.5, 2.5))
@@ -246,7 +251,8 @@ def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeyp
             with suppress(ValueError):
                 kind(**{"area": AREA, key: value})
                 allowed.setdefault(key, []).append(value)
-    draw, generated = Random(1), 0
+    draw = Random(1)
+    generated = 0
     for _ in range(400):
         model = kind(
             **{"area": AREA} | {key: draw.choice(some) for key, some in allowed.items() if draw.random() < 0.7}

@@ -12,7 +12,9 @@ from scipy import stats
 from roamcast import mobility
 from roamcast.mobility.models.waypoint import RandomWaypoint, mean_leg, mean_pace, mean_speed, moving_share
 
-AREA, SPEED, PAUSE = (800.0, 500.0), (0.5, 2.0), (0.0, 60.0)
+AREA = (800.0, 500.0)
+SPEED = (0.5, 2.0)
+PAUSE = (0.0, 60.0)
 HOSTS = 3000
 
 
@@ -36,7 +38,8 @@ def test_steady_start_is_stationary(steady):
 
     The Kolmogorov-Smirnov p-value exceeds 0.01 for 3000 hosts and this seed.
     """
-    (p0, v0), (p1, v1) = _state(steady, 0.0), _state(steady, 1000.0)
+    (p0, v0) = _state(steady, 0.0)
+    (p1, v1) = _state(steady, 1000.0)
     middle = np.array(AREA) / 2
     for one, other in (
         (p0[:, 0], p1[:, 0]),
@@ -79,7 +82,8 @@ def test_residual_pauses_follow_the_theoretical_density():
 def test_classic_start_slows_down_and_gathers_in_the_middle(classic):
     """Yoon, Liu, Noble: the mean speed falls from (v0 + v1) / 2 to that of the steady state; the share of
     hosts in the middle quarter of the area rises from 1/4."""
-    (p0, v0), (p1, v1) = _state(classic, 0.0), _state(classic, 3000.0)
+    (p0, v0) = _state(classic, 0.0)
+    (p1, v1) = _state(classic, 3000.0)
     assert v0.mean() == pytest.approx(1.25, rel=0.03)
     assert v1.mean() == pytest.approx(mean_speed(AREA, SPEED, PAUSE), rel=0.05)
     assert v1.mean() < 0.8 * v0.mean()

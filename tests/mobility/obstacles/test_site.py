@@ -248,7 +248,8 @@ def yard(west, east, south=-1, north=1, **tags):
     return feature("Polygon", [(np.array(corners) * 1e-4).tolist()], **tags)
 
 
-WALL, HOUSE_TAGS = {"barrier": "wall"}, {"building": "yes", "depth_loss": 0}
+WALL = {"barrier": "wall"}
+HOUSE_TAGS = {"building": "yes", "depth_loss": 0}
 
 
 @pytest.mark.parametrize(
@@ -272,7 +273,8 @@ def test_a_shared_wall_counts_once_except_between_buildings(tmp_path, features, 
         assert path_loss(wall_index, a, b) == pytest.approx(expected)
 
 
-OUTER, INNER = [30, 31, 32, 33, 30], [10, 11, 12, 13, 10]
+OUTER = [30, 31, 32, 33, 30]
+INNER = [10, 11, 12, 13, 10]
 
 
 def tags(*pairs):

@@ -50,7 +50,8 @@ class KeyedWorld(World):
         self.run(10.0)
 
     def _make(self, host, incarnation, config, env, decode):
-        broadcast, unicast = env.broadcast, env.unicast
+        broadcast = env.broadcast
+        unicast = env.unicast
         env.broadcast = lambda datagram: (self.capture.append((host, datagram)), broadcast(datagram))
         env.unicast = lambda to, datagram: (self.capture.append((host, datagram)), unicast(to, datagram))
         epoch = 1_000_000 * self.seed - 1000 * incarnation + host
@@ -168,7 +169,8 @@ def test_a_departed_neighbor_cannot_be_kept_alive_for_35_s(monkeypatch):
     )  # so that only the expiry of the verification matters
     world = KeyedWorld()
     world.run(7.0)  # just after a renewal
-    neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
+    neighbors = world.sim.brokers[2].neighbors
+    left = world.clock.now()
     world.cut((2, 3))
     while 3 in neighbors.two_way and world.clock.now() < left + 60:
         world.sim.brokers[3].endpoint.broadcast(wire.Reset(1))
@@ -215,7 +217,8 @@ def test_replay_flood_does_not_block_a_restarted_node():
 # ---- outsiders -------------------------------------------------------------------------------------
 def test_forged_counters_epochs_and_acknowledgements_do_nothing():
     world = KeyedWorld()
-    victim, began = world.sim.brokers[1].local, world.clock.now()
+    victim = world.sim.brokers[1].local
+    began = world.clock.now()
     (link,) = world.sim.brokers[0].routing.links
     for key in (None, NEW, Key(OLD.number, NEW.secret)):
         for sender in (victim, Peer(1, 2**32 - 1)):
@@ -273,7 +276,8 @@ def test_the_radio_keeps_the_order_of_datagrams_and_yields_to_timers():
     with socket.socket(type=socket.SOCK_DGRAM) as free:
         free.bind(("", 0))
         port = free.getsockname()[1]
-    radio, handled = UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=port)), []
+    radio = UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=port))
+    handled = []
     clock = SimpleNamespace(tick=lambda: len(handled) * 0.6 * TIME_SLICE)  # two datagrams use up a turn
     broker = SimpleNamespace(datagram_received=lambda datagram, *_: handled.append(datagram), linked=list)
     try:
@@ -329,7 +333,9 @@ def test_a_key_does_not_delay_new_neighbors():
 
 def test_verification_is_renewed_on_beacons_without_a_gap():
     world = KeyedWorld()
-    before, began, mark = world.drops(), world.clock.now(), len(world.capture)
+    before = world.drops()
+    began = world.clock.now()
+    mark = len(world.capture)
     world.run(4 * challenge.BROADCAST_INTERVAL)
     assert world.drops() == before and not world.state_changes(began)
     assert len(world.sent(3, wire.Challenge, mark)) == len(world.sent(3, wire.Reply, mark)) == 4
@@ -340,7 +346,8 @@ def test_verification_is_renewed_on_beacons_without_a_gap():
 @pytest.mark.parametrize("more", [{"loss": 0.3}, {"hello_interval": 4.0}, {"hello_interval": 40.0}], ids=str)
 @pytest.mark.extended_after(1)
 def test_verification_survives_loss_and_slow_beacons(more):
-    world, interval = KeyedWorld(**more), more.get("hello_interval", 0.5)
+    world = KeyedWorld(**more)
+    interval = more.get("hello_interval", 0.5)
     world.run(10 * interval)
     before = world.drops()["unverified_sender"]
     world.run(min(600 * interval, 1200.0))
@@ -368,7 +375,8 @@ def test_reply_must_be_timely_and_from_the_challenged_address():
 
 
 def test_delayed_reply_does_not_reopen_the_window():
-    world, member = KeyedWorld(), Peer(7, 1)
+    world = KeyedWorld()
+    member = Peer(7, 1)
     assert handshake(world, member, 1, b"a")
     for counter in range(3, 3 + int(challenge.VERIFIED_LIFETIME) // 10):  # an attacker jams its replies meanwhile
         world.run(9.95)
@@ -383,7 +391,8 @@ def test_delayed_reply_does_not_reopen_the_window():
 
 
 def test_late_datagram_from_a_former_address_is_rejected():
-    world, mover = KeyedWorld(), Peer(7, 1)
+    world = KeyedWorld()
+    mover = Peer(7, 1)
     assert handshake(world, mover, 1, b"old") and forge(world, mover, 9, wire.Reset(1), at=b"new")
     assert not forge(world, mover, 7, wire.Reset(1), at=b"old") and forge(world, mover, 8, wire.Reset(1), at=b"new")
 
@@ -413,7 +422,8 @@ def test_one_sender_gets_few_challenges_and_replies():
 
 def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
     world = KeyedWorld()
-    mark, challenges = len(world.capture), world.sim.brokers[0].endpoint._challenges
+    mark = len(world.capture)
+    challenges = world.sim.brokers[0].endpoint._challenges
     for node in range(100, 3100):
         forge(world, Peer(node, 1), 1, wire.Challenge(bytes(8)))
         world.run(0.004)
@@ -478,7 +488,8 @@ def test_broadcast_nonce_is_valid_once_per_id_and_expires():
 
 def test_a_full_beacon_takes_only_the_replies_that_fit():
     world = KeyedWorld()
-    endpoint, mark = world.sim.brokers[0].endpoint, len(world.capture)
+    endpoint = world.sim.brokers[0].endpoint
+    mark = len(world.capture)
     for node in range(100, 220):
         endpoint._challenges._deferred_replies.put(Peer(node, 1), wire.Reply(bytes(8)))
     endpoint.broadcast(wire.Hello(1, 500, ((2**32 - 1, 2**32 - 1),) * 64, 64, 0, 0, False, ()))
@@ -502,7 +513,9 @@ ROTATION = (Keyring((OLD, NEW), 3), Keyring((OLD, NEW), 4), Keyring((NEW,), 4))
 
 def test_keys_rotate_without_loss():
     world = KeyedWorld()
-    before, began, events = world.drops(), world.clock.now(), []
+    before = world.drops()
+    began = world.clock.now()
+    events = []
     for keys in ROTATION:
         for host in HOSTS:
             world.sim.brokers[host].rekey(keys)

@@ -188,9 +188,12 @@ def test_altered_unsigned_fields_do_not_suppress_an_event(config, send, on):
 
 
 def test_bad_signatures_are_counted_and_their_records_rate_limited(monkeypatch):
-    group, checks, verify = Group(), [], signing.verify
+    group = Group()
+    checks = []
+    verify = signing.verify
     monkeypatch.setattr(signing, "verify", lambda *given: checks.append(given) or verify(*given))
-    junk, began = group.forged(group.next_event(payload=b"false")), group.time
+    junk = group.forged(group.next_event(payload=b"false"))
+    began = group.time
     for number in range(400):
         group.send(junk._replace(sequence=number))
     group.run(1)
@@ -263,14 +266,16 @@ def rejected(world):
 
 
 def altered(world, source):
-    event, node = wire.Event(source, 1, 50, 8.0, 0, {"n": 1}, b"genuine"), world.sim.brokers[source]
+    event = wire.Event(source, 1, 50, 8.0, 0, {"n": 1}, b"genuine")
+    node = world.sim.brokers[source]
     return (node.signatures.sign(event) if node.signatures else event)._replace(payload=b"false")
 
 
 @pytest.mark.parametrize("on", [False, True])
 def test_devices_sign_and_verify_like_brokers(on):
     world = roaming(on)
-    broker, device = world.sim.brokers[0], world.sim.brokers[DEVICE]
+    broker = world.sim.brokers[0]
+    device = world.sim.brokers[DEVICE]
     broker.sessions.by_device[DEVICE].deliver(altered(world, 1))
     device.links.send(list(broker.sessions.links), wire.Publish(altered(world, DEVICE)))
     world.run(1)
@@ -297,7 +302,8 @@ def test_handoff_verifies_each_event(on):
 
 # ---- the wire
 def test_an_unsigned_event_omits_the_signature_field_and_has_one_encoding():
-    event, items = wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p"), [22, 1, 2, 3, 4.0, 5, {"n": 1}, b"p"]
+    event = wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p")
+    items = [22, 1, 2, 3, 4.0, 5, {"n": 1}, b"p"]
     head = wire.encode(Peer(1, 1), 1, [wire.Reset(1)])[: wire.overhead() - 1]
     for message, sent in ((event, items), (event._replace(signature=b"s"), [*items, b"s"])):
         datagram = wire.encode(Peer(1, 1), 1, [wire.StrategyEvent(b"", 0, message)])

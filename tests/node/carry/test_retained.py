@@ -83,7 +83,8 @@ def test_a_restarted_publisher_replaces_its_value():
 
 @pytest.mark.parametrize("seed", range(5))
 def test_concurrent_publishers_converge(seed):
-    world, rng = chain(seed=seed), random.Random(seed)
+    world = chain(seed=seed)
+    rng = random.Random(seed)
     world.subscribe(*range(4))
     for n in range(20):
         world.publish(rng.randrange(4), n, retain="a")
@@ -94,7 +95,8 @@ def test_concurrent_publishers_converge(seed):
 
 
 def test_the_largest_payload_is_retained():
-    world, payload = chain(3), random.Random(1).randbytes(MAX_PAYLOAD)
+    world = chain(3)
+    payload = random.Random(1).randbytes(MAX_PAYLOAD)
     world.publish(0, 1, payload, retain=True)
     world.run(1.0)
     world.subscribe(2)

@@ -107,7 +107,8 @@ def test_the_blocking_client_reconnects(node):
 @pytest.mark.parametrize("restart", [False, True])
 @pytest.mark.extended_after(1)
 def test_tasks_share_a_trio_client(node, restart):
-    sent, received = {}, {}
+    sent = {}
+    received = {}
 
     async def publish(client, n):
         sent[await client.publish({"n": n}, LARGEST if n % 10 == 0 else b"")] = n

@@ -15,7 +15,8 @@ from roamcast.node.routing.announcements.simple import with_owners
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.exchange_world import ExchangeWorld
 
-CYCLE, OLD = (0, 1, 2, 3, 4, 5), 2
+CYCLE = (0, 1, 2, 3, 4, 5)
+OLD = 2
 BEFORE = sorted([*pairwise(CYCLE), (1, 6), (4, 7)])
 AFTER = sorted({*BEFORE, (0, 5)} - {(2, 3)})
 EVENT = wire.Event(9, 1, 1, 0.0, 1, {"x": 1}, b"")
@@ -65,7 +66,8 @@ def test_message_counts():
     steps = {"LOCK": 6, "BEGIN": 3, "RELAYED": 8, "SEPARATOR": 14, "END": 6, "UNLOCK": 8, "SUB": 4, "UNSUB": 4}
     assert Counter(message.name for *_, message in world.sent) == steps
     assert all({sender, receiver} <= set(CYCLE) for sender, receiver, _ in world.sent)
-    (started,), ended = world.of_kind("exchange_started"), world.of_kind("exchange_ended")
+    (started,) = world.of_kind("exchange_started")
+    ended = world.of_kind("exchange_ended")
     assert (started["cycle"], started["old_link_index"], started["attempt"]) == (list(CYCLE), OLD, 1)
     assert sorted((one["node"], one["initiator"], one["outcome"], one["new_link"]) for one in ended) == [
         (node, node == 0, "done", started["new_link"]) for node in CYCLE
@@ -114,7 +116,8 @@ def test_an_initiator_gives_up_on_a_cycle_that_stays_locked():
     world = Line()
     world.discards = lambda sender, receiver, message: receiver == 5
     world.exchange((3, 4, 5), 0)
-    outcome, second = world.exchange((1, 2, 3), 0), world.exchange((1, 2, 3, 4), 0)
+    outcome = world.exchange((1, 2, 3), 0)
+    second = world.exchange((1, 2, 3, 4), 0)
     world.settle()
     assert outcome == second == ["busy"] and len(world.of_kind("exchange_started", 1)) == MAX_ATTEMPTS
     assert world.edges() == BEFORE and world.is_idle()
@@ -145,14 +148,16 @@ def test_the_tree_may_refuse(node, method):
 @pytest.mark.parametrize("number", range(45))
 def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
     """Channels are FIFO, so later exchange messages on that link are dropped too. The channel itself does not fail."""
-    world, seen = Line(order="causal", replay_window=10), []
+    world = Line(order="causal", replay_window=10)
+    seen = []
 
     def discards(sender, receiver, message):
         seen.extend([(sender, receiver)] * (message.family == "exchange"))
         return message.family == "exchange" and seen[number : number + 1] == [(sender, receiver)]
 
     world.discards = discards
-    outcome, expected = world.exchange(CYCLE, OLD), world.stream(20, 0.03)
+    outcome = world.exchange(CYCLE, OLD)
+    expected = world.stream(20, 0.03)
     world.run(7)
     world.reconnect()
     world.settle()
@@ -222,7 +227,8 @@ def test_crashed_broker_leaves_no_lock(node):
 
 
 def test_aborted_broker_reports_a_missed_commit():
-    world, missed = Line(), []
+    world = Line()
+    missed = []
     world.cores[1].tree.missed = missed.append
     world.exchange(CYCLE, OLD)
     world.until(lambda: world.of_kind("exchange_ended", 2))
@@ -261,7 +267,8 @@ def test_handoff_stop_does_not_overtake_withheld_filters():
 
 def test_early_tree_messages_wait_in_a_bounded_queue():
     for count, outcome in ((MAX_EARLY, "done"), (MAX_EARLY + 1, "overflow")):
-        world, heard = Line(), []
+        world = Line()
+        heard = []
         core = world.cores[5]
         core.link_handlers[wire.Leave] = lambda link, message, w=world, heard=heard: heard.append(
             link in w.script.links
@@ -370,7 +377,9 @@ def forgeries(link_token):
 @pytest.mark.parametrize("at", [0.0, 0.05, 0.1, 0.15, 0.2])
 def test_messages_from_outside_the_exchange_are_dropped(at):
     world = Line(order="causal")
-    outcome, expected, forged = world.exchange(CYCLE, OLD), world.stream(), 0
+    outcome = world.exchange(CYCLE, OLD)
+    expected = world.stream()
+    forged = 0
     link_token = world.cores[0].exchange.participant.plan.new.link_token
     world.run(at)
     for node, sender, token in (
@@ -390,7 +399,8 @@ def test_messages_from_outside_the_exchange_are_dropped(at):
 
 def test_premature_messages_are_dropped():
     world, new = stalled("BEGIN")
-    link_token, forged = new.link_token, 0
+    link_token = new.link_token
+    forged = 0
     for node in CYCLE:
         participant = world.cores[node].exchange.participant
         for link in (participant.links.inward, participant.links.outward):
@@ -417,7 +427,8 @@ def test_duplicate_messages_are_dropped():
             transmit(sender, link, message)
 
     world.transmit = twice
-    outcome, expected = world.exchange(CYCLE, OLD), world.stream()
+    outcome = world.exchange(CYCLE, OLD)
+    expected = world.stream()
     world.settle()
     assert outcome == ["done"] and world.got == expected and world.drops.total() == 14 + 6 + 3
 

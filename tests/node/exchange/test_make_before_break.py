@@ -29,7 +29,9 @@ class FadingWorld(World):
     """`signals` maps a pair to dBm (default: `usual`). `losses` maps a direction to its datagram loss rate."""
 
     def __init__(self, nodes, usual=-60, **config):
-        self.usual, self.signals, self.losses = usual, {}, {}
+        self.usual = usual
+        self.signals = {}
+        self.losses = {}
         super().__init__(nodes, **{"replay_window": 0, "digest": True} | config)
 
     def arrive(self, sender, receiver, datagram):
@@ -82,8 +84,12 @@ def fade(world, a, b):
 # ---- quality --------------------------------------------------------------------------------------------------
 @pytest.mark.parametrize("seed", range(5))
 def test_a_trend_is_the_weighted_least_squares_line(seed):
-    draw, trend, memory = np.random.default_rng(seed), Trend(2.0), 2.0
-    times, values, counts = 1e6 + np.cumsum(draw.exponential(0.5, 40)), draw.normal(-70, 9, 40), draw.integers(1, 4, 40)
+    draw = np.random.default_rng(seed)
+    trend = Trend(2.0)
+    memory = 2.0
+    times = 1e6 + np.cumsum(draw.exponential(0.5, 40))
+    values = draw.normal(-70, 9, 40)
+    counts = draw.integers(1, 4, 40)
     for sample in zip(times, values, counts):
         trend.add(*sample)
     ages = times - times[-1]
@@ -105,7 +111,8 @@ def test_the_same_signal_level_counts_as_weak_only_while_falling(slope, weak):
 
 def test_four_missed_beacons_make_a_link_weak_but_one_does_not():
     world = chain(3, (0, 2), usual=None, hello_losses=6)
-    neighbors, qualities = world.brokers[2].neighbors, world.brokers[2].qualities
+    neighbors = world.brokers[2].neighbors
+    qualities = world.brokers[2].qualities
     assert qualities.of_neighbor(0).value == 1
     world.unlink(0, 2)
     for missed, weak in (1, False), (4, True):
@@ -245,7 +252,8 @@ def forged(rng, world):
 
 
 def test_forged_messages_are_counted_and_change_no_link():
-    world, rng = chain(5, (0, 2), (1, 4)), random.Random(1)
+    world = chain(5, (0, 2), (1, 4))
+    rng = random.Random(1)
     before = world.edges()
     for _ in range(1500):
         sender, message = forged(rng, world)
@@ -281,7 +289,8 @@ def test_scout_replies_are_rate_limited():
 
 def test_spares_are_validated_and_bounded():
     world = chain(3)
-    fading, (_, link) = world.brokers[2].make_before_break, world.edges()
+    fading = world.brokers[2].make_before_break
+    (_, link) = world.edges()
     fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))
     for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (MAX_SPARES + 1):
         fading.routed_handlers[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))
@@ -302,7 +311,8 @@ def test_signal_levels_are_read_from_a_station_dump():
 
 
 def test_a_non_wireless_interface_has_no_signal_level():
-    loopback, asked = socket.if_nametoindex("lo"), []
+    loopback = socket.if_nametoindex("lo")
+    asked = []
     with pytest.raises(OSError):
         rssi.stations(loopback)
     assert rssi.SignalMonitor(asked.append).of(loopback, "127.0.0.1") is None and not asked

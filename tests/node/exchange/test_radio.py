@@ -11,7 +11,8 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.types import tree_path
 from tests.node.support.radio_world import RadioWorld
 
-NODES, EVENTS = 5, 150
+NODES = 5
+EVENTS = 150
 
 
 @pytest.mark.parametrize(
@@ -24,7 +25,9 @@ def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(fo
     world = RadioWorld(
         NODES, tries=1, make_before_break="on", order="fifo", forwarding=forwarding, recovery=recovery, **long_timeouts
     )
-    rng, got, outcomes = random.Random(forwarding), {node: [] for node in range(NODES)}, []
+    rng = random.Random(forwarding)
+    got = {node: [] for node in range(NODES)}
+    outcomes = []
     for pair in combinations(range(NODES), 2):
         world.link(*pair)
     for node, broker in world.brokers.items():
@@ -70,7 +73,8 @@ def test_incompatible_settings_are_refused(other):
 def test_optimizer_with_reconciler_and_recovery_delivers_every_event_once(optimize, reconcile, recovery):
     """The optimizer links the ends of a line. That link then breaks, and only gossip can supply the lost events."""
     settings = {"optimize_interval": 1.0, "gossip_interval": 0.2, "replay_window": 0}
-    world, received = RadioWorld(4, optimize=optimize, reconcile=reconcile, recovery=recovery, **settings), []
+    world = RadioWorld(4, optimize=optimize, reconcile=reconcile, recovery=recovery, **settings)
+    received = []
     world.link(0, 1, 2, 3)
     world.brokers[0].attach("c", lambda event: None)
     world.brokers[3].attach("c", lambda event: received.append(event.attributes["x"]))

@@ -12,7 +12,9 @@ from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import OPERATORS
 from tests.node.support.filter_strategies import filters
 
-LARGEST, ABOVE, BELOW = sys.float_info.max, math.nextafter(5, 9), math.nextafter(5, 0)
+LARGEST = sys.float_info.max
+ABOVE = math.nextafter(5, 9)
+BELOW = math.nextafter(5, 0)
 
 
 EDGES = [("<", ""), ("<=", ""), ("!=", True), (">=", LARGEST), ("=", LARGEST), (">", 0)]
@@ -24,7 +26,8 @@ EDGE_FILTERS = [Filter([Constraint("a", op, [value])]) for op, value in EDGES]
 
 @given(st.lists(filters(), max_size=12), st.integers(0, 3))
 def test_the_index_misses_no_cover(drawn, gone):
-    index, all_of = CoverIndex(), list(dict.fromkeys(drawn + EDGE_FILTERS))
+    index = CoverIndex()
+    all_of = list(dict.fromkeys(drawn + EDGE_FILTERS))
     for one in all_of:
         index.add(one)
     for one in all_of[:gone]:
@@ -39,7 +42,8 @@ def test_covering_is_transitive_at_boundary_values():
     """A withdrawn filter is replaced by the filters that it covers, so the index must find all of them."""
     numbers = 5, ABOVE, BELOW, 0, 5e-324, 2**53, 2.0**53 + 2, LARGEST, -LARGEST, math.nextafter(LARGEST, 0)
     texts = "", "\0", "\0" * 32, "\0" * 33, "a", "a\0", "ab", "\U0010ffff", "\U0010fffe\U0010ffff"
-    pool, index = [parse("x exists"), parse(f"x in [5, {ABOVE}]"), parse('x in [5, "a"]')], CoverIndex()
+    pool = [parse("x exists"), parse(f"x in [5, {ABOVE}]"), parse('x in [5, "a"]')]
+    index = CoverIndex()
     for value in (*numbers, *texts, True, False):
         for op in OPERATORS:
             with suppress(FilterError):

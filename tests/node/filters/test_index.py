@@ -34,7 +34,8 @@ def brute_force(pairs: set, event: dict) -> set:
     st.randoms(use_true_random=False),
 )
 def test_index_equals_brute_force(steps, events, rng):
-    index, pairs = Index(), set()
+    index = Index()
+    pairs = set()
     for adding, filter, hop in steps:
         if not adding and pairs:
             filter, hop = rng.choice(sorted(pairs, key=str))
@@ -51,7 +52,8 @@ def test_index_equals_brute_force(steps, events, rng):
 def test_large_clusters_grow_and_shrink(names):
     """Filters that share an access predicate are matched by counting, or individually once few are left."""
     rng = random.Random(names)
-    index, pairs = Index(), set()
+    index = Index()
+    pairs = set()
 
     def constraint(name: str) -> Constraint:
         op = rng.choice(["=", "!=", "<", "<=", ">", ">=", "in", "exists"])
@@ -153,7 +155,8 @@ def some_constraint(rng: random.Random, name: str) -> Constraint:
 def test_many_filters_on_the_same_attributes_equal_brute_force(seed, hops, equality, events):
     """Covers all operators and types, repeated operators on an attribute, and an optional leading equality."""
     rng = random.Random(seed)
-    index, pairs = Index(), set()
+    index = Index()
+    pairs = set()
     first = [Constraint("kind", "=", ("k",))] if equality else []
     events = [{**event, "kind": "k"} for event in [*events, {"a": math.nan, "b": math.nan}]]
 
@@ -184,7 +187,8 @@ def test_many_filters_on_the_same_attributes_equal_brute_force(seed, hops, equal
 def test_ranges_match_while_chunks_split_and_merge(type_of_bound):
     """The sorted bounds span several chunks. A bound that many filters share appears in more than one chunk."""
     rng = random.Random(5)
-    index, spans = Index(), {}
+    index = Index()
+    spans = {}
 
     def bound(number: int) -> float | str:
         return float(number) if type_of_bound is float else f"{number:06}"
@@ -219,7 +223,8 @@ def test_ranges_match_while_chunks_split_and_merge(type_of_bound):
 
 
 def test_a_block_keeps_bitmaps_only_for_few_hops():
-    index, filters = Index(), [parse(f"x > {number}") for number in range(MAX_HOP_BITMAPS + 10)]
+    index = Index()
+    filters = [parse(f"x > {number}") for number in range(MAX_HOP_BITMAPS + 10)]
     for number, one in enumerate(filters):
         index.add(one, "a")
         index.add(one, "b" if number == 40 else "a")
@@ -246,7 +251,8 @@ def test_more_filters_than_a_block_holds():
 
 
 def test_add_and_remove_report_changes():
-    index, f = Index(), parse("x = 1")
+    index = Index()
+    f = parse("x = 1")
     assert index.add(f, "a") and not index.add(f, "a") and index.add(f, "b")
     assert index.match({"x": 1}) == {"a", "b"}
     assert index.remove(f, "a") and not index.remove(f, "a") and not index.remove(parse("x = 2"), "a")
@@ -256,7 +262,8 @@ def test_add_and_remove_report_changes():
 
 def test_an_emptied_index_holds_nothing():
     """Filters come from the network, so removed filters must not stay in memory."""
-    index, pairs = Index(), [(parse("*"), 0)]
+    index = Index()
+    pairs = [(parse("*"), 0)]
     for i in range(200):
         pairs.append((parse(f'k = {i} and x > {i} and y prefix "{i}" and z in [{i}, 5]'), i))
         pairs.append((parse(f"k = 1 and x > {i} and z in [{i}, 5] and w < {i}"), i))

@@ -67,7 +67,8 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         assert two.receive(0) is None
         before = two.epoch
         b.end()
-    [left], [stopped] = b.kinds("unsubscribed"), b.kinds("node_stopped")
+    [left] = b.kinds("unsubscribed")
+    [stopped] = b.kinds("node_stopped")
     assert left["t"] == stopped["t"], "or the analysis counts it as deliberate"
     assert b.process.returncode == 0 and not b.socket.exists()
     assert [record["epoch"] for record in b.kinds("node_stopped")] == [before]

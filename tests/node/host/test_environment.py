@@ -20,7 +20,8 @@ from roamcast.node.host.settings import Settings
 
 @pytest.mark.parametrize("stalled", range(5))
 def test_a_stall_between_two_clock_readings_at_startup_does_not_shift_the_clock(monkeypatch, stalled):
-    clock, readings = MockClock(), itertools.count()
+    clock = MockClock()
+    readings = itertools.count()
 
     def wall():
         now = 1000.0 + clock.current_time()
@@ -68,7 +69,8 @@ def test_time_is_monotonic_if_the_run_starts_in_the_future():
 
 @pytest.mark.parametrize("asleep", [0, 300])
 def test_the_first_record_after_a_suspend_is_a_clock_record(tmp_path, monkeypatch, asleep):
-    clock, slept = trio.testing.MockClock(), []
+    clock = trio.testing.MockClock()
+    slept = []
     machine = SimpleNamespace(time=lambda: clock.current_time() + sum(slept), monotonic=clock.current_time)
     monkeypatch.setattr("roamcast.node.host.environment.time", machine)  # a test cannot put the machine to sleep
 

@@ -99,7 +99,8 @@ def test_a_node_follows_an_address_change(three):
 def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
     a, b, _ = three
     b.node = a.node
-    b.socket, b.records = tmp_path / "twin.sock", tmp_path / "twin.jsonl"
+    b.socket = tmp_path / "twin.sock"
+    b.records = tmp_path / "twin.jsonl"
     states = [tmp_path / "one.state", tmp_path / "two.state"]
     states[0].write_text(json.dumps({"node": a.node, "epoch": 7}))
     states[1].write_text(json.dumps({"node": a.node, "epoch": 7 if copied else 9}))

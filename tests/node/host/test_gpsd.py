@@ -53,7 +53,9 @@ def free_port(kind):
 @pytest.mark.extended
 @pytest.mark.needs("gpsd", "gpsfake")
 def test_a_node_follows_a_gpsd_that_starts_late_and_restarts(tmp_path):
-    port, log, journal = free_port(socket.SOCK_STREAM), tmp_path / "log", tmp_path / "journal"
+    port = free_port(socket.SOCK_STREAM)
+    log = tmp_path / "log"
+    journal = tmp_path / "journal"
     options = f"--id 1 --bind 127.0.0.1 --broadcast 127.255.255.255 --port {free_port(socket.SOCK_DGRAM)} "
     options += f"--gpsd localhost:{port} --origin -33,151 --state state --records records --journal journal"
     command = [sys.executable, "-m", "roamcast.cli", "node", *options.split()]

@@ -132,7 +132,8 @@ def test_other_corruption_is_reported_with_file_and_line(run, tmp_path, damage, 
 def test_a_different_code_version_gets_a_warning(run, tmp_path):
     first, *lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     header = json.loads(first) | {"code": "0" * 16}
-    path, reported = tmp_path / "other", []
+    path = tmp_path / "other"
+    reported = []
     path.write_text("".join([json.dumps(header) + "\n", *lines]))
     list(replay(path, reported.append))
     assert len(reported) == 1 and "written by other code" in reported[0]
@@ -246,7 +247,8 @@ def test_a_different_key_with_the_same_number_is_refused(tmp_path):
 
 
 def test_a_damaged_datagram_of_a_keyed_node_is_not_replayed_as_a_forgery(tmp_path):
-    keys, path = Keyring((Key(0, bytes(32)),), 0), tmp_path / "keyed"
+    keys = Keyring((Key(0, bytes(32)),), 0)
+    path = tmp_path / "keyed"
     with open_journal(path) as file:
 
         def make(node, *arguments):
@@ -303,7 +305,8 @@ def test_the_error_explains_journals(tmp_path, records):
 def test_a_missing_line_gets_a_warning(run, tmp_path):
     lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     gone = max(k for k, line in enumerate(lines[:-1]) if json.loads(line).get("in") == "datagram")
-    path, reported = tmp_path / "short", []
+    path = tmp_path / "short"
+    reported = []
     path.write_text("".join(lines[:gone] + lines[gone + 1 : gone + 2]))
     list(replay(path, reported.append))
     assert reported[0].startswith(f"{path}:{gone + 1}: found input ") and "lines are missing" in reported[0]
@@ -348,7 +351,8 @@ def test_until_warns_of_skipped_restarts(run, tmp_path, capsys, until, said):
 
 
 def test_each_rotated_journal_is_checked_against_its_own_incarnation(run, tmp_path):
-    marker, records = '{"journal":', tmp_path / "3.jsonl"
+    marker = '{"journal":'
+    records = tmp_path / "3.jsonl"
     records.write_text("".join(json.dumps(record) + "\n" for record in originals(run[0], 3)))
     _, *incarnations = (run[1] / "3.journal").read_text().split(marker)
     for name, text in zip(("3.journal.1", "3.journal"), incarnations, strict=True):

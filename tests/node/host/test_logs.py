@@ -35,7 +35,8 @@ def bytes_on_disk(path) -> int:
 
 def write_many_records(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
     """Log two subscriptions, one unsubscription, a neighbor that comes and goes, and many publications."""
-    records, reported = FieldRecordLog(path, 3, budget, None), []
+    records = FieldRecordLog(path, 3, budget, None)
+    reported = []
 
     def record(t: float, kind: str, **fields: object) -> None:
         reported.append({"t": round(t, 6), "node": 3, "kind": kind, **fields})
@@ -137,7 +138,8 @@ def small_disk(tmp_path):
 
 @as_root
 def test_a_full_disk_warns_once_and_keeps_earlier_records(small_disk, capsys):
-    path, ballast = small_disk / "3.jsonl", small_disk / "ballast"
+    path = small_disk / "3.jsonl"
+    ballast = small_disk / "ballast"
     records = FieldRecordLog(path, 3, None, None)
     records.append(0.5, "node_started", {"epoch": 7, "version": "1"})
     commit_log(records)
@@ -219,7 +221,9 @@ def test_old_journals_are_deleted_before_the_current_one_ends(tmp_path, capsys):
 
 def test_a_concurrent_sync_does_not_mark_an_unsynced_write_as_durable(tmp_path, monkeypatch):
     """The sync thread can run at any point of a write. Data reported as durable must be synced after the write."""
-    path, synced, real = tmp_path / "3.jsonl", [0], os.fsync
+    path = tmp_path / "3.jsonl"
+    synced = [0]
+    real = os.fsync
 
     def fsync(file: int) -> None:
         synced.append(os.fstat(file).st_size)

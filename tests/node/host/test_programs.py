@@ -27,11 +27,9 @@ class Node:
     """A daemon on the loopback interface; its files are in `folder`."""
 
     def __init__(self, folder: Path, name: str = "1", node: int = 1) -> None:
-        self.socket, self.records, self.said = (
-            folder / f"{name}.sock",
-            folder / f"{name}.jsonl",
-            folder / f"{name}.said",
-        )
+        self.socket = folder / f"{name}.sock"
+        self.records = folder / f"{name}.jsonl"
+        self.said = folder / f"{name}.said"
         self.bare = [
             sys.executable,
             "-P",
@@ -348,7 +346,8 @@ def test_programs_that_start_together_are_all_served(node):
 @pytest.fixture
 def many_files():
     """Raise the limit on open files above the usual 1024, as far as the hard limit allows."""
-    wanted, (soft, hard) = 6000, resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = 6000
+    (soft, hard) = resource.getrlimit(resource.RLIMIT_NOFILE)
     if resource.RLIM_INFINITY != hard < wanted:
         pytest.skip(f"needs {wanted} open files in one process, and the limit here is {hard}")
     if resource.RLIM_INFINITY != soft < wanted:

@@ -29,7 +29,8 @@ async def passes(seconds: float = 0.0) -> None:
 
 
 def test_timers_fire_in_order_and_never_early():
-    fired, lateness = [], []
+    fired = []
+    lateness = []
 
     async def main() -> None:
         group = CallbackGroup(lambda due: lateness.append(monotonic() - due))
@@ -73,7 +74,8 @@ def test_an_error_ends_only_its_group():
     fired = []
 
     async def main() -> None:
-        failing, other = CallbackGroup(), CallbackGroup()
+        failing = CallbackGroup()
+        other = CallbackGroup()
         failing.call_soon(lambda: 1 / 0)
         failing.call_soon(partial(fired.append, "failing"))
         other.call_soon(partial(fired.append, "other"))

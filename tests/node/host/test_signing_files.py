@@ -169,7 +169,8 @@ def test_capture_readers_accept_signed_and_unsigned_events(signature):
 @pytest.mark.real_time
 @pytest.mark.extended
 def test_real_nodes_load_a_new_roster_and_a_new_key_and_their_journals_replay(three, tmp_path):  # noqa: F811
-    path, late = tmp_path / "roster", tmp_path / "late"
+    path = tmp_path / "roster"
+    late = tmp_path / "late"
     for host in three[:2]:
         roster.enroll(host.node, tmp_path / f"{host.node}.key", path)
     late.write_text(path.read_text())

@@ -55,7 +55,8 @@ def test_systemd_reads_paths_with_spaces_and_percent_signs_literally(tmp_path):
     folder.mkdir()
     path = tmp_path / "roamcast.service"
     path.write_text(unit(folder))
-    words, debug = ["systemd-analyze", "verify", "--man=no", path], os.environ | {"SYSTEMD_LOG_LEVEL": "debug"}
+    words = ["systemd-analyze", "verify", "--man=no", path]
+    debug = os.environ | {"SYSTEMD_LOG_LEVEL": "debug"}
     understood = subprocess.run(words, env=debug, capture_output=True, text=True).stdout
     assert f'node --config "{folder}/node.toml"' in understood and f"ReadWritePaths: {folder} /var" in understood
 

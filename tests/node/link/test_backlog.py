@@ -30,7 +30,8 @@ def test_urgent_messages_overtake_waiting_events_and_fences_do_not(control, inde
 
 def test_backfill_waits_for_fresh_events():
     air, a, b, link = slow_pair()
-    late, fresh = [wire.Late(5, event(n)) for n in range(5)], [event(n) for n in range(5, 10)]
+    late = [wire.Late(5, event(n)) for n in range(5)]
+    fresh = [event(n) for n in range(5, 10)]
     for message in late + fresh:
         a.links.send([link], message)
     air.run(1.0)

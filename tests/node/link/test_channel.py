@@ -136,7 +136,8 @@ def test_low_loss_link_fails_after_fewer_tries():
             due = end.deadline()
         return sent.tries
 
-    fresh, steady = channel(1, channel_give_up=0.5), channel(101, channel_give_up=0.5, channel_window=1)
+    fresh = channel(1, channel_give_up=0.5)
+    steady = channel(101, channel_give_up=0.5, channel_window=1)
     for n in range(100):
         send(steady, float(n))
         steady.on_ack(n + 1, 0, n + 0.01)
@@ -170,7 +171,8 @@ def test_the_window_bounds_the_reorder_buffer():
 @given(st.lists(st.integers(0, 200), max_size=300))
 def test_receiver_delivers_once_in_order_and_buffers_at_most_a_window(sequences):
     end = channel()
-    delivered, expected = [], 0
+    delivered = []
+    expected = 0
     seen = set()
     for sequence in sequences:
         if sequence < expected + MAX_WINDOW:

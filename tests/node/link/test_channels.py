@@ -66,7 +66,9 @@ def test_a_thousand_histories_deliver_once_in_order():
     check = test_messages_arrive_once_and_in_order_or_the_link_fails.hypothesis.inner_test
     for seed in range(1000):
         rng = random.Random(seed)
-        loss, duplication, slowest = rng.uniform(0, 0.6), rng.uniform(0, 0.5), rng.choice([0.002, 0.02, 0.2])
+        loss = rng.uniform(0, 0.6)
+        duplication = rng.uniform(0, 0.5)
+        slowest = rng.choice([0.002, 0.02, 0.2])
         check(seed, loss, duplication, slowest, burst=rng.randint(1, 40), large=rng.randint(0, 9000))
 
 
@@ -188,7 +190,8 @@ def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, sec
 def test_unknown_link_is_reset_and_pending_link_is_not():
     air = Air()
     a, b = Host(air, 1), Host(air, 2)
-    dead, pending = LinkId.between(1, 2, 5), LinkId.between(1, 2, 6)
+    dead = LinkId.between(1, 2, 5)
+    pending = LinkId.between(1, 2, 6)
     b.pending.add(pending)
     for link in (dead, pending):
         a.links.open(link)
@@ -491,7 +494,8 @@ def test_large_messages_to_many_neighbors_stay_below_the_datagram_bound():
 
 
 def test_broadcast_choice_counts_airtime_bystanders_and_losses():
-    base, data = 6e6, 24e6
+    base = 6e6
+    data = 24e6
     # by hand, 200 bytes: 101.5 + 20 + 88 us of data, 16 + 20 + 18.7 us of acknowledgement;
     # and 101.5 + 20 + 352 us
     assert unicast_cost(200, base, data) == pytest.approx(264.2e-6, abs=1e-6)

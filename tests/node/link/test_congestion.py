@@ -26,7 +26,8 @@ def test_timeouts_follow_the_round_trip_and_recover_without_samples():
 
 
 def test_the_busy_state_has_hysteresis():
-    monitor, states = CongestionMonitor(1e6), []
+    monitor = CongestionMonitor(1e6)
+    states = []
     for second, load in enumerate((0.07, 0.2, 0.07, 0.02), 1):
         monitor.count(int(load * 1e6 / 8))
         states.append(monitor.is_busy(second))

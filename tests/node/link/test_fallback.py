@@ -15,7 +15,8 @@ from tests.node.support.radio_world import tree_of
 
 @pytest.mark.parametrize("secret", ["", "emulated"])
 def test_a_link_survives_in_a_gray_zone(secret):
-    world, received = tree_of((0, 1), (1, 2), secret=secret), []
+    world = tree_of((0, 1), (1, 2), secret=secret)
+    received = []
     world.brokers[0].attach("p", lambda event: None)
     world.brokers[2].attach("s", lambda event: received.append(event.sequence))
     world.brokers[2].subscribe("s", "*")
@@ -28,7 +29,8 @@ def test_a_link_survives_in_a_gray_zone(secret):
 
 
 def test_copies_are_limited_in_airtime_and_duration():
-    air, messages = Air(), (Data(((2, 7, 0),), event(0, bytes(1000))),)
+    air = Air()
+    messages = (Data(((2, 7, 0),), event(0, bytes(1000))),)
     rates = fallback.RateFallback(NodeConfig(), Host(air, 1))
     rates.timed_out(2)
     assert rates.marker(3, messages) is None

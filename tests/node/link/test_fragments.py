@@ -27,7 +27,8 @@ def test_fragments_are_reassembled_in_any_order(size, rng):
 
 
 def test_incomplete_messages_are_bounded_in_number_and_time():
-    clock, given_up = Clock(), []
+    clock = Clock()
+    given_up = []
     receiver = Fragmenter(clock, lambda: given_up.append(clock.time))
     for sender in range(100):
         receiver.put(sender, wire.Part(1, 0, 2, b"x"))

@@ -55,7 +55,9 @@ def received(decoder: BeaconDecoder, beacon: wire.Message) -> None:
     st.randoms(use_true_random=False),
 )
 def test_decoded_state_is_correct_or_absent_and_one_hello_restores_it(states, rng):
-    encoder, decoder, number = BeaconEncoder(), BeaconDecoder(), 0
+    encoder = BeaconEncoder()
+    decoder = BeaconDecoder()
+    number = 0
     for state, times, lossy in states:
         for _ in range(times):
             number += 1
@@ -70,7 +72,8 @@ def test_decoded_state_is_correct_or_absent_and_one_hello_restores_it(states, rn
 
 
 def test_encoder_chooses_the_shortest_form():
-    encoder, number = BeaconEncoder(), 0
+    encoder = BeaconEncoder()
+    number = 0
 
     def encode(**changes) -> wire.Message:
         nonlocal state, number
@@ -106,7 +109,8 @@ def test_truncated_sequence_numbers_are_expanded(first, gaps):
     entry.align_sequence(first + SEQUENCE_MODULUS * 5 + 1)
     assert entry._aligned and entry.sequence % SEQUENCE_MODULUS == first % SEQUENCE_MODULUS
     entry.count_beacon(first + SEQUENCE_MODULUS * 5 + 1, 1.0, 3)
-    sequence, now = entry.sequence, 0.0
+    sequence = entry.sequence
+    now = 0.0
     for gap in gaps:
         sequence += gap
         now += gap * 0.7

@@ -78,7 +78,10 @@ def test_thirty_percent_loss_does_not_flap():
 @pytest.mark.extended
 def test_flap_rate(loss):
     """Count false timeouts and failed probes in 100 hours of beacons."""
-    draw, missed, silent, unanswered = random.Random(1), 0, 0, 0
+    draw = random.Random(1)
+    missed = 0
+    silent = 0
+    unanswered = 0
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
     for sequence in range(360_000):
         if draw.random() >= loss:
@@ -195,7 +198,8 @@ def test_partial_lists_keep_all_neighbors_up():
 def test_lost_beacon_of_a_partial_list_does_not_count_as_unlisted(step, ends):
     """Each beacon lists half of the cell, so a node that loses every second beacon may never see its own id."""
     world = RadioWorld(1)
-    intruder, others = Intruder(world, 0), tuple((node, 1) for node in range(100, 164))
+    intruder = Intruder(world, 0)
+    others = tuple((node, 1) for node in range(100, 164))
     intruder.meet(7)
     for sequence in range(4, 24, step):
         world.run(0.5 * step)
@@ -268,7 +272,8 @@ def test_duplicate_id_with_equal_epoch_is_recorded():
 
 def test_missed_beacons_are_not_an_identity_conflict():
     for gap in range(1, 3 * SEQUENCE_MODULUS):
-        air, sender = Air(), Peer(2, 1)
+        air = Air()
+        sender = Peer(2, 1)
         (a,) = hosts(air, 1)
         for sequence, beacon in (
             (1, hello(1)),
@@ -330,7 +335,8 @@ def test_own_echo_is_not_a_conflict():
 @given(st.lists(st.integers(0, 300), max_size=200))
 def test_replay_window_matches_a_set(counters):
     entry = Neighbor(Peer(1, 1), 100, 0.0, 1.0)
-    seen, highest = {100}, 100
+    seen = {100}
+    highest = 100
     for counter in counters:
         fresh = counter not in seen and counter > highest - 64
         assert entry.accept_counter(counter) == fresh
@@ -384,7 +390,8 @@ def test_stop_ends_beacons_and_upcalls():
     a, b = hosts(air, 1, 2)
     air.run(10.0)
     a.neighbors.stop()
-    sent, seen = len(a.sent), len(a.changes)
+    sent = len(a.sent)
+    seen = len(a.changes)
     b.running = False
     air.run(30.0)
     assert len(a.sent) == sent and len(a.changes) == seen

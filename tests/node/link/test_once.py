@@ -14,7 +14,8 @@ from tests.node.support.radio_world import RadioWorld
 def chain(lose=lambda message: False, **config):
     """Return a chain of three brokers that subscribe to everything. `sent` logs (sender, message) per datagram."""
     world = RadioWorld(3, seed=1, **{"retransmission": False, **config})
-    world.sent, world.got = [], {node: [] for node in range(3)}
+    world.sent = []
+    world.got = {node: [] for node in range(3)}
     transmit = world.transmit
 
     def heard(sender, receiver, datagram):

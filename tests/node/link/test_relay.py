@@ -37,7 +37,8 @@ class StubEndpoint:
         self.limits = []
         self.neighbors = {1: Peer(1, 1), 2: Peer(2, 1)}
         self.monitor = CongestionMonitor(24e6)
-        self.time, self.heard = 0.0, float("-inf")
+        self.time = 0.0
+        self.heard = float("-inf")
 
     def now(self):
         return self.time

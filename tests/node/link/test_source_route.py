@@ -68,7 +68,8 @@ LONG = wire.GossipAnswer(0, wire.Event(0, 1, 1, 0.0, 0, {}, bytes(32_000)))
 
 def star() -> tuple[RadioWorld, list[wire.Message]]:
     """Host 0 with two neighbors, and the long messages that reach host 2."""
-    world, arrived = RadioWorld(3), []
+    world = RadioWorld(3)
+    arrived = []
     world.link(1, 0, 2)
     world.run(5.0)
     world.brokers[2].source_router._listener = SimpleNamespace(
@@ -80,7 +81,8 @@ def star() -> tuple[RadioWorld, list[wire.Message]]:
 def test_silent_neighbor_gets_one_fragment_and_blocks_no_other():
     world, arrived = star()
     world.crash(1)
-    fragments, send = set(), world.brokers[0].relay.send
+    fragments = set()
+    send = world.brokers[0].relay.send
     world.brokers[0].relay.send = lambda to, message, *rest, **more: (
         to == 1 and type(message) is wire.Routed and fragments.add(message),
         send(to, message, *rest, **more),

@@ -17,7 +17,8 @@ def test_timers_scale_while_records_and_events_keep_real_time():
     world.brokers[1].subscribe("s", "*")
     world.run(500.0)
     assert 90 < world.of_kind("neighbor_up")[0]["t"] < 250
-    (started,), (ended,) = world.of_kind("repair_started"), world.of_kind("repair_ended")
+    (started,) = world.of_kind("repair_started")
+    (ended,) = world.of_kind("repair_ended")
     assert ended["seconds"] == pytest.approx(ended["t"] - started["t"]) and ended["seconds"] > 20
     world.brokers[0].publish("p", {"kind": "a"})
     world.run(1.0)

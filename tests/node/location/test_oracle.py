@@ -24,7 +24,8 @@ class History:
         self.random = random.Random(seed)
         self.hosts = range(self.random.randint(3, 7))
         self.world = RadioWorld(len(self.hosts), seed, **config)
-        self.positions, self.parents = {}, {}
+        self.positions = {}
+        self.parents = {}
         self.subscriptions = {host: [] for host in self.hosts}  # of (kind or None, area or None)
         self.events = []  # kind, origin, area, radius
         self.delivered = Counter()  # by event number and host
@@ -44,7 +45,8 @@ class History:
         def inside(point, area):
             return area is None or point is not None and all(area[k] <= point[k] <= area[k + 2] for k in (0, 1))
 
-        (kind, origin, area, radius), here = self.events[number], self.positions.get(host)
+        (kind, origin, area, radius) = self.events[number]
+        here = self.positions.get(host)
         near = radius is None or here is not None and math.dist(here, origin) <= radius
         subscribed = any(wanted in (None, kind) and inside(origin, where) for wanted, where in self.subscriptions[host])
         return subscribed and near and inside(here, area)
@@ -88,7 +90,8 @@ class History:
         self.attach(host)
 
     def publish(self, host) -> int:
-        kind, origin = self.random.choice("ab"), self.positions.get(host)
+        kind = self.random.choice("ab")
+        origin = self.positions.get(host)
         area, radius = self.random.choice([(None, None), (self.area(), None), (None, 400 if origin else None)])
         self.events.append((kind, origin, area, radius))
         attributes = {"kind": kind, "number": len(self.events) - 1, **destination_attributes(area, radius)}

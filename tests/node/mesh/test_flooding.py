@@ -32,7 +32,8 @@ def run(strategy, positions, faults=(), flow=None, **node):
     }
     tables = {"run": {"duration": 14, "deadline": 1}, "mobility": {"positions": positions}, "faults": list(faults)}
     tables |= {"node": {"tree": "none", "strategy": strategy, **node}, "workload": workload}
-    delivered, sent = Counter(), defaultdict(Counter)
+    delivered = Counter()
+    sent = defaultdict(Counter)
 
     def record(t, host, kind, fields):
         if kind == "delivered":

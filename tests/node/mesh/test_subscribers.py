@@ -11,7 +11,8 @@ from tests.node.support.radio_world import RadioWorld
 def test_a_node_whose_filters_do_not_fit_gets_everything_until_there_is_room(monkeypatch):
     monkeypatch.setattr(capacity, "TABLE_FILTERS", capacity.FilterLimit(4, 100, 1000))
     world = RadioWorld(1, strategy="structureless")
-    table, filters = world.brokers[0].routing.subscribers, [parse(f"x = {k}") for k in range(3)]
+    table = world.brokers[0].routing.subscribers
+    filters = [parse(f"x = {k}") for k in range(3)]
     wanted, other = (Event(wire.Event(9, 1, 1, 0.0, 0, {"x": x}, b""), 0.0) for x in (1, 7))
     table.update(1, filters)
     table.update(2, filters)

@@ -29,7 +29,9 @@ class Node(contextlib.nullcontext):
         self.connected = True
         self.congested = False
         self.reconnects = 0
-        self.events, self.published, self.filters = [], [], []
+        self.events = []
+        self.published = []
+        self.filters = []
 
     async def connect(self):
         if not self.connected:
@@ -60,7 +62,8 @@ class Broker:
     """Stands in for each Connection in turn."""
 
     def __init__(self):
-        self.stored, self.published = [], []
+        self.stored = []
+        self.published = []
         self.error = None
         self.has_room = True
         self.publish = self.published.append

@@ -11,10 +11,19 @@ from roamcast.node.host import DaemonError
 from roamcast.node.mqtt.connection import BrokerAddress, Connection, Message
 from tests.support.trio_tests import trio_test
 
-CONNECT, CONNACK, PUBLISH, PUBACK, SUBSCRIBE, SUBACK = 0x10, 0x20, 0x30, 0x40, 0x82, 0x90
-UNSUBSCRIBE, UNSUBACK, DISCONNECT = 0xA2, 0xB0, 0xE0
-RETAIN, QOS_1 = 1, 2
-NOT_AUTHORIZED, SERVER_BUSY = b"\x87", b"\x89"
+CONNECT = 0x10
+CONNACK = 0x20
+PUBLISH = 0x30
+PUBACK = 0x40
+SUBSCRIBE = 0x82
+SUBACK = 0x90
+UNSUBSCRIBE = 0xA2
+UNSUBACK = 0xB0
+DISCONNECT = 0xE0
+RETAIN = 1
+QOS_1 = 2
+NOT_AUTHORIZED = b"\x87"
+SERVER_BUSY = b"\x89"
 EVENT_PROPERTY = b"\x26\0\x08roamcast\0\x052.1.1"
 
 

@@ -59,7 +59,9 @@ class Site:
     """The MQTT programs of one host. `prefix` enters its namespace."""
 
     def __init__(self, folder: Path, control: Path, *prefix: object) -> None:
-        self.port, self.control, self.prefix = own_port(), control, prefix
+        self.port = own_port()
+        self.control = control
+        self.prefix = prefix
         self.folder = folder / str(self.port)
         self.folder.mkdir()
         self.programs: dict[str, subprocess.Popen] = {}

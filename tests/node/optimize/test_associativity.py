@@ -35,8 +35,13 @@ class Network(World):
     """`zones` maps a broker to (low, high). `possible` lists the links that can exist (default: all)."""
 
     def __init__(self, tree, zones, metric="intersection", drop="weakest", possible=None, seed=1, delay=0.01):
-        self.brokers, self.zones = len(tree) + 1, dict(zones)
-        self.rng, self.delay, self.last, self.log, self.mute = random.Random(seed), delay, {}, [], set()
+        self.brokers = len(tree) + 1
+        self.zones = dict(zones)
+        self.rng = random.Random(seed)
+        self.delay = delay
+        self.last = {}
+        self.log = []
+        self.mute = set()
         links = dict.fromkeys(possible or combinations(range(self.brokers), 2), 1.0)
         settings = {"associativity_metric": metric, "associativity_drop": drop}
         super().__init__("associativity", Problem([0] * self.brokers, links, []), tree, seed, **settings)

@@ -13,7 +13,8 @@ from tests.node.support.exchange_world import Core, ExchangeWorld
 from tests.node.support.optimize_world import is_tree, paths_from
 from tests.node.support.radio_world import RadioWorld
 
-BROKERS, GROUPS = 12, 3
+BROKERS = 12
+GROUPS = 3
 SETTINGS = {"optimize": "associativity", "optimize_interval": 1.0}
 SEEDS = [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 30))]
 
@@ -87,7 +88,8 @@ def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
     def edges():
         return {link[:2] for links in world.tree_links().values() for link in links}
 
-    before, clients = edges(), list(world.brokers.values())
+    before = edges()
+    clients = list(world.brokers.values())
     received = subscribe(clients)
     world.run(0.3)
     assert publish(world, clients, rng) == received

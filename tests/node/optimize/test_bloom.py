@@ -24,7 +24,9 @@ def filled(numbers, capacity, size):
 @settings(max_examples=examples(60))
 @given(st.integers(1, 40), st.integers(3, 6), st.sampled_from([600, 1000, 6912]), st.lists(st.integers(0, 25)))
 def test_the_cache_holds_the_newest_ids_of_its_last_periods(capacity, periods, size, counts):
-    cache, past, number = Cache(capacity, periods, size), [[]] * periods, 0
+    cache = Cache(capacity, periods, size)
+    past = [[]] * periods
+    number = 0
     for count in counts[:10]:
         past = [*past[1:], range(number, number + count)]
         number += count
@@ -44,7 +46,8 @@ def test_the_cache_holds_the_newest_ids_of_its_last_periods(capacity, periods, s
 
 @pytest.mark.parametrize("capacity", [256, 512, 768, 4608])
 def test_no_false_negatives_and_the_false_positive_rate_matches_the_thesis(capacity):
-    size, absent = capacity * 12 // 8, 16000
+    size = capacity * 12 // 8
+    absent = 16000
     bloom, own = filled(range(capacity), capacity, size)
     assert len(bloom) == size and own.found_in(bloom).bit_count() == capacity
     _, others = filled(range(capacity, capacity + absent), absent, size)

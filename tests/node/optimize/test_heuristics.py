@@ -49,7 +49,8 @@ def test_ci_computes_equations_5_11_and_5_13(seed):
     problem, _ = random_problem(seed, size, jobs=4, group=2 + seed % 2)
     brokers = tuple(range(size))
     edges = [edge(*pair) for pair in pairwise((*brokers, 0))]
-    cycle, ci = Cycle(brokers, problem.processing, [problem.links[link] for link in edges]), CostAndInterest()
+    cycle = Cycle(brokers, problem.processing, [problem.links[link] for link in edges])
+    ci = CostAndInterest()
     sums = map(sum, zip(*(ci.estimates(cycle, at, Exact(problem, at)) for at in brokers)))
     assert list(sums) == pytest.approx([problem.own_cost("ci", set(edges) - {link}, brokers) for link in edges])
     indirect = problem.indirect(brokers)
@@ -137,7 +138,8 @@ def test_only_feasible_links_are_created(heuristic):
 
 def test_with_asymmetric_link_costs_each_exchange_lowers_their_sum():
     """Otherwise the two ends could swap links back and forth."""
-    rng, (problem, tree) = random.Random(1), random_problem(1)
+    rng = random.Random(1)
+    (problem, tree) = random_problem(1)
     ratings = [[rng.uniform(0, 10) for _ in range(12)] for _ in range(12)]
     world = World("mst", problem, tree)
     for member, own in zip(world.members, ratings):

@@ -48,10 +48,14 @@ class FixedCosts:
 @pytest.mark.parametrize("heuristic", HEURISTICS)
 @pytest.mark.parametrize("seed", seeds(1, 50))
 def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic, seed):
-    (problem, tree), rng = random_problem(seed, BROKERS), random.Random(seed)
+    (problem, tree) = random_problem(seed, BROKERS)
+    rng = random.Random(seed)
     config = NodeConfig(optimize=heuristic, order=("none", "fifo", "causal")[seed % 3], **SETTINGS)
     world = World(config, np.full((BROKERS, BROKERS), 0.01), sorted(tree), seed, SubscriptionTable)
-    optimizers, trees, got, expected = [], [tree], Counter(), Counter()
+    optimizers = []
+    trees = [tree]
+    got = Counter()
+    expected = Counter()
     for node, broker in enumerate(world.brokers):
         ctx = broker.core.optimizer_context(FixedCosts(problem, node))
         optimizers.append(OPTIMIZERS[heuristic](ctx))
@@ -66,7 +70,9 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
         if edges(world.tree.links) != trees[-1]:
             trees.append(edges(world.tree.links))
 
-    world.on_delivered, world.on_record, world.on_sent = delivered, look, look
+    world.on_delivered = delivered
+    world.on_record = look
+    world.on_sent = look
     for job, (_, group) in enumerate(problem.jobs):
         for node in group[1:]:
             world.brokers[node].routing.subscribe("c", parse(f"job = {job}"))
@@ -89,7 +95,9 @@ class DenseLine(RadioWorld):
     def __init__(self, heuristic, seed, lossy=(), **more):
         self.lossy = lossy  # pairs that lose three datagrams in ten
         super().__init__(8, seed, optimize=heuristic, optimize_interval=1.0, optimize_lifetime=1.2, **more)
-        self.rng, self.got, self.expected = random.Random(seed), Counter(), Counter()
+        self.rng = random.Random(seed)
+        self.got = Counter()
+        self.expected = Counter()
         # Broker 1 has no subscription, so at least the link 0-2 lowers the cost.
         self.groups = [[0, 2, 7], *(self.rng.sample([0, *range(2, 8)], 3) for _ in range(3))]
         for node, broker in self.brokers.items():
@@ -182,7 +190,8 @@ def test_no_link_is_made_that_make_before_break_would_remove_again(make_before_b
 
 
 def test_a_broadcast_with_the_default_filter_fits_one_datagram():
-    config, far = NodeConfig(), 2**32 - 1
+    config = NodeConfig()
+    far = 2**32 - 1
     hops = config.optimize_hops
     message = wire.CostBroadcast((far,) * hops, (0.1,) * hops, (0.1,) * (hops - 1), bytes(config.optimize_filter))
     assert wire.encoded_size(wire.Data(((far, far, far),) * 16, message)) < wire.MAX_DATAGRAM - 64

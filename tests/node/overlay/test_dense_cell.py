@@ -17,9 +17,11 @@ REQUESTS = 60
 
 def share_answered(neighbors: int, apart: float, monkeypatch) -> float:
     """Return the fraction of requests answered. They come from the neighbors in turn, `apart` seconds apart."""
-    world, answered = RadioWorld(1), set()
+    world = RadioWorld(1)
+    answered = set()
     world.run(3.0)
-    intruder, names = Intruder(world, 0), range(1, neighbors + 1)
+    intruder = Intruder(world, 0)
+    names = range(1, neighbors + 1)
     monkeypatch.setattr(intruder.broker.tree.repair._relay, "send", lambda to, reply: answered.add(reply.request))
     for name in names:
         intruder.meet(name)
@@ -42,7 +44,8 @@ def test_sparse_cells_and_rare_requests_always_get_a_reply(neighbors, apart, mon
 
 def pause_after_join(neighbors: int, outcome: str, seed: int) -> float:
     """Return the time (s) that an orphan waits after a join with this outcome."""
-    world, chosen = RadioWorld(1, seed), []
+    world = RadioWorld(1, seed)
+    chosen = []
     intruder = Intruder(world, 0)
     for name in range(1, neighbors + 1):
         intruder.meet(name)
@@ -59,7 +62,8 @@ def test_an_orphan_pauses_only_briefly_for_a_busy_root():
 
 def pause_before_merge(trees: int, seed: int) -> float:
     """Return the time (s) from the first beacons of the lower leaders until a node tries to join one."""
-    world, joined = RadioWorld(0, seed), []
+    world = RadioWorld(0, seed)
+    joined = []
     world.hears[299] = set()
     world.boot(299)
     intruder = Intruder(world, 299)

@@ -55,7 +55,9 @@ def test_one_link_is_reserved_for_the_parent():
 
 def test_repeated_pointer_reversals_cannot_exceed_the_limit():
     world = tree_of((0, 1), max_links=4)
-    tree, intruder, links = world.brokers[1].tree, with_neighbors(world, 1), []
+    tree = world.brokers[1].tree
+    intruder = with_neighbors(world, 1)
+    links = []
     for name in NEIGHBORS:
         if (parent := tree.parent) is not None:
             intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].link_token))

@@ -130,7 +130,8 @@ def test_a_new_link_below_the_orphan_reverses_pointers():
     assert world.faults() == []
     parents = {n: world.nodes[n].tree.parent for n in world.nodes}
     assert parents == {0: None, 4: 0, 3: 4, 2: 3, 1: 2}
-    new, path = world.nodes[3].tree.links[4], (1, 2, 3, 4, 0)
+    new = world.nodes[3].tree.links[4]
+    path = (1, 2, 3, 4, 0)
     assert {n: reported(world, n, "replaced") for n in world.nodes} == {
         1: [(lost, new, path, "old_near")],
         2: [(lost, new, path, "on_path")],
@@ -229,11 +230,17 @@ def corrupt_ring(world, size):
     """Turn the pointers of the first hosts into a ring whose links are alive and which has no leader."""
     links = [LinkId.between(n, (n + 1) % size, 1000 + n) for n in range(size)]
     for n in range(size):
-        core, tree = world.nodes[n], world.nodes[n].tree
+        core = world.nodes[n]
+        tree = world.nodes[n].tree
         core.open = {links[n], links[n - 1]}
         tree.links = {link.other_end(n): link for link in core.open}
-        tree.parent, tree.leader, tree.leader_epoch, tree.sequence = (n + 1) % size, 99, 1, 50
-        tree.depth, tree.root_path, tree.state = 3, (n, (n + 1) % size, 98, 99), TreeState.MEMBER
+        tree.parent = (n + 1) % size
+        tree.leader = 99
+        tree.leader_epoch = 1
+        tree.sequence = 50
+        tree.depth = 3
+        tree.root_path = (n, (n + 1) % size, 98, 99)
+        tree.state = TreeState.MEMBER
 
 
 @pytest.mark.parametrize("size", [3, 4, 7])
@@ -380,7 +387,8 @@ def send_probe(world, node, far):
 
 def test_an_answered_probe_changes_nothing():
     world = converged(LINE)
-    before, dropped = world.links(), drops(world)
+    before = world.links()
+    dropped = drops(world)
     for node, far in ((1, 0), (1, 2)):  # its parent, its child
         send_probe(world, node, far)
     send_probe(world, 0, 3)  # not a tree neighbor, so no probe is sent
@@ -461,7 +469,9 @@ def test_a_tree_deeper_than_a_root_path_is_still_one_tree():
 
 
 def test_the_largest_messages_fit_a_datagram():
-    far, epoch, local = 2**32 - 1, 2**32 - 1, Peer(2**32 - 1, 2**32 - 1)
+    far = 2**32 - 1
+    epoch = 2**32 - 1
+    local = Peer(2**32 - 1, 2**32 - 1)
     reconfiguration_id = (far, far, far)
     ids = (far,) * MAX_WALK
     largest = [
@@ -522,7 +532,8 @@ def test_the_tree_recovers_from_arbitrary_messages(messages, seed):
 
 def test_a_flood_of_joins_and_offers_is_bounded():
     world = converged(LINE)
-    tree, handlers = world.nodes[2].tree, world.nodes[2].handlers
+    tree = world.nodes[2].tree
+    handlers = world.nodes[2].handlers
     peer = world.nodes[1].local
     for i in range(3000):
         handlers[wire.Relay](peer, wire.Relay(10**6 + i, wire.Join(i, None, (), (1, 2), ())))
@@ -535,8 +546,10 @@ def test_a_flood_of_joins_and_offers_is_bounded():
 
 def test_a_granted_join_is_evicted_last():
     world = converged(LINE)
-    handlers, tree = world.nodes[2].handlers, world.nodes[2].tree
-    near, beyond = world.nodes[3].local, world.nodes[1].local
+    handlers = world.nodes[2].handlers
+    tree = world.nodes[2].tree
+    near = world.nodes[3].local
+    beyond = world.nodes[1].local
     for request in range(MAX_INCOMING):
         handlers[wire.Relay](near, wire.Relay(10**6 + request, wire.Join(request, None, (), (3, 2), ())))
     handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (3, 2), (2, 1), 0)))

@@ -17,7 +17,8 @@ LOSSES = [0.0, 0.05, 0.2, 0.4]
 
 def assert_converges(world):
     """Stop changing the radio topology, and assert that the tree converges."""
-    world.loss, world.delay = 0.0, (0.001, 0.01)
+    world.loss = 0.0
+    world.delay = (0.001, 0.01)
     world.run(world.time + 1)
     world.settle(40)
 
@@ -38,14 +39,16 @@ def walk(seed):
             host = rng.choice(sorted(world.adjacent))
             world.cut = {(host, other) for other in world.adjacent if rng.random() < 0.5}
     world.run(world.time + 7)  # all crashed hosts have restarted
-    walkers.moving, world.cut = False, set()
+    walkers.moving = False
+    world.cut = set()
     assert_converges(world)
 
 
 def fail(seed):
     """Nobody moves, but links fail in quick succession, often at one end only: repairs overlap."""
     rng = random.Random(seed)
-    count, density = rng.randint(3, 12), rng.choice([0.25, 0.4, 0.7])
+    count = rng.randint(3, 12)
+    density = rng.choice([0.25, 0.4, 0.7])
     world = World(
         count,
         seed,
@@ -72,7 +75,8 @@ def fail(seed):
 def meet(seed):
     """Leaders join neighboring trees in arbitrary order while links fail."""
     rng = random.Random(seed)
-    count, density = rng.randint(3, 10), rng.choice([0.4, 0.7, 1.0])
+    count = rng.randint(3, 10)
+    density = rng.choice([0.4, 0.7, 1.0])
     world = World(
         count,
         seed,
@@ -117,7 +121,8 @@ def test_thousands_of_histories(kind, block):
 
 @pytest.mark.extended
 def test_moving_hosts_exercise_the_transition_tables(monkeypatch):
-    seen, modules = set(), (tree, repair, merge)
+    seen = set()
+    modules = (tree, repair, merge)
 
     def recording(table, before, after):
         seen.add((before, after))

@@ -51,7 +51,8 @@ def request(route, **fields):
 def test_a_grant_for_an_expired_join_commits_nothing():
     """join.py relies on this, even if the next JOIN takes the same route."""
     world = converged([(0, 1), (1, 2)])
-    core, outcomes = world.nodes[0], []
+    core = world.nodes[0]
+    outcomes = []
     sent = relayed(core)
     core.tree.join.start((0, 1, 9), None, None, 3, outcomes.append)
     core.tree.join.cancel()
@@ -150,7 +151,8 @@ def test_an_orphan_asks_a_new_neighbor_at_once():
 def seeking(**options):
     """Return a world, an orphan, and the list of its intercepted route requests with their times."""
     world = converged(LINE, **options)
-    core, broadcasts = world.nodes[2], []
+    core = world.nodes[2]
+    broadcasts = []
     relayed(core)
     broadcast = core.broadcast
 
@@ -190,7 +192,8 @@ def test_in_another_tree_the_shallowest_candidate_wins(parent_selection):
 
 def test_requests_have_a_hop_limit():
     world = converged(LINE, request_hops=2)
-    core, broadcasts = world.nodes[1], []
+    core = world.nodes[1]
+    broadcasts = []
     core.broadcast = lambda *messages: broadcasts.extend(messages)
     for hops in ((101, 0), (100, 101, 0)):
         core.tree.repair.on_broadcast_rreq(Peer(0, 1), request(hops))
@@ -211,10 +214,8 @@ def test_only_a_fresh_beacon_resets_the_leader_timeout():
     """Otherwise a beacon that loops in a cycle would keep the cycle alive."""
     world = converged(LINE)
     tree = world.nodes[2].tree
-    heard, leader = (
-        tree._leader_heard_at,
-        wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0)),
-    )
+    heard = tree._leader_heard_at
+    leader = wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0))
     world.run(world.time + 0.1)
     for more, fresh in ((0, False), (1, True)):
         tree.link_handlers[wire.Leader](tree.links[1], leader._replace(sequence=leader.sequence + more))
@@ -223,7 +224,8 @@ def test_only_a_fresh_beacon_resets_the_leader_timeout():
 
 def test_a_new_child_gets_a_beacon_unless_the_parent_is_attaching():
     for known in (True, False):
-        core, sent = converged(LINE).nodes[1], []
+        core = converged(LINE).nodes[1]
+        sent = []
         if not known:
             core.tree.set_parent(0)
         core.send = lambda links, message: sent.append(type(message))
@@ -280,7 +282,8 @@ def test_offers_must_come_from_children_and_are_rate_limited():
 
 def test_a_leader_limits_offers_selects_the_nearest_and_retries_if_busy():
     world = converged(LINE)
-    core, asked = world.nodes[0], []
+    core = world.nodes[0]
+    asked = []
     core.tree.join.start = lambda route, reconfiguration_id, path, hops, answered: asked.append((route, answered))
     for number in range(MAX_OFFERS + 1):
         core.tree.merge._collect(Offer(False, 7, 50 - number, (0, 100 + number)))
@@ -293,7 +296,8 @@ def test_a_leader_limits_offers_selects_the_nearest_and_retries_if_busy():
 
 def test_a_merge_ends_after_max_failures():
     world = converged(LINE)
-    core, tried = world.nodes[0], []
+    core = world.nodes[0]
+    tried = []
     core.tree.join.start = lambda route, reconfiguration_id, path, hops, answered: (
         tried.append(route),
         answered("timeout"),
@@ -307,7 +311,9 @@ def test_a_merge_ends_after_max_failures():
 @pytest.mark.parametrize(("hops", "factor"), [(3, 1), (4 * HOPS_PER_TIMEOUT, 4)])
 def test_the_timeout_of_a_join_grows_with_a_long_route(hops, factor):
     world = converged([(0, 1), (1, 2)])
-    core, started, ended = world.nodes[0], world.time, []
+    core = world.nodes[0]
+    started = world.time
+    ended = []
     relayed(core)
     core.tree.join.start((0, 1, 9), None, None, hops, lambda outcome: ended.append((outcome, world.time - started)))
     world.run(started + 5 * core.config.join_wait)
@@ -316,7 +322,8 @@ def test_the_timeout_of_a_join_grows_with_a_long_route(hops, factor):
 
 def test_a_merge_ends_after_max_busy_retries():
     world = converged(LINE)
-    tree, tried = world.nodes[0].tree, []
+    tree = world.nodes[0].tree
+    tried = []
     tree.join.start = lambda route, lost, path, hops, done: (tried.append(route), done("busy"))
     tree.merge._collect(Offer(False, 7, 1, (0, 100)))
     world.run(world.time + 10)
@@ -334,7 +341,8 @@ def test_an_orphan_grants_only_to_higher_ids(originator, reply):
 @pytest.mark.parametrize("had_link", [True, False])
 def test_the_far_end_closes_the_lost_link_and_acts_as_old_end_only_if_the_link_was_open(had_link):
     core = converged(LINE).nodes[0]
-    sent, lost = relayed(core), core.tree.links[1] if had_link else LinkId(0, 1, 77)
+    sent = relayed(core)
+    lost = core.tree.links[1] if had_link else LinkId(0, 1, 77)
     receives(core, 2, wire.Join(5, lost, (), (1, 2, 0), ()))
     core.tree.confirm_pending_link(LinkId(0, 2, sent[0][1].link_token))
     assert lost not in core.open

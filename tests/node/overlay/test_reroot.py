@@ -19,7 +19,8 @@ from tests.node.support.reroot_world import World
 
 def meshed(seed, **options):
     rng = random.Random(seed)
-    count, density = rng.randint(4, 9), rng.choice([0.3, 0.6, 1.0])
+    count = rng.randint(4, 9)
+    density = rng.choice([0.3, 0.6, 1.0])
     world = World(count, seed, order=rng.choice(["none", "fifo", "causal"]), **options)
     world.link(*rng.sample(range(count), count))
     for pair in combinations(range(count), 2):
@@ -50,7 +51,8 @@ def faulty(seed):
     """Links fail, often at one end only; hosts crash and restart."""
     rng = random.Random(-seed)
     world = meshed(seed, exchange_wait=rng.choice([0.05, 0.5, 3.0]), join_wait=rng.choice([0.5, 2.0]))
-    world.loss, world.delay = rng.choice([0.0, 0.1, 0.3]), rng.choice([0.003, 0.03, 0.3])
+    world.loss = rng.choice([0.0, 0.1, 0.3])
+    world.delay = rng.choice([0.003, 0.03, 0.3])
     faults = rng.choice([0.03, 0.1, 0.3])
     for _ in range(100):
         world.run(rng.expovariate(1 / 0.03))
@@ -64,7 +66,8 @@ def faulty(seed):
             world.crash(node)
             world.at(world.time + rng.uniform(0.01, 2), lambda node=node: world.boot(node))
     world.run(2)
-    world.loss, world.delay = 0.0, 0.003
+    world.loss = 0.0
+    world.delay = 0.003
     world.run(20)
     world.check_at_rest()
     return world
@@ -96,7 +99,8 @@ def test_many_histories(history, block):
 
 
 # ---- the rules, one by one: the chain 0 - 1 - 2 - 3 - 4 led by 0, where 4 also hears 0
-CYCLE, NEW = (4, 3, 2, 1, 0), LinkId(0, 4, 77)
+CYCLE = (4, 3, 2, 1, 0)
+NEW = LinkId(0, 4, 77)
 
 
 @pytest.fixture
@@ -154,7 +158,8 @@ GRANT = wire.Grant(5, (9, 4), (4, 3, 2, 1, 0), 0)
     ("hold release walk grant", wire.Grant),
 ])  # fmt: skip
 def test_no_join_gets_below_the_child_end_of_a_locked_link(chain, monkeypatch, steps, answer):
-    tree, sent = chain.tree(2), []
+    tree = chain.tree(2)
+    sent = []
     monkeypatch.setattr(chain.brokers[2].relay, "send", lambda to, message, *_: sent.append((to, type(message))))
     for step in steps.split():
         if step in ("hold", "release"):

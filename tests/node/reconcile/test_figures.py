@@ -17,7 +17,9 @@ from tests.node.support.figures import FIGURES, Net
 from tests.node.support.timed_world import LINK, TimedWorld
 
 FILTERS = [parse(f'kind = "{kind}"') for kind in "abc"]
-T_U, T_S, T_WAIT = 0.15, 0.2, 0.31
+T_U = 0.15
+T_S = 0.2
+T_WAIT = 0.31
 
 
 def delay(link, sender):
@@ -39,7 +41,8 @@ class LockstepWorld(TimedWorld):
     def _notify(self, node, name, arguments):
         self.net.run(self.time)
         super()._notify(node, name, arguments)
-        one, net = self.net.dispatchers[node], self.net
+        one = self.net.dispatchers[node]
+        net = self.net
         if name == "lost":
             net.closed(arguments[0])
             one.remove_link_to(arguments[0])
@@ -53,7 +56,8 @@ class LockstepWorld(TimedWorld):
             net.at(net.time, lambda: one.abandoned(arguments[0]))
 
     def sent(self, node, link, message):
-        kind, filters = message.name, getattr(message, "filters", ())
+        kind = message.name
+        filters = getattr(message, "filters", ())
         assert kind in ("SUB", "UNSUB", "FLUSH")
         keys = {
             "SUB": lambda: frozenset(one.hash for one in filters),
@@ -97,7 +101,8 @@ def history(protocol, seed):
     broken = []
     for _ in range(rng.randrange(4, 22)):
         action = rng.choice(["subscribe", "subscribe", "unsubscribe", "exchange", "exchange", "cut", "repair", "wait"])
-        node, subscription = rng.randrange(count), rng.choice(FILTERS)
+        node = rng.randrange(count)
+        subscription = rng.choice(FILTERS)
         subscribed = subscription.hash in world.cores[node].clients._filters["c"]
         if action in ("subscribe", "unsubscribe") and subscribed == (action == "unsubscribe"):
             world.client(node, subscription, action == "subscribe")

@@ -109,7 +109,8 @@ def InformedThatWaitsForActivateForEver(informed, routing):
 @mutant(Informed)
 def InformedThatOpensTheLinkAtActivate(informed, routing):
     """Follows figure 9 literally: the neighbor is added on ACTIVATE, and its earlier subscriptions are lost."""
-    add_link, activate = routing.add_link, informed.new_end.activate
+    add_link = routing.add_link
+    activate = informed.new_end.activate
 
     def late(link, *args):
         if informed.new_end.is_waiting(link):
@@ -170,7 +171,8 @@ def PathThatLeavesItsNewLinkWaiting(path, routing):
         if cause != "timeout" or link not in left:
             activate(link, only, cause)
 
-    path.new_end.restart_timer, path.new_end.activate = left.add, activate
+    path.new_end.restart_timer = left.add
+    path.new_end.activate = activate
 
 
 # Needs an UNSUB that crosses REC: about three histories in a thousand. test_path.py has such a history.

@@ -209,8 +209,10 @@ def test_oversized_padd_falls_back():
 
 def test_invalid_reservations_are_refused():
     world = figure_6(ReconfigurationPath)
-    core, link = world.cores[E], world.links[frozenset((A, E))]
-    reconfiguration_id, new = (A, B, 3), (C, D, 9)
+    core = world.cores[E]
+    link = world.links[frozenset((A, E))]
+    reconfiguration_id = (A, B, 3)
+    new = (C, D, 9)
     for path in ((), (A,), (E, A), (A, F, E), (A, E, E, C, D, B), (A, E, F, C, G, B), (A, E, F, C, D, X)):
         core.take_sent()
         core.receive(link, wire.Reserve(reconfiguration_id, new, path))
@@ -299,10 +301,12 @@ def test_reassemblies_for_unopened_links_are_bounded():
     """The first fragment of an ACTIVATE is evicted before the second arrives."""
     world = figure_6(ReconfigurationPath)
     reconciler = world.cores[C].reconciler
-    routed, reassemblies = reconciler.routed_handlers, reconciler.new_end.reassemblies
+    routed = reconciler.routed_handlers
+    reassemblies = reconciler.new_end.reassemblies
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 0, 2, ()))
     for link_token in range(2, MAX_RECONFIGURATIONS + 12):
-        reconfiguration_id, path = LinkId(A, C, link_token), (A, D, C)
+        reconfiguration_id = LinkId(A, C, link_token)
+        path = (A, D, C)
         routed[wire.PathRefused](path, wire.PathRefused(reconfiguration_id))
         reconciler.replaced(reconfiguration_id, reconfiguration_id, LinkId(C, D, link_token), path, "old_far")
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 1, 2, ()))
@@ -314,7 +318,8 @@ def test_reassemblies_for_unopened_links_are_bounded():
 # ---- single steps
 def test_far_old_end_replies_after_detecting_the_loss():
     world = figure_6(ReconfigurationPath)
-    core, reconfiguration_id = world.cores[B], world.links[frozenset((A, B))]
+    core = world.cores[B]
+    reconfiguration_id = world.links[frozenset((A, B))]
     core.take_sent()
     core.receive(world.links[frozenset((B, G))], wire.Reserve(reconfiguration_id, (C, D, 77), (A, E, F, C, D, G, B)))
     assert core.take_sent() == []
@@ -324,7 +329,8 @@ def test_far_old_end_replies_after_detecting_the_loss():
 
 def test_unexpected_rec_applies_pdel_and_triggers_a_snapshot():
     world = figure_6(ReconfigurationPath)
-    core, link = world.cores[E], world.links[frozenset((A, E))]
+    core = world.cores[E]
+    link = world.links[frozenset((A, E))]
     assert BLACK.hash in core.routing.table.filters_of(link)
     core.take_sent()
     core.receive(link, wire.Rec((A, B, 77), (), (BLACK.hash,)))

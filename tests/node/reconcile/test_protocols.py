@@ -54,9 +54,11 @@ def test_figure_6_ends_with_the_right_tables(reconciler, flush):
 @pytest.mark.extended
 def test_protocol_sends_less_than_the_strawman(reconciler):
     """A small version of figures 14 and 27: 60 brokers, identity forwarding, the same exchanges for each protocol."""
-    cost, involved = {}, {}
+    cost = {}
+    involved = {}
     for protocol in (Strawman, reconciler):
-        world, rng = TimedWorld(60, [], protocol), random.Random(5)
+        world = TimedWorld(60, [], protocol)
+        rng = random.Random(5)
         for node in range(1, 60):
             world.join(node, max(0, node - rng.randint(1, 4)))
         filters = [parse(f"c{number} exists") for number in range(60)]
@@ -355,7 +357,8 @@ def test_piggybacked_flush_crosses_each_link_once():
 
 def test_sub_with_a_repeated_flush_is_applied():
     world = figure_6(Notified, flush="piggyback")
-    reconfiguration_id, core = LinkId(A, B, 77), world.cores[G]
+    reconfiguration_id = LinkId(A, B, 77)
+    core = world.cores[G]
     for far, subscription in ((B, GRAY), (D, BLACK)):
         core.receive(world.links[frozenset((G, far))], wire.SubFlush((subscription,), None, reconfiguration_id))
     assert BLACK.hash in core.routing.table.filters_of(world.links[frozenset((G, D))])
@@ -383,7 +386,8 @@ def test_abandoned_link_is_processed_immediately(protocol):
 # ---- ACTIVATE
 def test_fragment_index_out_of_range_is_dropped():
     world = figure_6(Informed)
-    core, reconfiguration_id = world.cores[C], LinkId(A, B, 77)
+    core = world.cores[C]
+    reconfiguration_id = LinkId(A, B, 77)
     for index in (0, 2):
         core.reconciler.routed_handlers[wire.InformedActivate](
             (A, C), wire.InformedActivate(reconfiguration_id, index, 2, ())
@@ -420,7 +424,8 @@ def test_activate_carries_p_after_an_early_flush():
     world = figure_6(Informed)
     announced = []
     world.relay = lambda route, message: announced.append((route, message))
-    reconfiguration_id, core = world.cut(A, B), world.cores[A]
+    reconfiguration_id = world.cut(A, B)
+    core = world.cores[A]
     core.receive(world.links[frozenset((A, E))], wire.Flush(reconfiguration_id, ()))
     assert causes(world) == [(A, "flush")]
     core.reconciler.replaced(

@@ -39,7 +39,8 @@ class Walk:
             for place in self.places.values():
                 place[:] = [min(max(at + rng.gauss(0, 0.06), 0.0), 3.0) for at in place]
             self.place(1.3)
-            node, subscription = rng.randrange(len(self.places)), rng.choice(FILTERS)
+            node = rng.randrange(len(self.places))
+            subscription = rng.choice(FILTERS)
             if rng.random() < 0.5:
                 self.world.brokers[node].subscribe("c", subscription)
                 self.subscribed[node].add(subscription)
@@ -61,7 +62,8 @@ class Walk:
     def check(self):
         assert len(self.world.leaders()) == 1
         for node, broker in self.world.brokers.items():
-            routing, reconciler = broker.routing, broker.core.reconciler
+            routing = broker.routing
+            reconciler = broker.core.reconciler
             for link in routing.links:
                 assert routing.table.filters_of(link) == self.expected_filters(link.other_end(node), node)
             assert not (routing.overrides.held or routing.overrides.deferred or routing.overrides.assumed)

@@ -149,7 +149,8 @@ def test_push_evicts_the_oldest_request():
 def test_push_reaches_covered_subscribers():
     """A subscriber to x > 5 behind one to x > 3 receives gossip about the wider filter, and requests its events."""
 
-    wide, narrow = parse("x > 3"), parse("x > 5")
+    wide = parse("x > 3")
+    narrow = parse("x > 5")
     core = RecoveryHarness(Push, forwarding="covering").subscribe(2)
     core.table.add(link(3), wide)
     core.table.add("c", narrow)
@@ -481,7 +482,8 @@ def test_incompatible_settings_are_refused(config, finding):
 
 def test_interval_backs_off_and_resets():
     rng = random.Random(1)
-    fixed, adaptive = GossipInterval(2.0, False, rng), GossipInterval(2.0, True, rng)
+    fixed = GossipInterval(2.0, False, rng)
+    adaptive = GossipInterval(2.0, True, rng)
     for _ in range(20):
         fixed.back_off()
         adaptive.back_off()

@@ -40,7 +40,8 @@ RETURNED = [(0, True, 0, 0.0), *[(0, True, 0, 1.0)] * 19, (2, True, 0, 0.0), (0,
 def test_cache_respects_its_limits_and_finds_events_by_id_tag_and_pattern(additions, eviction, seed):
     clock = Clock()
     cache = make_cache(2500, 20.0, eviction, clock, random.Random(seed))
-    added, pattern = {}, parse("even = true")
+    added = {}
+    pattern = parse("even = true")
     for sequence, local, size, wait in additions:
         clock.time += wait
         event = tagged_event(sequence, [(A, sequence)], payload=bytes(size), even=sequence % 2 == 0)

@@ -25,8 +25,11 @@ def test_counter_never_decreases(history):
     """Every event is counted while its pattern is subscribed, and for one lifetime afterwards."""
     clock = Clock()
     filters = {kind: parse(f'kind = "{kind}"') for kind in "ab"}
-    published, live, sequence = PublisherCounters(60.0, clock), {"a", "b"}, 0
-    last, gone = {"a": 0, "b": 0}, {}
+    published = PublisherCounters(60.0, clock)
+    live = {"a", "b"}
+    sequence = 0
+    last = {"a": 0, "b": 0}
+    gone = {}
     for kind, publish, wait in history:
         clock.time += wait
         if not publish:
@@ -48,7 +51,8 @@ def test_counter_never_decreases(history):
 
 def test_a_withdrawn_filter_is_counted_for_one_lifetime():
     clock = Clock()
-    published, pattern = PublisherCounters(60.0, clock), parse('kind = "a"')
+    published = PublisherCounters(60.0, clock)
+    pattern = parse('kind = "a"')
     assert published.count(1, {"kind": "a"}, [pattern.hash]) == ((pattern.hash, 1),)
     published.withdraw(pattern)
     clock.time = 59.0
@@ -87,7 +91,8 @@ def test_tags_are_bounded_and_assigned_round_robin():
 
 
 def test_gaps_are_detected_after_the_baseline():
-    numbers, counter = CounterTable(Clock()), (A, 7, 1)
+    numbers = CounterTable(Clock())
+    counter = (A, 7, 1)
     assert list(numbers.update(counter, 50)) == []  # the baseline
     assert numbers.update(counter, 50) is None and numbers.update(counter, 49) is None
     assert list(numbers.update(counter, 51)) == []

@@ -237,7 +237,8 @@ def slow_path(mutant=None) -> RecoveryWorld:
     world.publish(0, "a")
     held = []
     strategy = world.brokers[1].routing
-    strategy.link_handlers, received = dict(strategy.link_handlers), strategy._event_received
+    strategy.link_handlers = dict(strategy.link_handlers)
+    received = strategy._event_received
     world.brokers[1].core.link_handlers = {**world.brokers[1].core.link_handlers}
     for kind in list(strategy.link_handlers):
         if strategy.link_handlers[kind] == received:

@@ -20,8 +20,13 @@ class FakeDevice:
     """A simulated radio that sends arbitrary messages."""
 
     def __init__(self, world: World, host: int, near: int, token: bytes = b"k" * 16, epoch: int = 1) -> None:
-        self.world, self.host, self.near, self.token, self.epoch = world, host, near, token, epoch
-        self.radio, self.counter = host, 0
+        self.world = world
+        self.host = host
+        self.near = near
+        self.token = token
+        self.epoch = epoch
+        self.radio = host
+        self.counter = 0
         self.heard: list[wire.Message] = []
         self.sequence = 0
         world.sim.crash(host)
@@ -51,7 +56,8 @@ class FakeDevice:
 
     def attach(self, attach_sequence: int = 1, previous_brokers=(), filters=(), link_token: int = 77) -> str | None:
         """Attach, and return the reason of a refusal, "" on success, or None without a reply."""
-        self.link_token, self.sequence = link_token, 0
+        self.link_token = link_token
+        self.sequence = 0
         self.send(wire.Attach(link_token, attach_sequence, self.token, tuple(previous_brokers), ()))
         answers = [m for m in self.heard if type(m) is wire.Attached and m.link_token == link_token]
         if not answers or not answers[-1].refused:

@@ -55,10 +55,12 @@ def test_an_unresponsive_broker_is_avoided():
 
 def test_margin_and_dwell_time():
     device = world_with_device(hears=(0, 1)).sim.brokers[DEVICE]
-    beacons, now = device._selector, device.env.now()
+    beacons = device._selector
+    now = device.env.now()
     here, other = (beacons._candidates[node] for node in (device.broker, 1 - device.broker))
     for candidate in (here, other):
-        candidate.slots, candidate.entry.beacons = 16, 0xFFFF
+        candidate.slots = 16
+        candidate.entry.beacons = 0xFFFF
     beacons._better_since = here.peer.node, now - device.config.roam_dwell
     assert beacons.better(here.peer.node) is None, "no better"
     here.entry.beacons = 0
@@ -69,13 +71,15 @@ def test_margin_and_dwell_time():
 
 def test_backoff_doubles_and_replays_are_rejected():
     device = world_with_device().sim.brokers[DEVICE]
-    beacons, now = device._selector, device.env.now()
+    beacons = device._selector
+    now = device.env.now()
     pauses = []
     for _ in range(6):
         beacons.back_off(0)
         pauses.append(beacons._candidates[0].avoid_until - now)
     assert pauses == [MIN_BACKOFF * 2**tries for tries in range(5)] + [MAX_BACKOFF]
-    peer, source = beacons._candidates[0].peer, beacons._candidates[0].entry.source
+    peer = beacons._candidates[0].peer
+    source = beacons._candidates[0].entry.source
     assert beacons.accept(peer, 1 << 20, source) and not beacons.accept(peer, 1 << 20, source)
 
 

@@ -18,7 +18,9 @@ MANY = [f"x = {number}" for number in range(2100)]
 @pytest.mark.extended_after(1)
 def test_each_filter_is_admitted_or_denied_without_detaching(filters, queue, attached):
     world = World(1, delay=0.002, channel_queue=queue)
-    broker, device, denied = world.sim.brokers[0], world.sim.brokers[DEVICE], []
+    broker = world.sim.brokers[0]
+    device = world.sim.brokers[DEVICE]
+    denied = []
     device.on_denied = lambda client, wanted: denied.append(wanted.hash)
     world.subscribe(DEVICE, 'kind = "alarm"')
     world.hear(DEVICE, [0])

@@ -98,7 +98,8 @@ def test_events_from_a_partitioned_broker_arrive_late():
 @pytest.mark.parametrize("options", [{}, {"replay_window": 0}], ids=["backfill", "handoff alone"])
 def test_late_events_are_marked_recovered(options):
     world = world_with_device(handoff_wait=1.5, **options)
-    usual, late = [], []
+    usual = []
+    late = []
     device = world.sim.brokers[DEVICE]
     device.attach("program", usual.append, late.append)
     device.subscribe("program", 'kind = "a"')
@@ -356,7 +357,8 @@ def test_a_merge_refreshes_the_duplicate_history():
 )
 def test_reattachment_during_a_handoff(back, phases, monkeypatch):
     """The session enters SERVED once, whichever of the two attachments is current when the wait ends."""
-    world, seen = world_with_device(), []
+    world = world_with_device()
+    seen = []
     enter = Session.enter
 
     def noting(self, phase):

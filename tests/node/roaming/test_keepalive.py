@@ -23,7 +23,8 @@ def sent_by(world: World, host: int, kind: str) -> int:
 def test_the_broker_answers_each_alive():
     world = world_with_device(delay=0.0)
     world.run(60.0)
-    asked, answered = sent_by(world, DEVICE, "ALIVE"), sent_by(world, 0, "SERVED")
+    asked = sent_by(world, DEVICE, "ALIVE")
+    answered = sent_by(world, 0, "SERVED")
     assert asked == answered and 28 <= asked <= 34  # every 2 s since it attached
     assert not world.kinds("device_detached")
 

@@ -24,7 +24,8 @@ from roamcast.node.routing.duplicates import SeenEvents
 from tests.node.support.roaming_world import World, in_memory
 from tests.support.examples import examples
 
-BROKERS, DEVICE = 4, 4
+BROKERS = 4
+DEVICE = 4
 FILTERS = 'kind = "a"', 'kind = "b"'
 QUIET = 40.0  # s: four STOPs after the last cut, at least
 COUNTED = 1.5  # s after a subscription until it must be known everywhere

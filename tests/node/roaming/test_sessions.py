@@ -87,8 +87,10 @@ def test_the_longest_absent_device_is_evicted():
 
 def test_a_repeated_attach_gets_the_same_reply():
     world = world_with_device()
-    device, sessions = world.sim.brokers[DEVICE], world.sim.brokers[0].sessions
-    session, said = sessions.by_device[DEVICE], []
+    device = world.sim.brokers[DEVICE]
+    sessions = world.sim.brokers[0].sessions
+    session = sessions.by_device[DEVICE]
+    said = []
     sessions._endpoint.unicast = lambda to, *messages: said.extend(messages)
     sessions._on_attach(device.local, wire.Attach(session.link_token, session.attach_sequence, session.token, (), ()))
     assert [(type(one), one.session, one.refused) for one in said] == [(wire.Attached, session.id, "")]
@@ -152,7 +154,8 @@ def test_a_repeated_batch_counts_once():
 
 def test_a_stopped_buffer_is_kept_until_the_last_fetch():
     broker = world_with_device().sim.brokers[0]
-    handoffs, session = broker.sessions.handoffs, broker.sessions.by_device[DEVICE]
+    handoffs = broker.sessions.handoffs
+    session = broker.sessions.by_device[DEVICE]
     (link,) = broker.routing.links
     events = [Entry(held(number)) for number in range(BATCH_EVENTS + 1)]
     handoffs._stopped.put(DEVICE, StoppedBuffer(session.token, 1, 2, events, 99.0))
@@ -165,7 +168,8 @@ def test_a_stopped_buffer_is_kept_until_the_last_fetch():
 
 def test_a_returning_device_reclaims_its_stopped_buffer():
     world = world_with_device()
-    handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].local
+    handoffs = world.sim.brokers[0].sessions.handoffs
+    device = world.sim.brokers[DEVICE].local
     session = handoffs._sessions.by_device[DEVICE]
     message = wire.Attach(7, 9, session.token, (), ())
     events = [Entry(held(1))]

@@ -46,7 +46,8 @@ def sent(world, name):
 
 def chain(nodes, **config):
     """Return a chain of brokers whose last one subscribes to `x > 0`, and the values of x that it receives."""
-    world, received = RadioWorld(nodes, advertisements="on", replay_window=WINDOW, **config), []
+    world = RadioWorld(nodes, advertisements="on", replay_window=WINDOW, **config)
+    received = []
     world.link(*range(nodes))
     for broker in world.brokers.values():
         broker.attach("c", lambda event: received.append(event.attributes["x"]))
@@ -105,7 +106,9 @@ def test_a_pull_requests_backfill_even_after_a_covering_subscription():
 @pytest.mark.parametrize("loss", [0.0, 0.1])
 def test_a_program_may_advertise_publish_and_exit_at_once(loss):
     world, received = chain(5)
-    before, publisher, world.loss = tables(world), world.brokers[0], loss
+    before = tables(world)
+    publisher = world.brokers[0]
+    world.loss = loss
     publisher.advertise("c", "x < 9")
     for x in (1, 2, 3):
         publisher.publish("c", {"x": x})
@@ -117,7 +120,8 @@ def test_a_program_may_advertise_publish_and_exit_at_once(loss):
 
 def test_an_advertisement_lingers_for_a_window_after_its_latest_withdrawal_and_stays_if_renewed():
     world, _ = chain(2)
-    publisher, far = world.brokers[0], world.brokers[1].routing.advertisements.table
+    publisher = world.brokers[0]
+    far = world.brokers[1].routing.advertisements.table
     for _ in range(3):
         publisher.advertise("c", "*")
         publisher.unadvertise("c", "*")
@@ -210,7 +214,8 @@ def test_advertising_nothing_is_refused():
 
 def test_a_repeated_advertisement_counts_once():
     world, (clients, _) = tree((0, 1))
-    core, everything = world.cores[0], parse("*")
+    core = world.cores[0]
+    everything = parse("*")
     for _ in range(1000):
         clients.advertise("c", everything)
     assert len(core.env.of_kind("advertised")) == 1
@@ -237,7 +242,8 @@ def test_lingering_advertisements_count_towards_the_limit():
 def test_a_neighbors_advertisements_are_bounded(monkeypatch):
     monkeypatch.setattr(capacity, "TABLE_ENTRIES", 2 * 50)  # for two tables
     world, _ = tree((0, 1))
-    core, (link,) = world.cores[0], world.links.values()
+    core = world.cores[0]
+    (link,) = world.links.values()
     for part in batches(parse(f"x = {x}") for x in range(50 + 100)):
         core.receive(link, wire.Adv(part))
     assert len(core.routing.advertisements.table) == 50 + 1  # and the wildcard

@@ -32,7 +32,8 @@ def check(forwarding, count, events):
         return False
 
     for seed in range(count):
-        history, reconciler = drawn(f"{forwarding} {seed}"), reconcilers[seed % len(reconcilers)]
+        history = drawn(f"{forwarding} {seed}")
+        reconciler = reconcilers[seed % len(reconcilers)]
         if fails(history, reconciler):
             run(histories.smaller(history, partial(fails, reconciler=reconciler)), reconciler)
 

@@ -17,7 +17,8 @@ from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import Env, TreeWorld
 
-LINK, OTHER = LinkId(0, 1, 9), LinkId(0, 2, 9)
+LINK = LinkId(0, 1, 9)
+OTHER = LinkId(0, 2, 9)
 ALL = parse("*")
 
 
@@ -27,7 +28,8 @@ def event(number, size=0, **attributes):
 
 def partition_and_merge(apart, publish_after=0.0, subscribe_late=False, **config):
     """Separate two hosts for `apart` seconds while host 0 publishes. Return the world and host 1's deliveries."""
-    world, received = RadioWorld(2, **config), []
+    world = RadioWorld(2, **config)
+    received = []
     world.link(0, 1)
     world.brokers[0].attach("p", lambda event: None)
     world.brokers[1].attach(
@@ -209,7 +211,8 @@ def test_events_evicted_while_waiting_are_recorded():
 
 @pytest.mark.parametrize(("delay", "offers"), [(11.0, 1), (backfill.OFFER_TIMEOUT + 1, 2)])
 def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
-    env, sent = Env([]), []
+    env = Env([])
+    sent = []
     cache = RecentEvents(10.0, event_store(env))
     sender = backfill.Backfill(env, SimpleNamespace(send=lambda _, offer: sent.append(offer)), cache, None)
     for number, env.time in enumerate([0.0, delay]):  # the first event leaves the cache
@@ -231,7 +234,8 @@ def test_a_closed_links_events_are_recorded_and_use_the_next_link():
 
 
 def test_hundreds_of_events_arrive_over_radio_after_a_long_outage():
-    world, received = RadioWorld(2), []
+    world = RadioWorld(2)
+    received = []
     world.link(0, 1)
     world.brokers[0].attach("p", lambda event: None)
     world.brokers[1].attach("s", lambda event: received.append(event.sequence))

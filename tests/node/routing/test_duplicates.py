@@ -27,7 +27,9 @@ def test_a_forged_sequence_number_does_not_block_its_source(ahead):
 @given(st.integers(0, 2**32 - 1), st.lists(st.one_of(st.integers(-5000, WINDOW - 1), st.just(1)), max_size=60))
 def test_no_duplicate_passes_after_a_single_jump(jump, steps):
     """A step of WINDOW or more would be a second jump, after which duplicates may pass."""
-    seen, accepted, at = SeenEvents(), set(), 10_000
+    seen = SeenEvents()
+    accepted = set()
+    at = 10_000
     for number, step in enumerate(steps):
         at = min(2**32 - 1, max(1, at + step + (jump if number == len(steps) // 2 else 0)))
         for sequence in (at, at - 3, at, at - 4095, at - 9000):
@@ -70,7 +72,8 @@ def test_conflicting_events_are_each_accepted_once():
 
 
 def test_sequence_gaps_allocate_no_checksums():
-    seen, before = SeenEvents(), memory.in_use()
+    seen = SeenEvents()
+    before = memory.in_use()
     for source in range(capacity.SEEN_SOURCES):
         for sequence in (1, 4000, 10**6, 10**6 + 4000):
             seen.add_if_new(source, 1, sequence, 0.0)
@@ -88,7 +91,8 @@ def test_the_total_of_checksums_is_bounded(monkeypatch):
 
 @given(st.lists(st.integers(-WINDOW, WINDOW - 1) | st.integers(-3, 3), max_size=40))
 def test_checksums_follow_the_sliding_window(steps):
-    seen, accepted = SeenEvents(), {10 * WINDOW}
+    seen = SeenEvents()
+    accepted = {10 * WINDOW}
     seen.add_if_new(7, 1, 10 * WINDOW, 10.0 * WINDOW)
     for step in steps:
         accepted.add(sequence := max(accepted) + max(step, 1 - WINDOW))
@@ -128,7 +132,8 @@ def test_an_event_that_left_the_window_after_a_jump_is_not_accepted_again():
 
 @given(st.lists(st.one_of(st.integers(1, 40), st.integers(1, 4 * WINDOW)), max_size=60), st.integers(0, 4 * WINDOW))
 def test_contains_has_no_side_effect(sequences, asked):
-    seen, same = SeenEvents(), SeenEvents()
+    seen = SeenEvents()
+    same = SeenEvents()
     for sequence in sequences:
         assert seen.contains(7, 1, sequence) != seen.add_if_new(7, 1, sequence, 0.0)
         same.add_if_new(7, 1, sequence, 0.0)

@@ -26,7 +26,8 @@ def half_broken(request, monkeypatch):
 @pytest.mark.parametrize("strategy", ["subscription", "leased"])
 @pytest.mark.parametrize("forwarding", ["covering", "merging"])
 def test_filters_that_share_half_a_hash_stay_distinct(half_broken, forwarding, strategy):
-    world, got = tree_of((0, 1), (1, 2), forwarding=forwarding, strategy=strategy), []
+    world = tree_of((0, 1), (1, 2), forwarding=forwarding, strategy=strategy)
+    got = []
     for broker in world.brokers.values():
         broker.attach("member", lambda event: None)
         broker.attach("honest", got.append)
@@ -42,10 +43,12 @@ def filters_with_same_xor(target: Filter) -> list[Filter]:
     """Return other filters whose hashes XOR to the target's hash, found by Gaussian elimination."""
     basis: dict[int, tuple[int, set[Filter]]] = {}
     for one in [*(parse(f"junk = {n}") for n in range(160)), target]:
-        number, used = int.from_bytes(one.hash), {one}
+        number = int.from_bytes(one.hash)
+        used = {one}
         while number.bit_length() in basis:
             other, its = basis[number.bit_length()]
-            number, used = number ^ other, used ^ its
+            number = number ^ other
+            used = used ^ its
         if number:
             basis[number.bit_length()] = number, used
     assert not number
@@ -53,7 +56,8 @@ def filters_with_same_xor(target: Filter) -> list[Filter]:
 
 
 def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
-    world, got = tree_of((0, 1)), []
+    world = tree_of((0, 1))
+    got = []
     world.brokers[0].attach("c", print)
     world.brokers[1].attach("c", got.append)
     honest = world.brokers[1].subscribe("c", "x = 5")
@@ -78,7 +82,8 @@ def test_the_hashes_of_a_full_link_cross_the_new_link_of_an_exchange(count, monk
     world = ExchangeWorld(3, [(0, 1), (1, 2)], paces=(0.001,))
     world.cores[0].routing.refresh(("program", parse(f"n = {n}")) for n in range(count))
     world.settle()
-    routing, held = world.cores[0].routing, []
+    routing = world.cores[0].routing
+    held = []
     reannounce = routing.reannounce
     monkeypatch.setattr(
         routing, "reannounce", lambda link, keys, missed: (held.extend(keys), reannounce(link, keys, missed))

@@ -28,7 +28,9 @@ def test_many_subscriptions_over_a_slow_link(monkeypatch):
 
 def test_large_events_over_a_slow_link():
     """At 50 kbit/s, an event of 30 kB takes as long as a message may be in flight."""
-    world, free, got = RadioWorld(2, secret="emulated"), [0.0, 0.0], []
+    world = RadioWorld(2, secret="emulated")
+    free = [0.0, 0.0]
+    got = []
     world.link(0, 1)
     world.brokers[0].attach("program", got.append)
     world.brokers[0].subscribe("program", "*")
@@ -66,7 +68,8 @@ def test_large_filters_on_a_new_link():
 @pytest.mark.parametrize(("events", "size"), [(7, 32_000), (100, 1400)])
 @pytest.mark.extended
 def test_recovery_of_large_events_in_one_cell(events, size):
-    hosts, sent = range(8), []
+    hosts = range(8)
+    sent = []
     world = World(len(hosts), 0, delay=0.0, carrier_sense=True, recovery="push", secret="emulated")
     for pair in set(combinations(hosts, 2)) - world.links:
         world.restore(pair)
@@ -88,7 +91,8 @@ def test_recovery_of_large_events_in_one_cell(events, size):
 
 
 def test_publishing_fails_when_the_sequence_numbers_run_out():
-    world, got = tree_of((0, 1)), []
+    world = tree_of((0, 1))
+    got = []
     for broker in world.brokers.values():
         broker.attach("c", got.append)
     world.brokers[1].subscribe("c", "x exists")

@@ -14,7 +14,9 @@ from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TreeWorld
 
 A, B = parse('kind = "a"'), parse('kind = "b"')
-NEW, RECONFIGURATION, OTHER = LinkId(0, 2, 9), LinkId(0, 3, 4), LinkId(0, 4, 4)
+NEW = LinkId(0, 2, 9)
+RECONFIGURATION = LinkId(0, 3, 4)
+OTHER = LinkId(0, 4, 4)
 
 
 def core_of_two(**options):

@@ -122,7 +122,8 @@ def test_a_short_outage_offers_no_old_events():
 @pytest.mark.parametrize("carry", ["none", "epidemic", "spray_and_wait"])
 @pytest.mark.parametrize("seed", range(8))
 def test_after_random_partitions_every_event_has_arrived_once(seed, carry):
-    rng, hosts = random.Random(seed), range(6)
+    rng = random.Random(seed)
+    hosts = range(6)
     world = settled(6, hosts, subscribers=[], seed=seed, carry=carry)
     for host in hosts:
         world.subscribe(host, text=f"n = {host}")

@@ -19,7 +19,9 @@ from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TICK, TreeWorld
 from tests.support.examples import history_counts
 
-NARROW, WIDE, FILLER = parse("x = 1"), parse("x in [0, 1, 2]"), parse("y = 1")
+NARROW = parse("x = 1")
+WIDE = parse("x in [0, 1, 2]")
+FILLER = parse("y = 1")
 OTHERS = [parse(text) for text in ("*", "x exists", "x in [0, 1]", "x = 2", "y = 1", "z = 1", "long = 1")]
 ADVERTISEMENTS = [parse(text) for text in ("x = 1", "x = 2", "y = 1 and x = 9")]
 REST = 10_000  # slices
@@ -39,12 +41,10 @@ class History:
         more = {"strategy": AdvertisedForwarding, "advertisements": "on"} if advertised else {}
         self.core = TreeWorld(1, forwarding, **more).cores[0]
         self.core.acknowledged_position = self.core.sent_position
-        self.routing, self.rng, self.advertised, self.link_tokens = (
-            self.core.routing,
-            rng,
-            advertised,
-            itertools.count(),
-        )
+        self.routing = self.core.routing
+        self.rng = rng
+        self.advertised = advertised
+        self.link_tokens = itertools.count()
         self.filters = [WIDE, NARROW, *rng.sample(OTHERS, rng.choice((1, 1, 2, 3)))]
         self.held: dict[LinkId, dict[bytes, Filter]] = defaultdict(dict)  # by the far ends
         for far in 1, 2:
@@ -122,12 +122,14 @@ def play(seed: int, forwarding: str, kind: str, patch) -> None:
     sizes = len(WIDE.key), len(WIDE.key) + len(NARROW.key), 999
     patch(capacity, "LINK_FILTERS", capacity.FilterLimit(rng.choice((1, 2, 99, 99)), 99, rng.choice(sizes)))
     patch(capacity, "PENDING_CHANGES", rng.choice((1, 256)))
-    history, log = History(rng, forwarding, kind == "advertised"), []
+    history = History(rng, forwarding, kind == "advertised")
+    log = []
     history.core.work.budget = rng.choice((2, 10, 30, 100))
     moves = [move for move in RARE + MOVES[kind] if rng.random() < 0.6] + ["sub", "subscribe"] * rng.choice((3, 9))
     pauses = [0, 0, 1, 2, 4, 8] * rng.choice((0, 1, 2)) + [0, REST]
     for _ in range(100):
-        link, one = rng.choice(list(history.routing.links)), rng.choice(history.filters)
+        link = rng.choice(list(history.routing.links))
+        one = rng.choice(history.filters)
         log.append((move := rng.choice(moves), link, one, slices := rng.choice(pauses)))
         getattr(history, move)(link, one)
         history.wait(slices)

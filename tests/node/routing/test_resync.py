@@ -68,7 +68,8 @@ def test_a_digest_for_another_channel_position_is_not_compared():
 
 def test_requests_and_answers_are_rate_limited():
     world, link = damaged_pair()
-    asked, began = [], world.cores[1].env.time
+    asked = []
+    began = world.cores[1].env.time
     for _ in range(200):
         hello(world, 0, 1)  # never answered
         asked += [round(world.cores[1].env.time - began, 6) for _ in world.cores[1].take_sent()]

@@ -20,7 +20,8 @@ from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
 from tests.support.examples import examples
 
-BLACK, GRAY = parse('kind = "black"'), parse('kind = "gray"')
+BLACK = parse('kind = "black"')
+GRAY = parse('kind = "gray"')
 # Figure 1 of the mobile environment paper, reduced: root 0; 1 and 2 below it, 3 and 4 below 1, 5 below 2
 FIGURE_1 = [(0, 1), (0, 2), (1, 3), (1, 4), (2, 5)]
 
@@ -215,7 +216,8 @@ def test_a_new_parent_gets_backfill():
 @pytest.mark.parametrize(("config", "rebroadcast"), [({}, 600), ({"flood_rate": 10}, 20)])
 def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
     world, received = radio(2, strategy="flood", tree="none", **config)
-    receive, sender = world.brokers[1].routing.hop_handlers[wire.StrategyEvent], world.brokers[0].local
+    receive = world.brokers[1].routing.hop_handlers[wire.StrategyEvent]
+    sender = world.brokers[0].local
     receive(sender, wire.StrategyEvent(b"", 0, wire.Unsub(())))
     for sequence in range(600):
         receive(sender, wire.StrategyEvent(b"", 0, wire.Event(9, 1, sequence, 0.0, 3, {"x": 6}, b"")))

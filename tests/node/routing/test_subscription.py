@@ -78,7 +78,9 @@ def test_two_clients_with_the_same_filter_appear_as_one_subscriber():
 
 def test_covering_announces_only_uncovered_filters():
     core, links = star("covering")
-    wide, narrow, other = parse("x > 3"), parse("x > 5"), parse("y > 1")
+    wide = parse("x > 3")
+    narrow = parse("x > 5")
+    other = parse("y > 1")
     core.receive(links[1], wire.Sub((narrow, other), None))
     core.sent.clear()
     core.receive(links[2], wire.Sub((wide,), None))

@@ -32,7 +32,8 @@ MAX_EVENTS = 1000
 
 def reached(world, source, kind):
     """Return the nodes that would deliver an event published now."""
-    found, todo = set(), [(source, None)]
+    found = set()
+    todo = [(source, None)]
     while todo:
         node, in_link = todo.pop()
         links, clients = world.cores[node].routing.next_hops(_Event(kind), in_link)
@@ -52,7 +53,8 @@ class _Event:
 
 def component(world, source, links):
     """Return the nodes that these links connect to the source."""
-    found, todo = {source}, [source]
+    found = {source}
+    todo = [source]
     while todo:
         node = todo.pop()
         for link in links:
@@ -78,13 +80,15 @@ class Publications:
     """Events published during the repair, and their expected receivers."""
 
     def __init__(self, world, rng):
-        self.world, self.rng = world, rng
+        self.world = world
+        self.rng = rng
         self.owed = {}  # event -> nodes
         self.later = {}  # (node, kind) -> when its client `later` subscribed
 
     def maybe(self):
         """Randomly publish an event or add a late subscriber."""
-        node, kind = self.rng.choice(self.world.cores), self.rng.choice(KINDS)
+        node = self.rng.choice(self.world.cores)
+        kind = self.rng.choice(KINDS)
         what = self.rng.random()
         if what < 0.25 and len(self.owed) >= MAX_EVENTS:
             return

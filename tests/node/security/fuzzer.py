@@ -36,7 +36,8 @@ from tests.node.security.network import (
 from tests.node.support import memory
 
 ROLES = ("no key", "outsider", "key holder")
-BROKERS, DEVICES = 5, 2
+BROKERS = 5
+DEVICES = 2
 COMPROMISED_SHARE = 0.7  # of a round
 BURST = 5  # datagrams at one instant
 DWELL_TIME = 8.0  # s that a device stays in range of one broker
@@ -128,7 +129,8 @@ class Fuzzer(Attacker):
             self.network.at(self.network.time + BURST / rate, lambda: self.start(datagrams, rate))
 
     def _send_one(self) -> None:
-        rng, network = self._rng, self.network
+        rng = self._rng
+        network = self.network
         frame = rng.choice(network.capture)
         receiver = rng.choice(sorted(frame.receivers) if frame.receivers and rng.random() < 0.8 else network.hosts)
         source = network.source(frame.sender) if self._compromised or rng.random() < 0.7 else ATTACKER_ADDRESS
@@ -141,7 +143,8 @@ class Fuzzer(Attacker):
         self.inject(receiver, datagram, source)
 
     def _datagram(self, frame: Frame, receiver: int, source: bytes) -> bytes:
-        rng, draw = self._rng, self._rng.uniform(0.2 if self._compromised else 0.0, 1.0)
+        rng = self._rng
+        draw = self._rng.uniform(0.2 if self._compromised else 0.0, 1.0)
         if draw < 0.1:
             return frame.datagram
         if draw < 0.2:
@@ -202,13 +205,17 @@ class Fuzzer(Attacker):
         return getattr(wire, message.class_name)(*(self._value(field.type, field.name) for field in message.fields))
 
     def _number(self, name: str, bits: int) -> int:
-        rng, draw = self._rng, self._rng.random()
+        rng = self._rng
+        draw = self._rng.random()
         if draw < 0.4 and self._numbers[name]:
             return rng.choice(self._numbers[name]) % 2**bits
         return rng.randrange(BROKERS + DEVICES + 1) if draw < 0.85 else rng.choice((2**bits - 1, rng.getrandbits(bits)))
 
     def _value(self, field_type: schema.Type, name: str) -> Any:
-        rng, kind, items, bound = self._rng, field_type.kind, field_type.items, field_type.bound
+        rng = self._rng
+        kind = field_type.kind
+        items = field_type.items
+        bound = field_type.bound
         if kind in schema.UNSIGNED:
             return max(self._number(name, schema.UNSIGNED[kind]), int(kind == "epoch"))
         if kind == "list" and items[0].kind == "node" and rng.random() < 0.7:  # a plausible route
@@ -245,7 +252,9 @@ def run_round(seed: int, role: str, datagrams: int, seconds: float) -> Result:
     network = ring(seed, settings, roam_until)
     fuzzer = Fuzzer(network, seed, role)
     network.run_workload(WARM_UP)
-    baseline, growth, violations = memory.in_use(), 0, []
+    baseline = memory.in_use()
+    growth = 0
+    violations = []
     fuzzer.start(datagrams, datagrams / seconds)
     for phase in (seconds, RECOVERY_TIME):
         network.run_workload(phase)

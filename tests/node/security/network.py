@@ -59,9 +59,11 @@ class Network(RadioWorld):
         if config.get("tree") == "fixed":
             config["seeds"] = "10.0.0.1"
         super().__init__(0, seed, make=self._make_host, **config)
-        self.hosts, self.devices = range(brokers + devices), range(brokers, brokers + devices)
+        self.hosts = range(brokers + devices)
+        self.devices = range(brokers, brokers + devices)
         self.keyed = bool(self.config.secret)
-        self.records, self.decode = RecordSummary(), wire.decode
+        self.records = RecordSummary()
+        self.decode = wire.decode
         self.capture: deque[Frame] = deque(maxlen=256)  # the latest frames that have arrived
         self.sniffers: list[Callable[[int | None, bytes], None]] = []  # get the destination and each sent datagram
         self.published = 0
@@ -121,7 +123,8 @@ class Network(RadioWorld):
         return self.records.drops.copy()
 
     def _make_host(self, node: int, epoch: int, config: Any, env: Any, decode: Any) -> Broker | Device:
-        env.broadcast, env.unicast = partial(self._send, node, None), partial(self._send, node)
+        env.broadcast = partial(self._send, node, None)
+        env.unicast = partial(self._send, node)
         if node in self.devices:
             return Device(node, epoch, config, env, decode, bytes([node]) * 16)
         return Broker(node, epoch, config, env, decode)

@@ -84,7 +84,8 @@ class Packet(NamedTuple):
 
 class Chain:
     def __init__(self, folder: Path, keyed: bool) -> None:
-        self.folder, self.keyed = folder, keyed
+        self.folder = folder
+        self.keyed = keyed
         self.keys = folder / "keys" if keyed else None
         self.capture: list[Packet] = []
         self.latest: dict[int, Packet] = {}  # by its source

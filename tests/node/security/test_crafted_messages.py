@@ -38,7 +38,8 @@ def event_of(size: int) -> wire.Event:
 
 def tree_with_subscriber(*edges, **config) -> tuple[RadioWorld, list]:
     """Host 2 subscribes to everything."""
-    world, got = tree_of(*edges, **config), []
+    world = tree_of(*edges, **config)
+    got = []
     world.brokers[2].attach("c", got.append)
     world.brokers[2].subscribe("c", "*")
     world.run(1)
@@ -68,7 +69,8 @@ def test_oversized_event_fails_only_the_link_of_its_sender():
 
 def test_largest_publishable_event_is_forwarded():
     world, got = tree_with_subscriber((0, 1), (1, 2))
-    attributes, publisher = event_of(200000).attributes, world.brokers[0]
+    attributes = event_of(200000).attributes
+    publisher = world.brokers[0]
     room = wire.MAX_EVENT - wire.event_bytes(attributes, b"")
     publisher.attach("c", print)
     with pytest.raises(ClientError, match="found 290001 bytes"):
@@ -112,7 +114,8 @@ def test_largest_discovery_request():
 def test_parent_lost_while_a_new_parent_is_activated():
     """The new link to 2 supersedes a link of a locked cycle. The exchange aborts, and closes the reversed link."""
     world = tree_of((0, 1), make_before_break="on")
-    victim, intruder = world.brokers[1], Intruder(world, 1)
+    victim = world.brokers[1]
+    intruder = Intruder(world, 1)
     intruder.meet(2)
     intruder.join(2)
     above = victim.tree.links[0]

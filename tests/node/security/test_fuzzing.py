@@ -30,7 +30,8 @@ def test_round_detects_a_missing_mac_check(monkeypatch):
 
 
 def test_round_detects_a_leak_and_a_lasting_fault(monkeypatch):
-    receive, leaked = Broker.datagram_received, []
+    receive = Broker.datagram_received
+    leaked = []
 
     def faulty_receive(broker, datagram, signal, source):
         if source == ATTACKER_ADDRESS:

@@ -21,7 +21,9 @@ from tests.node.support.field_hosts import PATIENCE, as_root, ip
 pytestmark = [as_root, pytest.mark.extended]
 
 
-MAC, OWN, ETH_P_IPV6 = "b8:27:eb:01:02:03", "10.77.0.1", 0x86DD
+MAC = "b8:27:eb:01:02:03"
+OWN = "10.77.0.1"
+ETH_P_IPV6 = 0x86DD
 
 
 def in_namespace(work):
@@ -76,7 +78,8 @@ def _changes_after_an_advertisement() -> set[str]:
         return {*routes, Path("/proc/sys/net/ipv6/neigh/radio/retrans_time_ms").read_text()}
 
     _radio_up("ip", "sysctl")
-    before, prefix = state(), struct.pack("!4B2I4xI12x", 3, 4, 64, 0xC0, 9000, 9000, 0x20010DB8)
+    before = state()
+    prefix = struct.pack("!4B2I4xI12x", 3, 4, 64, 0xC0, 9000, 9000, 0x20010DB8)
     with closing(UdpTransport(Settings(1, "radio", family="ipv6"))) as radio:
         with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air:
             send(socket.IPPROTO_ICMPV6, struct.pack("!B5xH2I", 134, 9000, 1, 3_600_000) + prefix, 2)

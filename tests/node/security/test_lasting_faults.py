@@ -37,7 +37,8 @@ def test_cycle_from_forged_exchanges_is_removed():
     world = tree_of((0, 1), (0, 2), (1, 3), (2, 4), make_before_break="on")
     world.link(1, 2)
     world.run(4)
-    own, other = wire.Separator(7, False), wire.Separator(7, True)
+    own = wire.Separator(7, False)
+    other = wire.Separator(7, True)
     for liar, near, far in ((3, 1, 2), (4, 2, 1)):
         send_on_link(world, liar, near, wire.Lock(7, (far, liar, near), 0), wire.Relayed(7, own))
         send_on_link(world, liar, near, own, wire.End(7, ()), other, wire.Unlock(7))
@@ -51,7 +52,8 @@ def test_cycle_from_forged_exchanges_is_removed():
 
 def test_refused_colored_joins_leave_no_links():
     world = RadioWorld(2, tree="colored", strategy="colored", diameter=8)
-    root, seeker = world.brokers[0], world.brokers[1]
+    root = world.brokers[0]
+    seeker = world.brokers[1]
 
     def tease(sender, message):
         root.links.open(link := LinkId(0, 1, message.link_token))
@@ -78,7 +80,8 @@ def by_an_exchange(intruder: Intruder) -> None:
     """The channel belongs to an exchange that has fallen back, and then expires."""
     intruder.meet(0)
     intruder.meet(9)
-    own, link = intruder.join(9), intruder.ask(0)
+    own = intruder.join(9)
+    link = intruder.ask(0)
     intruder.tell(own, wire.Lock(link.link_token, (0, 9, 1), 0), wire.Abort(link.link_token, "timeout", True))
     intruder.activate(link)
     intruder.say(0, wire.Reset(link.link_token))
@@ -120,7 +123,9 @@ def test_forged_sequence_numbers_do_not_block_later_backfill_or_recovery(forged,
     world = RadioWorld(4, 3, **config, secret="emulated" * keyed)
     world.link(0, 1, 2, 3)
     world.run(10)
-    got, publisher, forger = subscribe_to_all(world, 2), world.brokers[0], world.brokers[3]
+    got = subscribe_to_all(world, 2)
+    publisher = world.brokers[0]
+    forger = world.brokers[3]
     publisher.attach("p", print)
     publisher.publish("p", {"n": -1})
     world.run(5)
@@ -175,7 +180,8 @@ def flood(world: RadioWorld, source: int, epoch: int, sequence: int, hops: int =
 
 @pytest.mark.parametrize("rivals", ["windows", "epochs"])
 def test_events_that_evict_each_other_do_not_circulate(rivals, monkeypatch):
-    world, got = flooding(), []
+    world = flooding()
+    got = []
     if rivals == "windows":
         flood(world, 9, 1, 9 * WINDOW)
         world.run(STALE_AFTER + 1)
@@ -194,10 +200,13 @@ def test_events_that_evict_each_other_do_not_circulate(rivals, monkeypatch):
     assert len(got) == 2
 
 
-EVENTS, SPACING, LIFETIME = 30, 10_000, 20.0
+EVENTS = 30
+SPACING = 10_000
+LIFETIME = 20.0
 
 
-ATTACKER, INVENTED_ID = 4, 99
+ATTACKER = 4
+INVENTED_ID = 99
 
 
 KEY = parse("t = 1").hash
@@ -252,7 +261,8 @@ def test_repeated_proposals_do_not_accumulate_links():
     world = RadioWorld(2, tree="colored", strategy="colored", diameter=4, lease=20.0, refresh=1.0)
     world.link(0, 1)
     world.run(5.0)
-    victim, intruder = world.brokers[1], Intruder(world, 1)
+    victim = world.brokers[1]
+    intruder = Intruder(world, 1)
     above = victim.tree.new.parent
     victim.tree.proposals.allowed = True
     intruder.meet(7)
@@ -269,7 +279,8 @@ def left_waiting(path_wait: float):
     world = tree_of((0, 1), (0, 2), reconcile="path", path_wait=path_wait)
     world.link(1, 2)
     world.run(3)
-    attacker, reconfiguration_id = world.brokers[0], LinkId.between(0, 2, 1)
+    attacker = world.brokers[0]
+    reconfiguration_id = LinkId.between(0, 2, 1)
     attacker.core.reconciler.replaced = attacker.core.link_handlers[wire.Reserve] = lambda *_: None
     world.unlink(0, 2)
     while 2 not in world.brokers[1].tree.links:

@@ -40,7 +40,8 @@ def withhold(network, receiver, seconds):
     ("key", "reason"), [(None, "unauthenticated"), (Key(9, bytes(32)), "key"), (WRONG_KEY, "forged")]
 )
 def test_forged_datagram_is_rejected_and_changes_only_a_counter(key, reason, receiver):
-    (network, attacker), (control, _) = keyed_network(key=key), keyed_network(key=key)
+    (network, attacker) = keyed_network(key=key)
+    (control, _) = keyed_network(key=key)
     link_token = attacker.links[0, receiver].link_token
     for message in (
         wire.Reset(link_token),
@@ -59,7 +60,8 @@ def test_forged_datagram_is_rejected_and_changes_only_a_counter(key, reason, rec
 @either_receiver
 def test_altered_datagram_is_rejected(receiver):
     network, _ = keyed_network()
-    datagrams, source = withhold(network, receiver, 0.6), network.source(0)
+    datagrams = withhold(network, receiver, 0.6)
+    source = network.source(0)
     assert len(datagrams) > 1
     for datagram in dict.fromkeys(datagrams):  # the rate fallback sends some twice
         flipped = [(int.from_bytes(datagram) ^ 1 << bit).to_bytes(len(datagram)) for bit in range(8 * len(datagram))]
@@ -92,7 +94,9 @@ def test_delayed_datagram_expires_within_35_s(receiver, phase):
     """The attacker releases withheld datagrams one by one, so that their sender never seems to fall silent."""
     network, _ = keyed_network()
     network.run(phase)
-    start, queue, delays = network.time, [], []
+    start = network.time
+    queue = []
+    delays = []
     while network.time < start + 2 * MAX_DELAY:
         queue += withhold(network, receiver, 1.0)
         if network.inject(receiver, queue.pop(0), network.source(0)):

@@ -48,7 +48,9 @@ def test_a_recolor_does_not_loop_forever():
     rejoin.
     """
     world = chain(4)
-    one, three, ring = world.brokers[1].tree, world.brokers[3].tree, LinkId(1, 3, 7)
+    one = world.brokers[1].tree
+    three = world.brokers[3].tree
+    ring = LinkId(1, 3, 7)
     for own, below in zip(one.layers, three.layers):
         own.parent = ring
         below.children.add(ring)
@@ -125,7 +127,8 @@ def test_cyclic_pointers_are_not_followed_forever():
     world = chain(4)
     world.brokers[3].tree.set_timer(0.0)
     world.run(0.001)
-    places, asked = world.brokers[3].tree.joiner, []
+    places = world.brokers[3].tree.joiner
+    asked = []
     for _ in range(4):
         asked.append(places.asked.other_end(3))
         places.pointer_received(Peer(asked[-1], 1), wire.Pointer(places.asked.link_token, 1))
@@ -137,7 +140,8 @@ def test_cyclic_pointers_are_not_followed_forever():
 # ---- exchanges
 def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
     """Figure 4.19."""
-    world, outcomes = chain(3), []
+    world = chain(3)
+    outcomes = []
     world.brokers[2].tree.exchange((2, 1, 0), 0, outcomes.append)
     world.run(world.config.lease)
     assert outcomes == ["exchanged"] and [world.parents(age)[2].other_end(2) for age in (CURRENT, NEW)] == [1, 0]
@@ -169,7 +173,8 @@ def test_a_subscription_may_cross_the_new_link_before_the_far_end_is_recolored()
 
 @pytest.mark.parametrize("order", ["fifo", "causal"])
 def test_events_wait_only_after_an_exchange_and_not_beyond_the_limit(order):
-    world, got = chain(3, order=order, channel_queue=4096), []
+    world = chain(3, order=order, channel_queue=4096)
+    got = []
     world.delivered = lambda node, event: got.append(event.sequence)
     world.brokers[2].subscribe(FILTERS[0])
     world.run(world.config.lease - 2.5 * LONGEST)
@@ -190,7 +195,8 @@ def test_events_wait_only_after_an_exchange_and_not_beyond_the_limit(order):
 
 
 def test_the_wait_at_a_new_link_allows_for_publishers_that_are_recolored_much_later():
-    world, got = chain(6, order="fifo"), []
+    world = chain(6, order="fifo")
+    got = []
     world.delivered = lambda node, event: got.append(event.sequence)
     world.root.subscribe(FILTERS[0])
     world.brokers[2].tree.exchange((2, 1, 0), 0)
@@ -237,7 +243,8 @@ def test_a_subscription_that_crosses_recolor_keeps_its_color():
     ],
 )
 def test_an_invalid_cycle_changes_nothing(cycle, old, outcome):
-    world, outcomes = chain(4), []
+    world = chain(4)
+    outcomes = []
     before = world.parents(NEW)
     world.brokers[1].tree.exchange(cycle, old, outcomes.append)
     world.run(3 * world.config.lease)
@@ -266,10 +273,12 @@ FORGED = {  # at broker 1 of a chain: sender, message as a function of the new c
 
 @pytest.mark.parametrize("name", FORGED)
 def test_a_forged_message_is_counted_and_has_no_effect(name):
-    world, (sender, make, reason) = chain(4), FORGED[name]
+    world = chain(4)
+    (sender, make, reason) = FORGED[name]
     world.brokers[1].subscribe(FILTERS[0])
     world.delivered = lambda node, event: pytest.fail("delivered")
-    before, message = world.parents(NEW), make(world.root.tree.color)
+    before = world.parents(NEW)
+    message = make(world.root.tree.color)
     if isinstance(message, wire.Pointer):
         world.send_directly(sender, 1, message)
     else:
@@ -298,7 +307,8 @@ def test_early_messages_are_limited(monkeypatch):
 
 
 def test_an_event_is_delivered_once_however_often_it_arrives():
-    world, got = chain(2), []
+    world = chain(2)
+    got = []
     world.delivered = lambda node, event: got.append(node)
     world.root.subscribe(FILTERS[0])
     for color in range(3):
@@ -378,7 +388,8 @@ class Ring(RadioWorld):
 @pytest.mark.parametrize("forwarding", ["identity", "merging"])
 @pytest.mark.extended_after(1)
 def test_exchanges_over_a_lossy_radio_lose_nothing(forwarding):
-    world, outcomes = Ring(loss=0.05, order="fifo", forwarding=forwarding), []
+    world = Ring(loss=0.05, order="fifo", forwarding=forwarding)
+    outcomes = []
     for broker in world.brokers.values():
         broker.tree.proposals.allowed = True
 

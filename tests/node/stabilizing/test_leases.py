@@ -18,7 +18,9 @@ from tests.node.support import lease_oracle
 from tests.node.support.lease_oracle import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
 from tests.support.examples import history_counts
 
-ONE, TWO, WIDE = parse("x = 1"), parse("x = 2"), parse("x > 0")
+ONE = parse("x = 1")
+TWO = parse("x = 2")
+WIDE = parse("x > 0")
 TIMES = Timing(lease=100, refresh=30, diameter=4, hop_delay_min=0.5, hop_delay_max=2)
 each_algorithm = pytest.mark.parametrize(("forwarding", "variant"), ALGORITHMS)
 with_variants = pytest.mark.parametrize("forwarding", ["covering", "merging"])
@@ -165,7 +167,8 @@ def test_the_published_rule_loses_events_without_any_fault():
     def lost(rule, seed):
         world = chain(2, seed)
         broker = world.brokers[0]
-        link, routing = broker.neighbors[1], broker.routing
+        link = broker.neighbors[1]
+        routing = broker.routing
         routing.renewals[link] = rule(broker, link, routing.links[link], routing.leases)
         broker.subscribe("a", ONE, phase=0)
         broker.subscribe("b", ONE, phase=0.5)
@@ -204,7 +207,8 @@ def test_a_former_parent_loses_its_entries_before_their_leases_end():
 
 def test_messages_of_a_lost_link_are_counted_and_change_nothing():
     world = chain(2)
-    broker, link = world.brokers[0], world.brokers[0].neighbors[1]
+    broker = world.brokers[0]
+    link = world.brokers[0].neighbors[1]
     world.cut(1)
     broker.receive(link, wire.Sub((ONE,), None))
     broker.receive(link, wire.Unsub((ONE.hash,)))

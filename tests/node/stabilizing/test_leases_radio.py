@@ -17,7 +17,8 @@ BOUND = 2 * 2.0 + 1.0 + 3 * 0.25
 
 def row(**config):
     """Four brokers in a row, and the values of x that each one's client has received."""
-    world, got = RadioWorld(4, **LEASED, **config), [[] for _ in range(4)]
+    world = RadioWorld(4, **LEASED, **config)
+    got = [[] for _ in range(4)]
     world.link(0, 1, 2, 3)
     for node, broker in world.brokers.items():
         broker.attach("c", lambda event, node=node: got[node].append(event.attributes["x"]))
@@ -76,7 +77,8 @@ def test_many_subscriptions_are_renewed_in_few_messages():
 
 def test_old_frames_do_not_revive_a_lease():
     world, _ = row()
-    frames, transmit = [], world.transmit
+    frames = []
+    transmit = world.transmit
     world.transmit = lambda *frame: frames.append(frame) or transmit(*frame)
     subscription = world.brokers[0].subscribe("c", "y = 1")
     world.run(2)

@@ -19,7 +19,8 @@ from tests.node.support.radio_world import RadioWorld
 from tests.node.support.wrapper_oracle import FORWARDINGS, SHAPES, World
 from tests.support.examples import history_counts
 
-ONE, WIDE = parse("x = 1"), parse("x > 0")
+ONE = parse("x = 1")
+WIDE = parse("x > 0")
 MS = 0.001
 
 
@@ -98,7 +99,8 @@ def test_advertisements_need_a_longer_lease_than_theorem_1(enough):
 def test_an_unsubscription_leaves_the_route_of_a_client_that_has_not_renewed_yet():
     """The thesis applies the newer table's UNSUB to both tables, which would cut off client b."""
     world = chain()
-    far, switched = world.brokers[3], world.config.lease + world.crossing
+    far = world.brokers[3]
+    switched = world.config.lease + world.crossing
     far.subscribe("a", ONE, renewing_at(switched + MS))
     far.subscribe("b", ONE, renewing_at(switched - MS))
     until(world, switched + 2 * MS)
@@ -246,7 +248,8 @@ def test_an_untouched_subscription_gets_every_event_once_while_tables_switch(for
     """Other subscriptions and advertisements come and go all the time."""
     for seed in range(count):
         world = lease_oracle.drawn(seed, World, forwarding=forwarding, **SHAPES[seed % len(SHAPES)])
-        rng, due = world.rng, []
+        rng = world.rng
+        due = []
         publisher, subscriber = rng.sample(world.brokers, 2)
         subscriber.subscribe("untouched", subscription := rng.choice(lease_oracle.FILTERS))
         world.advertise(publisher, parse("x in [0, 1, 2, 3, 4]"))

@@ -55,7 +55,8 @@ def plugin(folder, old="", new=""):
 @pytest.mark.parametrize("parameters", [{}, {"size": 5000}])
 def test_parameters_messages_timers_neighbors_and_seeds(tmp_path, base, tree, parameters):
     def log(seed):
-        world, received = RadioWorld(2, seed, strategy="ping", parameters=parameters), []
+        world = RadioWorld(2, seed, strategy="ping", parameters=parameters)
+        received = []
         plugins.check(world.config)
         for broker in world.brokers.values():
             broker.attach("app", received.append)

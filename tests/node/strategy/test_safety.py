@@ -43,7 +43,8 @@ def history(strategy, seed):
         hop_delay_max=0.05,
         diameter=HOSTS,
     )
-    wanted, delivered = defaultdict(set), Counter()
+    wanted = defaultdict(set)
+    delivered = Counter()
 
     def deliver(host, event):
         assert event.attributes["x"] in wanted[host], seed
@@ -107,7 +108,8 @@ def control(routing, number):
 @pytest.mark.parametrize("strategy", MESH)
 def test_memory_levels_off_and_delivery_recovers(strategy):
     world = RadioWorld(2, strategy=strategy, link_fraction=0.0, cache_bytes=2000)
-    victim, received = world.brokers[0], []
+    victim = world.brokers[0]
+    received = []
     for broker in world.brokers.values():
         broker.attach("app", received.append)
     world.brokers[1].subscribe("app", "x = 1")

@@ -91,13 +91,15 @@ class AdvertisedHistory(History):
 
     def check_tables(self):
         for core in self.world.cores:
-            node, layer = core.local.node, core.routing.advertisements
+            node = core.local.node
+            layer = core.routing.advertisements
             assert set(layer.links) == set(core.routing.links), f"links of {node}"
             assert not (layer.overrides.held or layer.overrides.deferred or layer.overrides.assumed), (
                 f"advertisements left over at {node}"
             )
             for other, link in self.world.script.neighbors[node].items():
-                held, due = layer.table.filters_of(link), self.advertised(other, node, core.config.forwarding)
+                held = layer.table.filters_of(link)
+                due = self.advertised(other, node, core.config.forwarding)
                 assert held == due, f"{node} holds advertisements {in_words(held)} of {other}, not {in_words(due)}"
         super().check_tables()
 

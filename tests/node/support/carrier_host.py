@@ -19,7 +19,9 @@ class CarrierHost(LoneHost):
         self.wait(100)
         self.neighbors.two_way |= {node: Peer(node, 1) for node in range(2, 2 + peers)}
         self.clients = ["app"]
-        self.tree_links, self.routed, self.delivered = [], [], []
+        self.tree_links = []
+        self.routed = []
+        self.delivered = []
         self.carrier = Carrier(
             Context(
                 endpoint=self,

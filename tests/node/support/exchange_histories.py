@@ -17,7 +17,8 @@ from roamcast.node.filters import covers, parse
 from tests.node.support.exchange_world import ExchangeWorld
 
 FILTERS = [parse(text) for text in ("x = 0", "x = 1", "x = 2", "x = 3", "x < 2", "x > 1", "x in [1, 2]", "x >= 0")]
-FORWARDINGS, ORDERS = ("simple", "identity", "covering"), ("none", "fifo", "causal")
+FORWARDINGS = ("simple", "identity", "covering")
+ORDERS = ("none", "fifo", "causal")
 ROUNDS = 2
 SPAN = 0.3  # s in which a round's actions happen; an exchange takes about half of that
 EVENTS = 40  # in a round, without the answers
@@ -32,7 +33,8 @@ class History:
 
     def __init__(self, seed, faults="", **config):
         self.rng = rng = random.Random(f"history {seed}")
-        self.faults, self.nodes = faults, rng.randrange(3, 11)
+        self.faults = faults
+        self.nodes = rng.randrange(3, 11)
         config = {"forwarding": FORWARDINGS[seed % 3], "order": ORDERS[seed // 3 % 3], **config}
         if config["forwarding"] == "simple" and config.keys() & {"recovery", "reconcile"}:
             config["forwarding"] = FORWARDINGS[1 + seed % 2]  # these work only with identity and covering
@@ -45,7 +47,8 @@ class History:
         self.published = []  # (node, attributes, vector clock), by number
         self.clocks = [[0] * self.nodes for _ in range(self.nodes)]
         self.topics = {}  # of the fresh clients in this round -> node
-        self.cycles, self.outcomes = [], []
+        self.cycles = []
+        self.outcomes = []
         self.counts = Counter()
         for node, core in enumerate(self.world.cores):
             for client in ("steady", "churning", "fresh"):
@@ -79,11 +82,13 @@ class History:
 
     # ---- actions ------------------------------------------------------------------------------------
     def _round(self):
-        world, rng = self.world, self.rng
+        world = self.world
+        rng = self.rng
         for _ in range(self.nodes):
             self._toggle("steady")
         world.settle()
-        first, churn = len(self.published), rng.random() < 0.7
+        first = len(self.published)
+        churn = rng.random() < 0.7
         for one in (self.got, self.topics, self.cycles, world.sent):
             one.clear()
         actions = [self._publish] * EVENTS
@@ -115,15 +120,18 @@ class History:
         return self.rng.choice(self.world.living())
 
     def _toggle(self, client):
-        node, subscription = self._random_node(), self.rng.choice(FILTERS)
-        clients, own = self.world.cores[node].clients, self.subscriptions[node, client]
+        node = self._random_node()
+        subscription = self.rng.choice(FILTERS)
+        clients = self.world.cores[node].clients
+        own = self.subscriptions[node, client]
         if own and self.rng.random() < 0.5:
             subscription = self.rng.choice(sorted(own, key=str))
         (clients.unsubscribe if subscription in own else clients.subscribe)(client, subscription)
         own ^= {subscription}
 
     def _new_topic(self):
-        node, topic = self._random_node(), len(self.published) * 2 + len(self.topics)
+        node = self._random_node()
+        topic = len(self.published) * 2 + len(self.topics)
         self.topics[topic] = node
         self.subscriptions[node, "fresh"].add(self.world.cores[node].clients.subscribe("fresh", f"y = {topic}"))
         source = self._random_node()
@@ -150,7 +158,8 @@ class History:
         return received
 
     def _exchange(self):
-        script, node = self.world.script, self._random_node()
+        script = self.world.script
+        node = self._random_node()
         far = [other for other in script.component(node)[1:] if other not in script.neighbors[node]]
         if far:
             cycle = script.path(node, self.rng.choice(far))
@@ -159,7 +168,8 @@ class History:
 
     def _fault(self):
         """Inject a fault, at an exchange in progress if there is one."""
-        world, rng = self.world, self.rng
+        world = self.world
+        rng = self.rng
         if self.faults == "repairs":
             if world.script.links:
                 world.script.cut(lost := rng.choice(list(world.script.links)))
@@ -182,11 +192,13 @@ class History:
 
     # ---- the oracle ---------------------------------------------------------------------------------
     def _check_deliveries(self, first):
-        living, events = self.world.living(), list(enumerate(self.published))[first:]
+        living = self.world.living()
+        events = list(enumerate(self.published))[first:]
         for who, got in self.got.items():
             assert len(got) == len(set(got)), f"{who} received an event twice"
         for node in living:
-            own, got = self.subscriptions[node, "steady"], set(self.got[node, "steady"])
+            own = self.subscriptions[node, "steady"]
+            got = set(self.got[node, "steady"])
             expected = {number for number, (_, attributes, _) in events if any(one.matches(attributes) for one in own)}
             assert got <= expected, f"{node} received {sorted(got - expected)}, which it did not want"
             lost = sorted(number for number in expected - got if self.published[number][0] in living)
@@ -213,7 +225,8 @@ class History:
     def _check_state(self):
         world = self.world
         for node in world.living():
-            core, links = world.cores[node], world.script.neighbors[node]
+            core = world.cores[node]
+            links = world.script.neighbors[node]
             assert not core.exchange.busy and core.routing.blocked_link is None, f"{node} is still locked"
             assert set(core.routing.links) == set(core.channels) == set(links.values()), f"{node} has other links"
             assert {hop for hop in core.table.by_hop() if type(hop) is not str} <= set(links.values())
@@ -228,7 +241,8 @@ class History:
         script = self.world.script
         side = {other for other in script.component(far) if node not in script.path(far, other)}
         every = [one for (other, _), own in self.subscriptions.items() if other in side for one in own]
-        forwarding, distinct = self.world.config.forwarding, set(every)
+        forwarding = self.world.config.forwarding
+        distinct = set(every)
         if forwarding == "covering":
             return [one for one in distinct if not any(covers(other, one) for other in distinct - {one})]
         return every if forwarding == "simple" else distinct

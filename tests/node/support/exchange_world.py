@@ -30,7 +30,9 @@ class Core(RoutingCore):
     """The node's routing core and local clients, with an endpoint and channels."""
 
     def __init__(self, world, node):
-        self.world, self.local, self.config = world, Peer(node, 1), world.config
+        self.world = world
+        self.local = Peer(node, 1)
+        self.config = world.config
         self.env = Env(world, node, 1)
         self.channels = {}  # open link -> [sent, received]
         self.notifications = deque()  # undelivered notifications of the tree
@@ -108,9 +110,13 @@ class ExchangeWorld(ClockedWorld):
 
     def __init__(self, nodes, edges=(), seed=1, core=Core, paces=PACES, **config):
         super().__init__()
-        self.seed, self.rng, self.paces = seed, random.Random(f"{seed} links"), paces
+        self.seed = seed
+        self.rng = random.Random(f"{seed} links")
+        self.paces = paces
         self.config = NodeConfig(**{"digest": False, "replay_window": 0, **config})
-        self.records, self.sent, self.drops = [], [], Counter()
+        self.records = []
+        self.sent = []
+        self.drops = Counter()
         self.directions = {}  # (link, sender) -> [pace, when its last message arrives]
         self.severed = set()
         self.discards = None  # (sender, receiver, message) -> whether to discard it

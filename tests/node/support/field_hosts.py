@@ -107,8 +107,11 @@ class Host:
     """One test host, with its node's files and its daemon process."""
 
     def __init__(self, namespace: str, node: int, folder: Path) -> None:
-        self.namespace, self.node, self.folder = namespace, node, folder
-        self.socket, self.records = folder / f"{node}.sock", folder / f"{node}.jsonl"
+        self.namespace = namespace
+        self.node = node
+        self.folder = folder
+        self.socket = folder / f"{node}.sock"
+        self.records = folder / f"{node}.jsonl"
         self.process: subprocess.Popen | None = None
         folder.joinpath("quick.toml").write_text(QUICK)
         folder.joinpath("quick.toml").chmod(0o600)

@@ -6,7 +6,8 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from tests.node.support.timed_world import TimedWorld
 
-GRAY, BLACK = parse('kind = "gray"'), parse('kind = "black"')
+GRAY = parse('kind = "gray"')
+BLACK = parse('kind = "black"')
 T_U = T_S = 0.15
 
 # Figure 6: A - B is replaced by C - D. Head A E F C, tail D G B.

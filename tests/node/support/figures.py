@@ -15,7 +15,8 @@ class Dispatcher:
     """Figure 2. The methods are named as in the figure."""
 
     def __init__(self, node_id, net):
-        self.node_id, self.net = node_id, net
+        self.node_id = node_id
+        self.net = net
         self.local = Counter()  # pattern -> clients of this dispatcher that want it
         self.sub_tab = {}  # neighbor link -> patterns
         self.announced = {}  # link -> patterns
@@ -58,7 +59,9 @@ class Dispatcher:
             self.update()
 
     def add_link_to(self, link, held=frozenset()):
-        self.sub_tab[link], self.announced[link], self.held[link] = set(), set(), set(held)
+        self.sub_tab[link] = set()
+        self.announced[link] = set()
+        self.held[link] = set(held)
         self.update()
 
     def remove_link_to(self, link):
@@ -93,7 +96,8 @@ class Notified(Timed):
 
     def __init__(self, node_id, net):
         super().__init__(node_id, net)
-        self.replacement, self.flushed = {}, set()
+        self.replacement = {}
+        self.flushed = set()
 
     def substitute_link_to(self, reconfiguration_id, new, path, role):
         if role.startswith("new"):
@@ -130,7 +134,9 @@ class Informed(Notified):
 
     def __init__(self, node_id, net):
         super().__init__(node_id, net)
-        self.waiting, self.early_activates, self.saved = {}, {}, {}
+        self.waiting = {}
+        self.early_activates = {}
+        self.saved = {}
 
     def exclusive(self, reconfiguration_id):
         return {p for p in self.pending.get(reconfiguration_id, ()) if p not in self.needed(reconfiguration_id)}
@@ -164,9 +170,12 @@ class Informed(Notified):
         if found is None:
             super().add_link_to(link)
             return
-        reconfiguration_id, path = self.replacement.pop(found), found[1]
+        reconfiguration_id = self.replacement.pop(found)
+        path = found[1]
         self.waiting[link] = reconfiguration_id
-        self.sub_tab[link], self.announced[link], self.held[link] = set(), set(), _All()
+        self.sub_tab[link] = set()
+        self.announced[link] = set()
+        self.held[link] = _All()
         self.update()
         if path is None or self.node_id in reconfiguration_id[:2]:
             self.activate(link, self.exclusive(reconfiguration_id) if path is not None else set())
@@ -217,8 +226,13 @@ class Net:
     """FIFO links with the delays of `TimedWorld`. A broken link loses its messages in flight."""
 
     def __init__(self, nodes, make, t_u, t_s, t_wait, hop):
-        self.t_u, self.t_s, self.t_wait, self.hop = t_u, t_s, t_wait, hop
-        self.time, self.agenda, self.alive = 0.0, deque(), set()
+        self.t_u = t_u
+        self.t_s = t_s
+        self.t_wait = t_wait
+        self.hop = hop
+        self.time = 0.0
+        self.agenda = deque()
+        self.alive = set()
         self.counts = Counter()
         self.log = []  # (sender, far end, type, patterns), in order
         self.dispatchers = [make(node, self) for node in range(nodes)]

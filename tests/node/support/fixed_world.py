@@ -38,7 +38,8 @@ class CheckedBroker(Broker):
 
 class FixedWorld(RadioWorld):
     def __init__(self, nodes, seed=1, loss=0.0, delay=0.002, seed_nodes=(0,), **config):
-        self.delay, self.seed_nodes = delay, seed_nodes
+        self.delay = delay
+        self.seed_nodes = seed_nodes
         self.isolated = set()  # these reach only each other
         self.deliveries = Counter()
         config = {"tree": "fixed", "seeds": seeds.join(seeds.FIRST_HOST + node for node in seed_nodes)} | config
@@ -54,7 +55,8 @@ class FixedWorld(RadioWorld):
         return broker
 
     def _make(self, node, epoch, config, env, decode):
-        env.broadcast, env.unicast = None, partial(self._send, node)
+        env.broadcast = None
+        env.unicast = partial(self._send, node)
         return CheckedBroker(node, epoch, config, env)
 
     def _send(self, sender, destination, datagram):
@@ -83,7 +85,8 @@ class FixedWorld(RadioWorld):
         assert all(len(broker.routing.links) <= self.config.max_degree for broker in self.brokers.values()), "degree"
 
     def is_one_tree(self):
-        ends, trees = self.link_ends(), [broker.tree for broker in self.brokers.values()]
+        ends = self.link_ends()
+        trees = [broker.tree for broker in self.brokers.values()]
         return (
             list(ends.values()) == [2] * (len(trees) - 1)  # without a cycle, this many links connect all brokers
             and len({tree.leader for tree in trees}) == 1

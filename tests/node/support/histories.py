@@ -60,8 +60,10 @@ class History:
 
     # ---- from integers to lines
     def operation(self, what, a, b, c):
-        world, nodes = self.world, len(self.world.cores)
-        links, broken = list(world.script.links), self.broken
+        world = self.world
+        nodes = len(self.world.cores)
+        links = list(world.script.links)
+        broken = self.broken
         if what == "subscribe":
             pool = c % 2 and self.contested() or list(range(self.filters))
             self.do("subscribe", a % nodes, CLIENTS[b % 2], pool[c // 2 % len(pool)])
@@ -277,7 +279,8 @@ class History:
     def check_tables(self):
         """Check at quiescence that every table matches the model, and that no protocol holds anything back."""
         for core in self.world.cores:
-            node, forwarding = core.local.node, core.config.forwarding
+            node = core.local.node
+            forwarding = core.config.forwarding
             links = self.world.script.neighbors[node]
             assert set(core.routing.links) == set(links.values()), f"links of {node}"
             for other, link in links.items():
@@ -310,7 +313,8 @@ class History:
                 assert self.had - before == expected, f"event {attributes} of {core.local.node}"
 
     def _publish_quietly(self, node, number):
-        kept, self.lines = self.lines, [""]
+        kept = self.lines
+        self.lines = [""]
         name = self._publish(node, number)
         while self.world.step():
             self.check_delivered()

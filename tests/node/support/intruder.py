@@ -14,7 +14,9 @@ class Intruder:
     """Reads only broker state that is also visible on the air: link tokens and channel positions."""
 
     def __init__(self, world: RadioWorld, node: int) -> None:
-        self.world, self.node, self.broker = world, node, world.brokers[node]
+        self.world = world
+        self.node = node
+        self.broker = world.brokers[node]
         self.datagrams = 0
         self._numbers = count(1)
         self._sequences: Counter[LinkId] = Counter()
@@ -72,7 +74,8 @@ class Intruder:
 
     def tell(self, link: LinkId, *messages: wire.Message) -> None:
         """Send messages over the link's channel."""
-        first, self._sequences[link] = self._sequences[link], self._sequences[link] + len(messages)
+        first = self._sequences[link]
+        self._sequences[link] = self._sequences[link] + len(messages)
         data = (wire.Data(((self.node, link.link_token, at),), one) for at, one in enumerate(messages, first))
         self.say(link.other_end(self.node), *data)
 

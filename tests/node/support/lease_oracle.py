@@ -40,7 +40,9 @@ ALGORITHMS = [
 FILTERS = [parse(text) for text in ("x = 1", "x = 2", "x = 3", "x in [1, 2]", "x > 3", "x > 1", "x < 3", "x > 0")]
 VALUES = range(5)  # of x; enough to tell these filters apart
 CLIENTS = ("a", "b")
-REFRESH, FAST, SLOW = 1.0, 0.01, 0.06  # s
+REFRESH = 1.0  # s
+FAST = 0.01  # s
+SLOW = 0.06  # s
 EPSILON = 1e-6  # s
 
 
@@ -55,7 +57,8 @@ class Broker(OverlayEndpoint):
         self.tree = StaticTree()
         self.neighbors = {}  # node -> link
         self.subscriptions = {}  # client -> hash -> filter
-        self.drops, self.records = [], []
+        self.drops = []
+        self.records = []
         self.core = RoutingCore(
             endpoint=self,
             channels=self,
@@ -131,9 +134,11 @@ class World(ClockedWorld):
         self.config = NodeConfig(**values)
         self.bound = stabilization.bound(values, brokers).seconds
         self.crossing = len(parents) * SLOW
-        self.queues, self.last = {}, {}  # by (link, receiver): the messages in transit; when the last one arrives
+        self.queues = {}  # by (link, receiver): the messages in transit
+        self.last = {}  # when the last one arrives
         self.delivered = Counter()  # (event, node, client)
-        self.sent, self.log = [], []  # (time, receiver, message); (time, words)
+        self.sent = []  # (time, receiver, message)
+        self.log = []  # (time, words)
         self.brokers = [Broker(self, node) for node in range(brokers)]
         for broker in self.brokers:
             broker.core.start()
@@ -196,7 +201,8 @@ class World(ClockedWorld):
         for node in (parent, child):
             self.brokers[node].core.gained(link)
         for above, node in self.walk(parent, child):
-            self.brokers[node].tree.parent, self.brokers[node].tree.depth = above, self.brokers[above].tree.depth + 1
+            self.brokers[node].tree.parent = above
+            self.brokers[node].tree.depth = self.brokers[above].tree.depth + 1
             self.brokers[node].core.tree_changed()
 
     def cut(self, child):
@@ -216,7 +222,8 @@ class World(ClockedWorld):
 
     # ---- the operations of a history, each at a broker
     def toggle_subscription(self, broker):
-        client, subscription = self.rng.choice(CLIENTS), self.rng.choice(FILTERS)
+        client = self.rng.choice(CLIENTS)
+        subscription = self.rng.choice(FILTERS)
         if broker.subscriptions.get(client) and self.rng.random() < 0.4:
             subscription = self.rng.choice(list(broker.subscriptions[client].values()))
         action = broker.unsubscribe if subscription.hash in broker.subscriptions.get(client, ()) else broker.subscribe
@@ -236,7 +243,8 @@ class World(ClockedWorld):
 
     def add_entry(self, broker):
         """Add an entry that may equal, cover or merge with real ones."""
-        hop, subscription = self.rng.choice([*broker.neighbors.values(), "ghost"]), self.any_filter()
+        hop = self.rng.choice([*broker.neighbors.values(), "ghost"])
+        subscription = self.any_filter()
         self.note(hop, subscription)
         broker.inject(hop, subscription)
 
@@ -271,7 +279,8 @@ class World(ClockedWorld):
         return wire.Sub((subscription,), None)
 
     def happen(self, operations):
-        operation, broker = self.rng.choice(operations), self.rng.choice(self.brokers)
+        operation = self.rng.choice(operations)
+        broker = self.rng.choice(self.brokers)
         self.note(operation.__name__, "at", broker.node)
         operation(broker)
 
@@ -312,7 +321,8 @@ class World(ClockedWorld):
         tables = [self.from_scratch(broker) for broker in self.brokers]
 
         def check(broker):
-            table, found = tables[broker.node], broker.routing.snapshot()
+            table = tables[broker.node]
+            found = broker.routing.snapshot()
             assert found.keys() == table.keys() and all(
                 least <= found[hop].keys() <= most for hop, (least, most) in table.items()
             ), f"at {self.time:.3f} s, {broker.node} has {[(hop, *found[hop].values()) for hop in found]}"

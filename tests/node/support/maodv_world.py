@@ -252,7 +252,8 @@ class World(ClockedWorld):
         self.call_later(at - self.time, lambda: self._arrive(core, link, message, self.time))
 
     def _arrive(self, core, link, message, since):
-        local, far = core.local.node, link.other_end(core.local.node)
+        local = core.local.node
+        far = link.other_end(core.local.node)
         node = self.nodes.get(far)
         if not core.alive or link not in core.open:
             return
@@ -281,7 +282,8 @@ class World(ClockedWorld):
     def check(self, new):
         if not self.exists(new):
             return
-        seen, todo = {new.low}, [new.low]
+        seen = {new.low}
+        todo = [new.low]
         while todo:
             at = todo.pop()
             for link in self.nodes[at].open:
@@ -294,9 +296,11 @@ class World(ClockedWorld):
 
     def partitions(self):
         """Return the connected components of the running hosts."""
-        left, found = set(self.nodes), []
+        left = set(self.nodes)
+        found = []
         while left:
-            partition, todo = set(), [min(left)]
+            partition = set()
+            todo = [min(left)]
             while todo:
                 at = todo.pop()
                 if at not in partition:
@@ -325,7 +329,8 @@ class World(ClockedWorld):
                     wrong.append(f"{t.local}: a link that its far end does not hold")
                 if set(t.links.values()) != self.nodes[t.local].open:
                     wrong.append(f"{t.local}: links {t.links} reported {self.nodes[t.local].open}")
-                path, at = [t.local], t
+                path = [t.local]
+                at = t
                 while at.parent in self.nodes and len(path) <= len(partition):
                     at = self.nodes[at.parent].tree
                     path.append(at.local)
@@ -335,7 +340,8 @@ class World(ClockedWorld):
 
     def settle(self, within):
         """Run until there are no faults for a second, and return the convergence time (s)."""
-        start, good = self.time, None
+        start = self.time
+        good = None
         while self.time < start + within:
             self.run(self.time + 0.1)
             if self.faults():
@@ -351,7 +357,10 @@ class Walkers:
     """Hosts that walk to random points of a square and are adjacent within `reach`."""
 
     def __init__(self, world, side, reach, speed, seed):
-        self.world, self.side, self.reach, self.speed = world, side, reach, speed
+        self.world = world
+        self.side = side
+        self.reach = reach
+        self.speed = speed
         self.random = random.Random(f"walkers {seed}")
         self.hosts = [[self.point(), self.point(), self.random.uniform(*speed)] for _ in world.adjacent]
         self.moving = True
@@ -364,7 +373,8 @@ class Walkers:
         if self.moving:
             for host in self.hosts:
                 (x, y), (u, v), speed = host
-                left, step = math.hypot(u - x, v - y), speed * STEP
+                left = math.hypot(u - x, v - y)
+                step = speed * STEP
                 if left <= step:
                     host[:] = (u, v), self.point(), self.random.uniform(*self.speed)
                 else:

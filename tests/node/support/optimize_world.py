@@ -35,7 +35,8 @@ def paths_from(tree, start):
     for a, b in tree:
         neighbors[a].append(b)
         neighbors[b].append(a)
-    paths, queue = {start: (start,)}, [start]
+    paths = {start: (start,)}
+    queue = [start]
     for near in queue:
         for far in neighbors[near]:
             if far not in paths:
@@ -58,7 +59,8 @@ class Problem(NamedTuple):
 
     def true_cost(self, tree):
         """Equation 5.2, for the events of one period."""
-        total, paths = 0, paths_from(tree, 0)
+        total = 0
+        paths = paths_from(tree, 0)
         for events, group in self.jobs:
             ways = [set(paths[member]) for member in group]
             lower_ends = set.union(*ways) - set.intersection(*ways)
@@ -106,7 +108,10 @@ class Member:
     """A broker's endpoint, channels, exchanger and costs."""
 
     def __init__(self, world, node):
-        self.world, self.local, self.config, self.env = world, Peer(node, 1), world.config, Env(world, node, 1)
+        self.world = world
+        self.local = Peer(node, 1)
+        self.config = world.config
+        self.env = Env(world, node, 1)
         self.links = {}
         self.table = SubscriptionTable()
         ctx = Context(endpoint=self, channels=self, links=self.links, exchanger=self, costs=self, table=self.table)
@@ -152,10 +157,14 @@ class World(ClockedWorld):
 
     def __init__(self, heuristic, problem, tree, seed=1, **settings):
         super().__init__()
-        self.problem, self.seed = problem, seed
+        self.problem = problem
+        self.seed = seed
         self.config = NodeConfig(optimize=heuristic, **SETTINGS | settings)
         self.order = count(1)  # of events and links
-        self.records, self.steps, self.dropped, self.sent = [], [], Counter(), Counter()
+        self.records = []
+        self.steps = []
+        self.dropped = Counter()
+        self.sent = Counter()
         self.members = [Member(self, node) for node in range(len(problem.processing))]
         self.change(tree)
         for member in self.members:

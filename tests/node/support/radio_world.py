@@ -18,7 +18,8 @@ from tests.node.support.clocked_world import ClockedWorld
 
 class Env:
     def __init__(self, world, node, epoch):
-        self.world, self.node = world, node
+        self.world = world
+        self.node = node
         self.random = random.Random(f"{world.seed} node {node} {epoch}")
         self.alive = True
 
@@ -49,13 +50,17 @@ class Env:
 class RadioWorld(ClockedWorld):
     def __init__(self, nodes, seed=1, loss=0.0, make=Broker, tries=4, shift=3600.0, **config):
         super().__init__()
-        self.seed, self.loss, self.make = seed, loss, make
+        self.seed = seed
+        self.loss = loss
+        self.make = make
         self.shift = shift  # s between the clocks of two hosts
         self.tries = tries  # of a unicast, by the MAC
         self.config = NodeConfig(**{"max_links": 256, "max_devices": 256} | config)  # attacks get the largest crowd
         self.radio = random.Random(f"{seed} radio")
         self.hears = {node: set() for node in range(nodes)}
-        self.envs, self.brokers, self.epochs = {}, {}, {}
+        self.envs = {}
+        self.brokers = {}
+        self.epochs = {}
         self.addresses = {}
         self.records = []
         self.decode = lru_cache(4096)(wire.decode)

@@ -44,7 +44,8 @@ def tagged(sequence: int, counters=(), kind: str = "a", source: int = 9, route=(
 
 class Timer:
     def __init__(self, at, action):
-        self.at, self.action = at, action
+        self.at = at
+        self.action = action
 
     def cancel(self):
         self.action = None
@@ -58,9 +59,16 @@ class RecoveryHarness:
         self.config = NodeConfig(**{"gossip_forward": 1.0, **config})
         self.env = self
         self.random = random.Random(seed)
-        self.time, self.timers = 0.0, []
-        self.table, self.links, self.seen = SubscriptionTable(), {}, SeenEvents()
-        self.sent, self.relayed, self.drops, self.records, self.delivered = [], [], [], [], []
+        self.time = 0.0
+        self.timers = []
+        self.table = SubscriptionTable()
+        self.links = {}
+        self.seen = SeenEvents()
+        self.sent = []
+        self.relayed = []
+        self.drops = []
+        self.records = []
+        self.delivered = []
         ctx = Context(
             endpoint=self,
             channels=self,
@@ -143,7 +151,9 @@ class RecoveryHarness:
 
     def take_sent(self):
         """Return (neighbors or route, message) for each message sent since the last call."""
-        found, self.sent, self.relayed = self.sent + self.relayed, [], []
+        found = self.sent + self.relayed
+        self.sent = []
+        self.relayed = []
         return found
 
     def is_cached(self, sequence, source=9):

@@ -65,7 +65,8 @@ class RecoveryWorld(RadioWorld):
 
     def violations(self) -> list[str]:
         """Return descriptions of duplicate, altered and unsubscribed deliveries."""
-        found, seen = [], set()
+        found = []
+        seen = set()
         for at, node, event in self.got:
             name = event[:3]
             if (name, node) in seen:
@@ -155,7 +156,8 @@ def has_route(world, node, publisher):
 def shared_a_tree(world, node, other, start, end):
     """Return whether tree links joined two nodes for PROPAGATION consecutive seconds between `start` and `end`."""
     changes = [record for record in world.records if record["kind"] in ("link_gained", "link_lost")]
-    link_ends, joined_at = set(), None
+    link_ends = set()
+    joined_at = None
     for change, following in pairwise([*changes, {"t": end}]):
         update = link_ends.add if change["kind"] == "link_gained" else link_ends.discard
         update((change["node"], change["neighbor"]))

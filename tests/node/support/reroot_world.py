@@ -72,7 +72,8 @@ class World(RadioWorld):
             self.exchange(cycle, self.rng.randrange(len(cycle) - 1))
 
     def toggle_any(self):
-        node, subscription = self.rng.choice(sorted(self.brokers)), self.rng.choice(FILTERS)
+        node = self.rng.choice(sorted(self.brokers))
+        subscription = self.rng.choice(FILTERS)
         (self.brokers[node].unsubscribe if subscription in self.subscribed[node] else self.brokers[node].subscribe)(
             "c", subscription
         )
@@ -103,7 +104,8 @@ class World(RadioWorld):
         assert max(self.deliveries().values(), default=1) == 1
 
     def deliveries(self):
-        incarnations, found = Counter(), Counter()
+        incarnations = Counter()
+        found = Counter()
         for record in self.records:
             incarnations[record["node"]] += record["kind"] == "node_started"
             if record["kind"] == "delivered":

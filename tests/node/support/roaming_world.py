@@ -39,7 +39,8 @@ class World:
         carrier_sense: bool = False,
         **config,
     ) -> None:
-        self.brokers, self.devices = range(brokers), range(brokers, brokers + devices)
+        self.brokers = range(brokers)
+        self.devices = range(brokers, brokers + devices)
         hosts = brokers + devices
         places = [mobility.Trajectory(np.zeros(1), np.zeros((1, 2))) for _ in range(hosts)]
         self.clock = Clock()
@@ -87,7 +88,8 @@ class World:
 
     def _watch(self, host: int, broker: Broker) -> None:
         """Log every event that enters a session's buffer."""
-        sessions, deliver = broker.sessions, Session.deliver
+        sessions = broker.sessions
+        deliver = Session.deliver
         world = self
 
         class Watched(dict):

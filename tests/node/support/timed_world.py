@@ -18,7 +18,8 @@ class TimedWorld(TreeWorld, ClockedWorld):
 
     def __init__(self, nodes, edges, reconciler, **config):
         ClockedWorld.__init__(self)
-        self.messages, self.involved = Counter(), set()
+        self.messages = Counter()
+        self.involved = set()
         config = {"unsubscription_timer": 0.15, "subscription_timer": 0.15, **config}
         super().__init__(nodes, reconciler=reconciler, edges=[], **config)
         for core in self.cores:

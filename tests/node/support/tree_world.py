@@ -26,7 +26,8 @@ TICK = 0.01  # s that a step takes
 
 class Timer:
     def __init__(self, timers, action):
-        self.timers, self.action = timers, action
+        self.timers = timers
+        self.action = action
         timers.append(self)
 
     def cancel(self):
@@ -69,7 +70,9 @@ class Core(RoutingCore):
     """The node's routing core and local clients, with an endpoint and channels that log their use."""
 
     def __init__(self, world, node, config, reconciler, strategy):
-        self.world, self.local, self.config = world, Peer(node, 1), config
+        self.world = world
+        self.local = Peer(node, 1)
+        self.config = config
         self.timers = []
         self.env = Env(self.timers)
         self.sent = []  # (links, message), all of them
@@ -259,7 +262,8 @@ class TreeWorld:
 
     def side(self, node, without):
         """The nodes that `node` reaches on the tree when its neighbor `without` is removed."""
-        seen, todo = {node, without}, [node]
+        seen = {node, without}
+        todo = [node]
         while todo:
             for other in self.neighbors(todo.pop()):
                 if other not in seen:

@@ -71,7 +71,8 @@ class World(lease_oracle.World):
     def toggle_subscription(self, broker):
         super().toggle_subscription(broker)
         if self.advertised:
-            publisher, advertisement = self.rng.choice(self.brokers), self.rng.choice(ADVERTISEMENTS)
+            publisher = self.rng.choice(self.brokers)
+            advertisement = self.rng.choice(ADVERTISEMENTS)
             self.note("toggle the advertisement", advertisement, "at", publisher.node)
             if self.advertisements.get(publisher.node, {}).pop(advertisement.hash, None):
                 publisher.routing.unadvertise(advertisement.hash)
@@ -95,7 +96,8 @@ class World(lease_oracle.World):
 
     def forged(self):
         tags = [tag for table in self.rng.choice(self.brokers).routing.tables for tag in table.tags.values()]
-        tag, advertisement = self.rng.choice([*tags, 7]), self.rng.choice(ADVERTISEMENTS)
+        tag = self.rng.choice([*tags, 7])
+        advertisement = self.rng.choice(ADVERTISEMENTS)
         if self.rng.random() < 0.3:
             return wire.Switch(tag)
         advertisement_messages = (

@@ -10,7 +10,8 @@ from roamcast.node.util.containers import KEY_LIFETIME, BoundedDict, ExpiringSet
 
 @given(st.lists(st.integers(0, 9), max_size=60), st.integers(1, 5))
 def test_a_bounded_dict_evicts_the_oldest_entry(keys, capacity):
-    entries, model = BoundedDict(capacity), []
+    entries = BoundedDict(capacity)
+    model = []
     for number, key in enumerate(keys):
         evicted = entries.put(key, number)
         model = [one for one in model if one[0] != key] + [(key, number)]
@@ -26,7 +27,9 @@ def test_a_seen_set_detects_duplicates_until_eviction():
 
 @given(st.lists(st.integers(0, 40), max_size=80), st.integers(2, 9))
 def test_a_window_detects_duplicates(numbers, width):
-    mask, window, received = (1 << width) - 1, (0, 0), set()
+    mask = (1 << width) - 1
+    window = (0, 0)
+    received = set()
     for number in numbers:
         if number <= window[0] - width:
             continue

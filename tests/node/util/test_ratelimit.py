@@ -7,7 +7,8 @@ from roamcast.node.util.ratelimit import LOG_INTERVAL, MAX_TRACKED, Limit, Rate,
 
 class Runtime:
     def __init__(self):
-        self.time, self.records = 0.0, []
+        self.time = 0.0
+        self.records = []
 
     def now(self):
         return self.time

@@ -16,7 +16,8 @@ class LateClock:
     """A clock whose timers each fire `lateness()` seconds late."""
 
     def __init__(self, lateness) -> None:
-        self.time, self.lateness = 0.0, lateness
+        self.time = 0.0
+        self.lateness = lateness
 
     def now(self) -> float:
         return self.time

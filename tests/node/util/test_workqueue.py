@@ -39,14 +39,17 @@ def run_slices(env, count=100):
 
 
 def test_an_unlimited_queue_runs_jobs_at_once_without_timers_or_records():
-    (env, queue), log = queue_with(None), []
+    (env, queue) = queue_with(None)
+    log = []
     Lane(queue).submit(job(log, range(HOST_BUDGET)))
     assert len(log) == HOST_BUDGET and not env.timers and not env.records
 
 
 def test_lanes_keep_their_order_and_share_the_budget_round_robin():
-    (env, queue), log = queue_with(20), []
-    letters, digits = Lane(queue), Lane(queue)
+    (env, queue) = queue_with(20)
+    log = []
+    letters = Lane(queue)
+    digits = Lane(queue)
     for lane, steps in (letters, "abc"), (digits, "1234"), (letters, "def"):
         lane.submit(job(log, steps))
     assert "".join(log) == "ab"
@@ -56,7 +59,8 @@ def test_lanes_keep_their_order_and_share_the_budget_round_robin():
 
 
 def test_jobs_wait_until_the_lane_is_ready_and_a_key_replaces_its_job():
-    (env, queue), log = queue_with(None), []
+    (env, queue) = queue_with(None)
+    log = []
     lane = Lane(queue, is_ready=lambda: env.time > 1)
     for steps, key in ("a", "key"), ("b", None), ("c", "key"):
         lane.submit(job(log, steps), key)
@@ -146,8 +150,11 @@ def test_the_largest_documented_workload_causes_no_link_timeout(config, timed, r
     """
     gc.freeze()  # otherwise a full collection charges the nodes for the objects of earlier tests
     request.addfinalizer(gc.unfreeze)
-    world, received = ComputingWorld(3, timed, **config), []
-    subscriber, publisher, count = world.brokers[2], world.brokers[0], capacity.CLIENT_FILTERS.entries
+    world = ComputingWorld(3, timed, **config)
+    received = []
+    subscriber = world.brokers[2]
+    publisher = world.brokers[0]
+    count = capacity.CLIENT_FILTERS.entries
     for number in range(count):
         client = f"program {number // capacity.FILTERS_PER_CLIENT}"
         if client not in subscriber.clients:

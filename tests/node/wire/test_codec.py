@@ -30,7 +30,8 @@ def outcome(decode, datagram: bytes, authenticated: bool = False) -> str:
 
 
 def send(*messages, mac=None, salt=b"") -> tuple[wire.DecodeCache, bytes]:
-    cache, datagram = wire.DecodeCache(), wire.encode(LOCAL, 1, messages, mac, salt)
+    cache = wire.DecodeCache()
+    datagram = wire.encode(LOCAL, 1, messages, mac, salt)
     cache.add(datagram, LOCAL, 1, messages)
     return cache, datagram
 

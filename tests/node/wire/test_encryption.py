@@ -15,7 +15,9 @@ from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld
 
 KEY = Key(3, bytes(range(32)))
-KEYS, MAC, SALT = Keyring((KEY,), 3), wire.MacContext(KEY, b"source", 2), b"saltsalt"
+KEYS = Keyring((KEY,), 3)
+MAC = wire.MacContext(KEY, b"source", 2)
+SALT = b"saltsalt"
 
 
 def data(payload: bytes) -> wire.Data:

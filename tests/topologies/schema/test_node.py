@@ -102,7 +102,8 @@ def outcome(network: int, node: tuple[tuple[str, object], ...]) -> tuple[object,
         return None
     records = hashlib.sha256()
     observe(scenario, lambda *record: records.update(repr(record).encode()))
-    values, hosts = scenario.node.model_dump(), len(scenario.names)
+    values = scenario.node.model_dump()
+    hosts = len(scenario.names)
     return (
         records.digest(),
         stabilization.bound(values, hosts),

@@ -25,11 +25,10 @@ from roamcast.emulation.reproduction.verdicts import (
     worst,
 )
 
-DEFERRED, CONFINED = ("timed", "notified"), ("informed", "path")
-SENT, KEPT = (
-    "sent subscriptions are remembered, as in our nodes",
-    "entries of a lost link stay in the table until they are processed",
-)
+DEFERRED = ("timed", "notified")
+CONFINED = ("informed", "path")
+SENT = "sent subscriptions are remembered, as in our nodes"
+KEPT = "entries of a lost link stay in the table until they are processed"
 RIVALS = DEFERRED + CONFINED
 
 
@@ -88,7 +87,8 @@ def rec(panel: str, x: str, kind: str = "REC") -> Check:
     """
 
     def check(tables: Tables) -> Finding:
-        messages, cost = at(tables, panel, f"path {kind} messages", x), at(tables, panel, "path REC normalized", x)
+        messages = at(tables, panel, f"path {kind} messages", x)
+        cost = at(tables, panel, "path REC normalized", x)
         return (
             f"{format_point(messages, 2)} REC, {format_point(cost)} normalized: "
             f"{cost.mean / messages.mean:.1f} patterns each",
@@ -240,7 +240,8 @@ def never_above(panel: str, names: Sequence[str]) -> Check:
 
 
 def rises_and_falls(tables: Tables) -> Finding:
-    texts, true = [], True
+    texts = []
+    true = True
     for name in ("strawman", *DEFERRED, "informed"):
         series = curve(tables, "18a", name)
         top = max(series, key=lambda pair: pair[1].mean)
@@ -257,7 +258,8 @@ def step(panel: str, names: Sequence[str], below: float, above: float, up: bool)
     """Check for a step of at least a tenth between two values of x."""
 
     def check(tables: Tables) -> Finding:
-        texts, true = [], True
+        texts = []
+        true = True
         for name in names:
             before, after = at(tables, panel, name, below).mean, at(tables, panel, name, above).mean
             true &= after > 1.1 * before if up else after < before / 1.1
@@ -287,7 +289,8 @@ def negligible(tables: Tables) -> Finding:
 
 def ratio(name: str, stated: float, panel: str = "24a", what: str = "messages a second") -> Check:
     def check(tables: Tables) -> Finding:
-        events, overhead = at(tables, panel, "events", 1.0), at(tables, panel, name, 1.0)
+        events = at(tables, panel, "events", 1.0)
+        overhead = at(tables, panel, name, 1.0)
         found = events.mean / overhead.mean
         return (
             f"{overhead.mean:.0f} to {events.mean:.0f} {what}: 1:{found:.1f}",
@@ -313,7 +316,8 @@ def burst_levels(tables: Tables) -> dict[tuple[str, bool], float]:
 
 def twice(tables: Tables) -> Finding:
     found = burst_levels(tables)
-    event, informed = found["event", False], found["informed", False]
+    event = found["event", False]
+    informed = found["informed", False]
     return (
         f"event forwarding {event:.0f}, informed {informed:.0f} messages a second: {event / informed:.2f} times",
         near(2.0, Point(event / informed, math.nan, math.nan, 0)),
@@ -322,7 +326,8 @@ def twice(tables: Tables) -> Finding:
 
 def less_inside(tables: Tables) -> Finding:
     found = burst_levels(tables)
-    event, informed = found["event", True], found["informed", True]
+    event = found["event", True]
+    informed = found["informed", True]
     return f"event forwarding {event:.0f}, informed {informed:.0f} messages a second from 5 to 5.6 s", holds(
         event < informed
     )

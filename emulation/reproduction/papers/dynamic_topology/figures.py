@@ -70,10 +70,17 @@ T_S = ("subscription_timer", (0.0, 0.01, 0.02, 0.03, 0.04, 0.045, 0.055, 0.06, 0
 PUBLISH = ("publish", (0.1, 0.2, 0.4, 0.8, 1.0, 1.6, 3.2, 6.4, 12.8, 25.6, 50.0))  # the paper's last is 51.2
 HALF_CORE = {"core": 0.5, "subscribers": 0.5, "publish": 50.0}
 BURST = {"subscribers": 0.8, "publish": 1.0}
-COST, GAIN = "normalized cost of a reconfiguration", "less than Strawman (%)"
-INVOLVED, FEWER = "dispatchers involved (%)", "fewer than with Strawman (%)"
-N, PI, SIGMA, RHO = "dispatchers N", "available patterns Π", "density of subscribers σ_s", "reconfigurations a second ρ"
-TU, TS, EPSILON = "unsubscription timer T_u (s)", "subscription timer T_s (s)", "publications a second ε"
+COST = "normalized cost of a reconfiguration"
+GAIN = "less than Strawman (%)"
+INVOLVED = "dispatchers involved (%)"
+FEWER = "fewer than with Strawman (%)"
+N = "dispatchers N"
+PI = "available patterns Π"
+SIGMA = "density of subscribers σ_s"
+RHO = "reconfigurations a second ρ"
+TU = "unsubscription timer T_u (s)"
+TS = "subscription timer T_s (s)"
+EPSILON = "publications a second ε"
 
 
 def pair(

@@ -38,7 +38,8 @@ def summary(tables: Tables, panel: str, x: Swept, names: tuple[str, ...] = ALGOR
 
 
 def lossy(tables: Tables) -> Finding:
-    texts, verdicts = [], []
+    texts = []
+    verdicts = []
     for x, point in curve(tables, "loss-delivery", "none"):
         said = at(tables, "loss-said", "none", x).mean
         texts.append(f"at {x:g} {format_point(point)} (computed {said:.1f})")
@@ -106,7 +107,8 @@ def like_push(panel: str, upto: float) -> Check:
     return check
 
 
-RAREST, OFTENEST = RATE[1][0], RATE[1][-1]
+RAREST = RATE[1][0]
+OFTENEST = RATE[1][-1]
 
 
 def cheaper_when_rare(tables: Tables) -> Finding:
@@ -178,9 +180,12 @@ def gap(figure: str) -> Check:
     """The share of the gap to the physical bound that each algorithm closes, and its bytes."""
 
     def check(tables: Tables) -> Finding:
-        panel, texts, best = f"{figure}-delivery", [], []
+        panel = f"{figure}-delivery"
+        texts = []
+        best = []
         for x, none in curve(tables, panel, "none"):
-            bound, sent = at(tables, panel, "bound", x), at(tables, f"{figure}-bytes", "none", x).mean
+            bound = at(tables, panel, "bound", x)
+            sent = at(tables, f"{figure}-bytes", "none", x).mean
             parts = []
             for name in ALGORITHMS[1:]:
                 more = at(tables, f"{figure}-bytes", name, x).mean - sent

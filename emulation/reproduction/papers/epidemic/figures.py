@@ -43,11 +43,9 @@ PATTERNS = ("available", (18, 35, 70, 140, 280))
 SUBSCRIBERS = ("subscribers", (0.1, 0.25, 0.5, 1.0))
 FRAMES = ("radio.loss", (0.0, 0.1, 0.2))
 
-DELIVERED, OVERHEAD, SENT = (
-    "delivered (%)",
-    "overhead bits (% of event bits)",
-    "recovery messages per dispatcher per s",
-)
+DELIVERED = "delivered (%)"
+OVERHEAD = "overhead bits (% of event bits)"
+SENT = "recovery messages per dispatcher per s"
 
 
 def curves(*more: Series, names: tuple[str, ...] = ALGORITHMS, key: str = "recovery") -> tuple[Series, ...]:
@@ -93,7 +91,8 @@ BOUND = Series("bound", {"node.recovery": "none"}, "bound")
 
 
 def radio(figure: str, about: str, **more: object) -> tuple[Panel, ...]:
-    frames, base = "share of frames that the radio loses", PARK | more
+    frames = "share of frames that the radio loses"
+    base = PARK | more
     return (
         Panel(
             figure,

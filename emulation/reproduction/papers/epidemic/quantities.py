@@ -33,7 +33,8 @@ def _delivery(result: Result) -> float:
 
 def _predicted(result: Result) -> float:
     """Return the predicted delivery without recovery: (1 - e) ** d over d links of error rate e."""
-    kept, distances = 1 - parameter(result, "loss"), counts(result, "distances")
+    kept = 1 - parameter(result, "loss")
+    distances = counts(result, "distances")
     whole = sum(count * math.pow(kept, links) for links, count in enumerate(distances))
     return 100 * whole / max(sum(distances), 1)
 

@@ -44,7 +44,8 @@ def _service(tables: Tables) -> Finding:
 
 
 def _containment(tables: Tables) -> Finding:
-    unasked, timeouts = _total(tables, "order-unasked"), _total(tables, "order-timeouts")
+    unasked = _total(tables, "order-unasked")
+    timeouts = _total(tables, "order-timeouts")
     return (
         f"{unasked} links differ from those asked for, and {timeouts} were lost to timeouts",
         holds(not (unasked or timeouts)),

@@ -11,7 +11,8 @@ SIZES = (5, 10, 25, 50, 100)  # brokers
 PROPOSALS = (0, 1, 4)  # per period
 ORDERS = ("none", "fifo", "causal")
 COUNTS = ("deliveries", "exchanges", "lost", "twice", "unwanted", "timeouts", "unasked", "fifo", "causal")
-PRINTED, OURS = "(4.1)", "ours"
+PRINTED = "(4.1)"
+OURS = "ours"
 
 
 def scalar(name: str, result: Result) -> float:

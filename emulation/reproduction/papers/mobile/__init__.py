@@ -28,7 +28,9 @@ def _as_published(reconciler: str) -> Params:
 def normalize(given: Params) -> Params:
     """A run's scenario, as dotted keys. Movement and workload depend on the seed, not on the protocol."""
     given = STANDARD | given
-    hosts, speed, protocol = given["hosts"], given["speed"], given["protocol"]
+    hosts = given["hosts"]
+    speed = given["speed"]
+    protocol = given["protocol"]
     side = round(SIDE * (hosts / HOSTS) ** 0.5, 1)
     node = {"node.tree": "none", "node.strategy": "flood"} if protocol == FLOOD else _as_published(protocol)
     return {

@@ -10,7 +10,8 @@ from roamcast.emulation.reproduction.papers.mobile.figures import FLOOD, PROTOCO
 from roamcast.emulation.reproduction.points import Point, Swept, Tables
 from roamcast.emulation.reproduction.verdicts import Unmeasured, average, curve, holds, near_percent
 
-DEFERRED, CONFINED = ("timed", "notified"), ("informed", "path")
+DEFERRED = ("timed", "notified")
+CONFINED = ("informed", "path")
 SWEPT = ("hosts", "speed")
 FIGURES = (*SWEPT, "rate", "interest")
 

@@ -46,7 +46,8 @@ def _above_zero(point: Point) -> str:
 
 
 def _span(points: Curve, unit: str) -> str:
-    (first, low), (last, high) = points[0], points[-1]
+    (first, low) = points[0]
+    (last, high) = points[-1]
     return f"from {format_point(low, 0)}{unit} at {first:g} brokers to {format_point(high, 0)}{unit} at {last:g}"
 
 
@@ -58,7 +59,8 @@ def rises(panel: str, series: str, unit: str, tables: Tables) -> Finding:
 
 def linear(panel: str, series: str, unit: str, tables: Tables) -> Finding:
     points = curve(tables, panel, series)
-    (_, line), (square, parabola) = _fit(points, 1), _fit(points, 2)
+    (_, line) = _fit(points, 1)
+    (square, parabola) = _fit(points, 2)
     found, verdict = rises(panel, series, unit, tables)
     if verdict != "agrees":
         return found, verdict

@@ -57,7 +57,8 @@ def _series(name: str, algorithm: str, quantity: str = "", more: Params | None =
 
 
 def _panel(figure: str, letter: str, title: str, quantity: str, ylabel: str, *series: Series) -> Panel:
-    sweep, xlabel = ("exchanges", (100,)), "brokers on the reconfiguration cycle"
+    sweep = ("exchanges", (100,))
+    xlabel = "brokers on the reconfiguration cycle"
     return Panel(figure, letter, title, quantity, ylabel, sweep, xlabel, series, seed="exchanges.seed", over="length")
 
 

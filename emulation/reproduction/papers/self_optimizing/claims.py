@@ -156,7 +156,8 @@ def _overtakes(tables: Tables) -> Finding:
 
 
 def _fastest(figure: str, tables: Tables) -> Finding:
-    early, settled = _shares(tables, figure, EARLY), _shares(tables, figure, SETTLED)
+    early = _shares(tables, figure, EARLY)
+    settled = _shares(tables, figure, SETTLED)
     if max(share.mean for share in settled.values()) >= 100:
         return f"not all of them save anything: {_listed(settled)}", "differs"
     left = {name: _scaled(_scaled(early[name], 1, -end.mean), 100 / (100 - end.mean)) for name, end in settled.items()}
@@ -198,7 +199,8 @@ def _slow_is_better(name: str, tables: Tables) -> Finding:
 
 
 def _performance() -> Iterator[Claim]:
-    lower, best = "all heuristics lower the cost significantly (to a share under 90 %)", "CI<lMST CI<lMIT"
+    lower = "all heuristics lower the cost significantly (to a share under 90 %)"
+    best = "CI<lMST CI<lMIT"
     yield "5.8", "the cost of the static tree is relatively constant (within 10 %)", _flat
     yield "5.8", lower, partial(_lowered, "5.8", SETTLED)
     yield "5.8", "lMIT performs worst", partial(_ranked, "5.8", SETTLED, "CI<lMIT lMST<lMIT")

@@ -33,13 +33,17 @@ SHARES = (0.0, 0.25, 0.5, 0.75, 1.0)  # the thesis's text does not give its step
 
 # Windows of time (ticks) that the claims compare.
 MEASURED = (29_000, 30_000)  # by experiments 1, 2, 9 and 10
-EARLY, SETTLED = (2000, 5000), (20_000, 30_000)
+EARLY = (2000, 5000)
+SETTLED = (20_000, 30_000)
 BEFORE = [(at - 10_000, at) for at in ABRUPT]
 AFTER = [(at, at + 2000) for at in ABRUPT]
-CHANGING, FINAL = (SLOW[1], SLOW[-1]), (65_000, 75_000)
+CHANGING = (SLOW[1], SLOW[-1])
+FINAL = (65_000, 75_000)
 COMPARED = GROWN = (15_000, 20_000)  # with associativity, and from the other initial tree
 
-COST, TIME, EXCHANGES = "cost per 1,000 ticks", "time (ticks)", "exchanges per 1,000 ticks"
+COST = "cost per 1,000 ticks"
+TIME = "time (ticks)"
+EXCHANGES = "exchanges per 1,000 ticks"
 ONCE = ("brokers", (DEFAULTS["brokers"],))  # for figures that sweep nothing
 
 
@@ -132,7 +136,8 @@ def _associativity() -> tuple[Panel, ...]:
     )
 
 
-_ABRUPT, _SLOW = {"change": "abrupt", "ticks": FINAL[1]}, {"change": "slow", "ticks": FINAL[1]}
+_ABRUPT = {"change": "abrupt", "ticks": FINAL[1]}
+_SLOW = {"change": "slow", "ticks": FINAL[1]}
 _VARIED = _costs("5.9", "Costs with clients placed non-uniformly", {})
 _GROWN = _costs("5.9", "The same from a tree that only ever gained leaves", {"grown": True, "ticks": GROWN[1]})
 PANELS = (

@@ -318,7 +318,8 @@ def test_wall_clocks_never_make_two_incarnations_of_a_node_overlap():
 def on_one_machine(field: Field, *names) -> None:
     for name in names:
         start, rate = field.clocks[name]
-        field.incarnations[name].machine, field.incarnations[name].zero = "one", 5000.0 + start * rate
+        field.incarnations[name].machine = "one"
+        field.incarnations[name].zero = 5000.0 + start * rate
 
 
 def test_nodes_on_one_machine_share_its_clock_whatever_they_heard():

@@ -108,12 +108,15 @@ def test_one_way_samples_cannot_distinguish_early_from_late():
 
 @pytest.mark.parametrize("seed", range(25))
 def test_bounds_hold_for_any_forgery_beside_a_genuine_contact(seed):
-    rng, field = random.Random(seed), field_of(A, B, C)
+    rng = random.Random(seed)
+    field = field_of(A, B, C)
     for pair in ((A, B), (B, C)):
         meet(field, *pair, span=(start := rng.uniform(20, 700), start + rng.choice((70, 600))))
     send_unheard(field, A, B, C)
-    shift, scatter = rng.choice((0.5, 3.0, 100.0)), rng.choice((0.0, 0.2, 10.0))
-    span, (a, b) = (start := rng.uniform(0, 700), start + rng.choice((30, 900))), rng.sample((A, B, C), 2)
+    shift = rng.choice((0.5, 3.0, 100.0))
+    scatter = rng.choice((0.0, 0.2, 10.0))
+    span = (start := rng.uniform(0, 700), start + rng.choice((30, 900)))
+    (a, b) = rng.sample((A, B, C), 2)
     forge(field, a, b, lambda: -shift - rng.uniform(0, scatter), span, rng.choice((1, 5)), rng.random() < 0.3)
     if rng.random() < 0.6:
         forge(field, b, a, lambda: shift + scatter, span)

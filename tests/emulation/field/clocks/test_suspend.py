@@ -103,7 +103,8 @@ def test_the_times_of_a_suspended_host_are_corrected(tmp_path, asleep):
 @pytest.mark.parametrize("sleeper", [0, 1, 2])
 @pytest.mark.parametrize("off", [-0.9, 0.02, 0.5])
 def test_datagrams_measure_a_suspend_that_the_wall_clock_has_rounded(tmp_path, sleeper, off):
-    asleep, relayed = {sleeper: [(300, 330)]}, lambda a, b, t: b == 2
+    asleep = {sleeper: [(300, 330)]}
+    relayed = lambda a, b, t: b == 2
     result = walk(tmp_path, 600, [1] * 3, relayed, asleep, lambda node, t: off * (node == sleeper and t >= 330))
     assert delays(result) == pytest.approx([DELAY] * len(delays(result)), abs=0.002)
     assert len(result.notes) == 1 and max(clock.error for clock in result.clocks.values()) < 0.02
@@ -124,17 +125,17 @@ def test_a_short_suspend_is_corrected_too(tmp_path, seconds):
 
 
 def test_events_queued_for_a_suspended_host_do_not_rule_out_the_suspend():
-    sleeper, other, jump = Observations(wall_offsets=[WALK, WALK + 4], zero=3600), Observations(), Jump(12.0, 4.0)
+    sleeper = Observations(wall_offsets=[WALK, WALK + 4], zero=3600)
+    other = Observations()
+    jump = Jump(12.0, 4.0)
     sleeper.deliveries[0, 1] = [(t / 5, t / 5) for t in range(60)] + [(12 + k / 5, 12.0) for k in range(20)]
     sleeps = Suspensions({(0, 1): other, (1, 1): sleeper}, {(1, 1): [jump]})
     assert jump in sleeps.confirmed[1, 1] + sleeps.undecided[1, 1]
 
 
 def test_a_suspend_is_not_hidden_by_that_of_a_neighbor_between_two_samples():
-    sleeper, other = (
-        Observations(wall_offsets=[WALK, WALK + 4.4], zero=3600),
-        Observations(wall_offsets=[WALK, WALK + 5.7], zero=3600),
-    )
+    sleeper = Observations(wall_offsets=[WALK, WALK + 4.4], zero=3600)
+    other = Observations(wall_offsets=[WALK, WALK + 5.7], zero=3600)
     sleeper.sent = {1: 10.0, 2: 30.0, 3: 50.0}
     other.heard[0, 1] = [(1, 10.0), (2, 34.4), (3, 48.7)]
     sleeps = Suspensions({(0, 1): sleeper, (1, 1): other}, {(0, 1): [Jump(20, 4.4)], (1, 1): [Jump(40, 5.7)]})

@@ -63,11 +63,13 @@ def test_replacement_links_restore_a_tree_after_any_number_of_breaks(seed, rule,
     parameters = Parameters(dispatchers=25, seed=seed, replacement=rule, tree=tree, rate=rate)
     script = write(parameters)
     assert len(script.reconfigurations) == 4 * rate
-    graph, changes = Graph(25, 4, script.edges), []
+    graph = Graph(25, 4, script.edges)
+    changes = []
     for change in script.reconfigurations:
         changes += [(change.at, 1, change), (change.replaced, 0, change)]
     for _, breaks, change in sorted(changes, key=lambda one: one[:2]):
-        path, turn = change.path, change.turn
+        path = change.path
+        turn = change.turn
         if breaks:
             assert change.lost in graph.edges
             graph.remove(*change.lost)
@@ -104,10 +106,12 @@ def test_a_tenth_of_the_dispatchers_gets_an_event():
 @given(seed=st.integers(0, 10**6))
 def test_the_pattern_table_agrees_with_the_general_index(seed):
     chance = random.Random(seed)
-    fast, general = PatternTable(), SubscriptionTable()
+    fast = PatternTable()
+    general = SubscriptionTable()
     hops = [LinkId(0, far, far) for far in range(1, 5)] + [CLIENT]
     for _ in range(60):
-        hop, wanted = chance.choice(hops), pattern(chance.randrange(12))
+        hop = chance.choice(hops)
+        wanted = pattern(chance.randrange(12))
         if chance.random() < 0.6:
             assert fast.add(hop, wanted) == general.add(hop, wanted)
         else:
@@ -120,20 +124,23 @@ def test_the_pattern_table_agrees_with_the_general_index(seed):
 def test_messages_that_reach_no_subscriber_are_misrouted():
     ends = [(0, 1), (1, 2), (1, 3), (3, 4)]
     text = Text(0.0, 0, [1])
-    text.trail, text.got = [0, 1, 2, 3], 1 << 2
+    text.trail = [0, 1, 2, 3]
+    text.got = 1 << 2
     assert useful(text, ends) == 2  # 0-1 and 1-2; nobody behind 3 wanted it
     text.got = 1 << 1
     assert useful(text, ends) == 1
 
 
 def test_links_are_fifo_and_delay_messages():
-    network, heard = Network(1000.0, 100.0, 200.0, 10.0), []
+    network = Network(1000.0, 100.0, 200.0, 10.0)
+    heard = []
     link = LinkId(0, 1, 1)
     end = network.connect(
         link, 0, 1, {Sub: lambda link, message: heard.append((round(network.time, 6), len(message[0])))}
     )
     dispatcher = Run(Parameters(**SMALL), write(Parameters(**SMALL))).dispatchers[0]
-    dispatcher._network, dispatcher.ends = network, {link: end}
+    dispatcher._network = network
+    dispatcher.ends = {link: end}
     dispatcher.send([link], Sub((pattern(0), pattern(1)), None))
     dispatcher.send([link], Sub((pattern(2),), None))
     network.run(1.0)
@@ -174,7 +181,8 @@ def test_delivery_over_lossy_links_follows_the_hop_count():
 
 
 def test_scheduled_actions_inherit_their_cause():
-    network, seen = Network(1e6, 1000.0, 1000.0, 100.0), []
+    network = Network(1e6, 1000.0, 1000.0, 100.0)
+    seen = []
     network.call_at(1.0, lambda: network.call_at(2.0, lambda: seen.append(network.cause), network.cause), 7)
     network.call_at(1.5, lambda: seen.append(network.cause), 3)
     network.run(3.0)

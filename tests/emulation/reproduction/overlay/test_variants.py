@@ -19,7 +19,9 @@ from tests.support.examples import examples
 LINE = [(0, 1), (1, 2), (2, 3)]  # A, B, C, D; only D subscribes
 SHARED = Reconfiguration(3.0, (1, 2), 3.1, (1, 3, 2), 0)  # B loses C and finds D
 OTHERS = Reconfiguration(3.0, (1, 2), 3.1, (1, 0, 3, 2), 1)  # B loses C, and A finds D
-LITERAL, KEPT, TIMERS = {"memory": "none"}, {"memory": "none", "entries": "kept"}, {"flush": "none"}
+LITERAL = {"memory": "none"}
+KEPT = {"memory": "none", "entries": "kept"}
+TIMERS = {"flush": "none"}
 
 
 def count_messages_on_line(change: Reconfiguration, protocol: str, **reading: object) -> dict[str, int]:
@@ -171,7 +173,8 @@ def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
 def test_links_between_any_two_partitions_also_restore_a_tree(seed, rule, rate):
     parameters = Parameters(dispatchers=25, seed=seed, replacement=rule, rate=rate)
     script = write(parameters)
-    graph, changes = Graph(25, 4, script.edges), []
+    graph = Graph(25, 4, script.edges)
+    changes = []
     for change in script.reconfigurations:
         changes += [(change.at, 1, change), (change.replaced, 0, change)]
     for _, breaks, change in sorted(changes, key=lambda one: one[:2]):

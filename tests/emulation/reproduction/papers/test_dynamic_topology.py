@@ -97,7 +97,8 @@ def test_an_interpretation_changes_only_the_runs_that_it_affects():
             DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker", "memory": memory}
         )
 
-    literal, as_nodes = runs("none"), runs("sent")
+    literal = runs("none")
+    as_nodes = runs("sent")
     assert as_nodes == required_runs(
         DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker"}
     )
@@ -150,10 +151,8 @@ def filled(panel: str, **curves: dict) -> Tables:
 
 
 def test_verdicts_on_interpretations_follow_the_data():
-    two, ten = (
-        {"recursive": 50.0, "balanced": 60.0, "labelled": 48.0},
-        {"balanced": 60.0, "labelled": 59.0, "recursive": 50.0},
-    )
+    two = {"recursive": 50.0, "balanced": 60.0, "labelled": 48.0}
+    ten = {"balanced": 60.0, "labelled": 59.0, "recursive": 50.0}
     assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=two))[1] == "agrees"
     assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=ten))[1] == "close"
     beats = claims.never_above("18c", ("timed, kept",))

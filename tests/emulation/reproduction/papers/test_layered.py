@@ -22,7 +22,8 @@ def test_a_small_run_of_each_panel_has_its_quantity():
 
 def verdicts(**changed):
     """Return the verdicts for results that match the thesis, except for the given (series, value) per panel."""
-    tables, usual = Tables(), {"order-exchanges": ("none", 3), "order-fifo": ("none", 1)}
+    tables = Tables()
+    usual = {"order-exchanges": ("none", 3), "order-fifo": ("none", 1)}
     for panel in LAYERED.panels:
         name, value = (usual | changed).get(panel.name, ("", 0))
         for series in panel.series:

@@ -68,7 +68,8 @@ def test_an_exchange_that_falls_back_fails_the_run(monkeypatch):
 
 def test_missing_and_stray_entries_are_counted():
     experiment = Experiment(Parameters("fifo", "none", 1, **SMALL))
-    table, link = experiment.world.brokers[0].table, next(iter(experiment.world.brokers[0].routing.links))
+    table = experiment.world.brokers[0].table
+    link = next(iter(experiment.world.brokers[0].routing.links))
     table.remove(link, next(iter(table.filters_of(link))))
     table.add(link, pattern(99))
     table.add(link._replace(link_token=0), pattern(0))
@@ -87,7 +88,8 @@ def test_a_seed_gives_all_algorithms_the_same_exchanges_and_events_change_no_con
 def test_filters_count_individually_and_out_of_band_messages_count_once():
     experiment = Experiment(Parameters("fifo", "none", 1, **SMALL))
     before = experiment.exchange(0)
-    experiment._cycle, experiment._ends = (0, 1, 2, 3), {0, 2, 3}
+    experiment._cycle = (0, 1, 2, 3)
+    experiment._ends = {0, 2, 3}
     three = wire.Sub(tuple(map(pattern, range(3))), None)
     for message, *ends in [
         (wire.Relayed(1, three), 2, 1),
@@ -190,7 +192,8 @@ def test_the_figures_share_their_runs_and_all_get_the_choice_of_events():
 
 @pytest.mark.extended
 def test_real_runs_become_points_and_verdicts(tmp_path):
-    small, common = small_evaluation(), {"events": "all"}
+    small = small_evaluation()
+    common = {"events": "all"}
     panels = small.panels_of(("4.15", "4.16"))
     for given in required_runs(small, panels, 1, common):
         store.write(tmp_path / f"{store.key(given)}.json", simulators.execute(given))

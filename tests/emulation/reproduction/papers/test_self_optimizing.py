@@ -20,7 +20,9 @@ from roamcast.emulation.studies import store
 def thesis_result(given):
     """A result that fits the thesis's text, with associativity ahead."""
     given = DEFAULTS | given
-    name, change, time = given["heuristic"], given["change"], np.arange(given["ticks"] // 1000)
+    name = given["heuristic"]
+    change = given["change"]
+    time = np.arange(given["ticks"] // 1000)
     end, lag, exchanges, degree = {
         "ci": (0.45, 4.5, 83, 21),
         "mst": (0.55, 1, 0, 19),
@@ -33,7 +35,8 @@ def thesis_result(given):
     share = end + (1 - end) * np.exp(-time / lag) * (time < 15)
     spike = np.isin(time, (25, 26, 50, 51)) * (change == "abrupt" and name != "mit")
     drift = (26 <= time) * (time < 55) * (change == "slow") * {"ci": 5, "mst": 20}.get(name, 0)
-    forwarding, ones = 1e6 * (share + 0.3 * spike) + 7 * max(4608 - given["cache"], 0) * (time > 0), np.ones(len(time))
+    forwarding = 1e6 * (share + 0.3 * spike) + 7 * max(4608 - given["cache"], 0) * (time > 0)
+    ones = np.ones(len(time))
     sums = {
         "events": 1e4 * ones,
         "static forwarding": 1e6 * ones,

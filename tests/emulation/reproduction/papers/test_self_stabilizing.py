@@ -91,7 +91,9 @@ def test_without_subscriptions_events_only_climb_to_the_root(tmp_path):
 
 
 def test_the_tolerance_is_one_percent_or_the_confidence_interval():
-    tight, wide, single = Point(100, 99.9, 100.1, 9), Point(100, 95, 105, 9), Point(100, math.nan, math.nan, 1)
+    tight = Point(100, 99.9, 100.1, 9)
+    wide = Point(100, 95, 105, 9)
+    single = Point(100, math.nan, math.nan, 1)
     assert [compare(100.9, tight), compare(96, wide), compare(100.9, single)] == ["agrees"] * 3
     assert [compare(101.1, tight), compare(94, wide), compare(94, single)] == ["differs", "differs", "unsure"]
 

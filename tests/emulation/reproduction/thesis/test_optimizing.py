@@ -32,7 +32,8 @@ def small_underlays(monkeypatch):
 def random_case(seed):
     draw = np.random.default_rng(seed)
     brokers = int(draw.integers(2, 15))
-    order, size = draw.permutation(brokers).tolist(), draw.integers(2, brokers + 1)
+    order = draw.permutation(brokers).tolist()
+    size = draw.integers(2, brokers + 1)
     links = [(order[draw.integers(k)], order[k]) for k in range(1, brokers)]
     half = draw.random((brokers, brokers))
     groups = np.array([draw.permutation(brokers)[:size] for _ in range(4)])
@@ -86,7 +87,8 @@ def test_a_topology_that_is_not_a_tree_fails_the_run(links):
 
 
 def test_the_defaults_are_tables_5_1_and_5_2():
-    workload, config = Workload(Scenario(seed=1, ticks=10_000)), Settings().config()
+    workload = Workload(Scenario(seed=1, ticks=10_000))
+    config = Settings().config()
     _, costs, loads = workload.conditions[0]
     assert workload.groups.shape == (50, 10) and all(len(set(one.group)) == 10 for one in workload.reassignments)
     assert len(workload.event_times) == approx(50 * 10_000 / 5, rel=0.02)
@@ -105,7 +107,8 @@ def test_alpha_splits_a_total_of_twenty_between_the_costs(alpha):
 @pytest.mark.extended
 @pytest.mark.parametrize("locality", [0, 0.5, 1])
 def test_subscribers_are_placed_by_load_and_by_distance(locality):
-    workload, draw = Workload(SMALL._replace(brokers=3, subscribers=1, locality=locality)), np.random.default_rng(1)
+    workload = Workload(SMALL._replace(brokers=3, subscribers=1, locality=locality))
+    draw = np.random.default_rng(1)
     now = workload.conditions[0]._replace(loads=np.array([0.6, 0.1, 0.3]), delays=np.array([[0, 1.0, 2]] * 3) + 1e-9)
     placed = Counter(tuple(workload.place(now, draw)) for _ in range(2000))
     near, far = (1 - locality) * 0.1 + locality * 0.8, (1 - locality) * 0.3 + locality * 0.2
@@ -164,11 +167,14 @@ def test_bulk_caches_give_the_same_result_as_the_node_caches(settings):
 
 def forwarded(scenario, settings, monkeypatch):
     """Return the run's sums, and the cost, messages and deliveries of real forwarding per publication bin."""
-    real, send = np.zeros((3, scenario.ticks // BIN)), world.Broker.send
+    real = np.zeros((3, scenario.ticks // BIN))
+    send = world.Broker.send
 
     def counting(broker, links, message):
         if type(message) in world.EVENTS:
-            event, near, costs = getattr(message, "message", message), broker.local.node, experiment.meter.costs
+            event = getattr(message, "message", message)
+            near = broker.local.node
+            costs = experiment.meter.costs
             for far in (link.other_end(near) for link in links):
                 real[:2, bin_of(event[2] - 1)] += costs.links[near, far] + costs.processing[far], 1
         send(broker, links, message)
@@ -217,6 +223,7 @@ def test_empty_routing_tables_change_no_decision():
 
 def test_a_broadcast_costs_its_link_and_its_receiver():
     experiment = Experiment(SMALL._replace(brokers=2, subscribers=1, ticks=2000), Settings("mst"))
-    sums, costs = experiment.run()["sums"], experiment.meter.costs
+    sums = experiment.run()["sums"]
+    costs = experiment.meter.costs
     assert sums["broadcasts"] == approx([0, 4 * (2 * costs.links[0, 1] + costs.processing.sum())])
     assert sums["control messages"] == [0, 8]

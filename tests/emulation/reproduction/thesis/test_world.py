@@ -13,7 +13,8 @@ DELAYS = np.array([[0, 0.01, 0.005], [0.01, 0, 0.02], [0.005, 0.02, 0]])
 
 def line():
     """Brokers 0, 1 and 2 in a line, with a subscriber at 2; and the list of (time, broker, sequence) delivered."""
-    world, got = World(NodeConfig(order="fifo", digest=False, replay_window=0), DELAYS, [(0, 1), (1, 2)], seed=1), []
+    world = World(NodeConfig(order="fifo", digest=False, replay_window=0), DELAYS, [(0, 1), (1, 2)], seed=1)
+    got = []
     world.on_delivered = lambda node, event: got.append((approx(world.clock.time), node, event.sequence))
     world.brokers[2].routing.subscribe(CLIENT, pattern(0))
     world.clock.run(1)
@@ -26,7 +27,8 @@ def publish(world, sequence):
 
 def test_an_event_takes_the_delays_of_its_links_before_and_after_an_exchange():
     world, got = line()
-    outcomes, sent = [], []
+    outcomes = []
+    sent = []
     world.on_sent = lambda message, *ends: sent.append((message.name, *ends))
     publish(world, 1)
     world.brokers[0].exchange.exchange((0, 1, 2), 1, outcomes.append)

@@ -23,11 +23,13 @@ from roamcast.emulation.worlds.hwsim import radio
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host import daemon  # noqa: F401 (imported before the forks)
 
-NODES, ROUNDS = 10, 5
+NODES = 10
+ROUNDS = 5
 PACE = 0.25  # s between events; all ten hosts share one CPU
 FOLDER = Path("/tmp/field")
 TIMEOUT = 60.0  # s
-RESTARTED, INTERRUPTED = 3, 5
+RESTARTED = 3
+INTERRUPTED = 5
 CLONE_NEWNS = 0x20000  # unshare(2)
 BSSID = "02:ca:fe:00:00:01"
 
@@ -129,7 +131,8 @@ def phase(name: str) -> dict[str, object]:
                         found.add((event.attributes["from"], event.attributes["round"]))
                 time.sleep(0.05)
 
-        begun, settled = time.monotonic(), {(number, 0) for number in range(NODES)}
+        begun = time.monotonic()
+        settled = {(number, 0) for number in range(NODES)}
         while not all(settled <= found for found in heard):
             if time.monotonic() - begun > TIMEOUT:
                 missing = {number: sorted(settled - found) for number, found in enumerate(heard) if settled - found}

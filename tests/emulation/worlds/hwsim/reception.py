@@ -27,7 +27,8 @@ BIN = 25.0  # m
 NEAR = 1e-5  # s; timestamps this close belong to the same frame
 UDP = 8 + 20 + 8 + 24  # bytes in front of a datagram: UDP, IPv4, LLC, 802.11
 ETHERNET_UDP = 8 + 20 + 14  # the same in an Ethernet capture
-IPV4, PORTS = b"\x08\x00", wire.PORT.to_bytes(2, "big") * 2
+IPV4 = b"\x08\x00"
+PORTS = wire.PORT.to_bytes(2, "big") * 2
 
 
 class Bin(NamedTuple):
@@ -54,12 +55,14 @@ def compare(run: Path) -> Comparison:
     movement = scenario.movement()
     propagation = propagation_of(scenario.radio, movement, scenario.run.seed)
     locator = Locator(movement.trajectories)
-    got, known = _got(run, len(movement)), _known(run)
+    got = _got(run, len(movement))
+    known = _known(run)
     bins: dict[int, list[float]] = defaultdict(lambda: [0, 0, 0.0, 0.0])
     first = lost = invented = total = 0
     for sender in range(len(movement)):
         for time, counter, fate in _broadcasts(run, sender, scenario.run.duration):
-            delivered, collided = set(fate["delivered"]), set(fate["collided"])
+            delivered = set(fate["delivered"])
+            collided = set(fate["collided"])
             total += len(delivered)
             for receiver in range(len(movement)):
                 heard = (sender, counter) in got[receiver]

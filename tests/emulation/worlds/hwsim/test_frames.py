@@ -50,7 +50,8 @@ def fields(message: bytes) -> tuple[int, int, dict[int, bytes]]:
     """Parse one of our messages into (command, sequence, attributes), independently of the product code."""
     length, kind, _, sequence, _, command, _, _ = struct.unpack_from("=IHHIIBBH", message)
     assert length == len(message) and kind == FAMILY
-    found, at = {}, 20
+    found = {}
+    at = 20
     while at < length:
         size, name = struct.unpack_from("=HH", message, at)
         found[name] = message[at + 4 : at + size]
@@ -148,7 +149,9 @@ def test_rates_round_down_to_a_supported_rate():
 
 
 def test_the_join_request_has_ssid_bssid_channel_and_rates():
-    found, at, whole = {}, 0, radio.join_attributes(5, UnitDiskRadio(base_rate=12e6, data_rate=36e6))
+    found = {}
+    at = 0
+    whole = radio.join_attributes(5, UnitDiskRadio(base_rate=12e6, data_rate=36e6))
     while at < len(whole):
         size, name = struct.unpack_from("=HH", whole, at)
         found[name] = whole[at + 4 : at + size]
@@ -169,7 +172,9 @@ class Radios:
     """`tx_status`: (time, sender, cookie, tries, acknowledged); `got`: (receiver, frame, signal)."""
 
     def __init__(self, movement, kind=UnitDiskRadio, **table) -> None:
-        self.clock, self.tx_status, self.got = Clock(), [], []
+        self.clock = Clock()
+        self.tx_status = []
+        self.got = []
         table["links"] = tuple(RadioLink(**{"from": a, "to": b, "loss": loss}) for a, b, loss in table.get("links", ()))
         self.medium = Medium(
             self.clock,

@@ -15,11 +15,13 @@ def test_only_drops_outside_the_outages_of_a_radio_count(steps):
     drops = Drops(lambda host: total)
     for step in steps:
         if step == "drop":
-            total, expected = total + 1, expected + (on and not waiting)
+            total = total + 1
+            expected = expected + (on and not waiting)
         elif step == "done" and waiting:
             waiting -= 1
             drops.went_on(0)
         elif step != "done":
-            on, waiting = step == "on", waiting + (step == "on")
+            on = step == "on"
+            waiting = waiting + (step == "on")
             drops.switch(0, on)
         assert drops.count(0) == expected

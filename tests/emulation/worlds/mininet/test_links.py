@@ -20,7 +20,8 @@ def test_links_end_at_the_range_of_wmediumd():
 
 
 def test_a_frame_long_after_the_end_of_its_link_makes_the_links_unknown():
-    now, records = 0.0, []
+    now = 0.0
+    records = []
     links = Links("ab", lambda: now, lambda kind, **_: records.append(kind))
     links.follow(pair(10))
     now = 5.0

@@ -197,7 +197,8 @@ def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, py
     runs.scenario_file(tmp_path, SCENARIO.replace("duration = 14", "duration = 24").replace("[2]", '["sta3"]'))
     (tmp_path / "example.py").write_text(EXAMPLE)
     done = start(tmp_path, *CLI, "guest", "run", "--", python, "example.py")
-    found, output = analysed(tmp_path, done), done.stdout + done.stderr
+    found = analysed(tmp_path, done)
+    output = done.stdout + done.stderr
     assert contacts(found) == CHAIN and list(found.run.hosts.values()) == ["sta1", "sta2", "sta3"]
     assert 0.1 < found.numbers["bound"] < 0.9
     assert found.numbers["ratio"] == pytest.approx(found.numbers["bound"], abs=0.05)

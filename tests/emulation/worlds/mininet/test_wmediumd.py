@@ -22,7 +22,8 @@ from tests.support import runs
 @given(times=st.lists(st.floats(0.0, 120.0), min_size=1, max_size=12))
 def test_positions_follow_the_trace_however_late_the_update(name, times):
     movement = _movement(name)
-    reported, updates = np.full((len(movement), 3), np.nan), wmediumd.PositionUpdates(movement)
+    reported = np.full((len(movement), 3), np.nan)
+    updates = wmediumd.PositionUpdates(movement)
     for t in times:  # in any order and with any gaps, since errors do not accumulate
         for host, *place in updates.moved(t):
             reported[host] = place
@@ -33,7 +34,8 @@ def test_positions_follow_the_trace_however_late_the_update(name, times):
 
 def test_no_two_stations_are_put_in_the_same_place():
     meet = [Trajectory(np.array([0.0, 1.0]), np.array([[x, 0.0], [0.0, 0.0]])) for x in (0.0, 0.04, *range(1, 26))]
-    moves, reported = wmediumd.PositionUpdates(Movement([str(k) for k in range(27)], meet, 2.0)), {}
+    moves = wmediumd.PositionUpdates(Movement([str(k) for k in range(27)], meet, 2.0))
+    reported = {}
     for t in (0.0, 0.5, 1.0):
         reported |= {host: place for host, *place in moves.moved(t)}
         assert len({"{:.1f} {:.1f} {:.1f}".format(*place) for place in reported.values()}) == 27

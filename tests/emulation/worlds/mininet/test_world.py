@@ -120,7 +120,8 @@ def started(folder: Path, text: str) -> subprocess.Popen:
 
 def commands(pid: int) -> dict[int, str]:
     """Return the processes in the pid namespace of `pid`, with their commands."""
-    space, found = os.readlink(f"/proc/{pid}/ns/pid"), {}
+    space = os.readlink(f"/proc/{pid}/ns/pid")
+    found = {}
     for other in filter(str.isdigit, os.listdir("/proc")):
         try:
             if os.readlink(f"/proc/{other}/ns/pid") == space:
@@ -133,7 +134,8 @@ def commands(pid: int) -> dict[int, str]:
 def test_ten_moving_stations_hear_exactly_those_in_range(tmp_path):
     out = runs.run(runs.scenario_file(tmp_path, WALKERS.format(duration=20)), tmp_path / "run")
     manifest = runs.manifest(out)
-    fidelity, workload = manifest["fidelity"], manifest["workload"]
+    fidelity = manifest["fidelity"]
+    workload = manifest["workload"]
     print(json.dumps(fidelity, indent=1), workload)
     assert manifest["outcome"] == "complete" and fidelity["valid"], fidelity["invalid_because"]
     assert fidelity["tap_drops"] == fidelity["socket_drops"] == fidelity.get("capture_drops", 0) == 0

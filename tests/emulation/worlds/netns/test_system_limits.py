@@ -33,7 +33,8 @@ def become_unprivileged(limits: dict[str, int]) -> Callable[[], None]:
     """
 
     def become() -> None:
-        user, group = os.geteuid(), os.getegid()
+        user = os.geteuid()
+        group = os.getegid()
         kernel.unshare(kernel.CLONE_NEWUSER)
         for name, text in (("setgroups", "deny"), ("uid_map", f"1000 {user} 1"), ("gid_map", f"1000 {group} 1")):
             Path("/proc/self", name).write_text(text)
@@ -196,7 +197,8 @@ def test_a_disk_that_fills(tmp_path):
     """On a small file system; what was recorded is copied off it and analysed."""
     from roamcast import analysis
 
-    small, kept = tmp_path / "run", tmp_path / "kept"
+    small = tmp_path / "run"
+    kept = tmp_path / "kept"
     small.mkdir()
     on_it = (
         "sh",

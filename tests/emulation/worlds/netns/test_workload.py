@@ -38,7 +38,8 @@ event = { kind = "drawn", value = { walk = [0.0, 1.0] }, place = { zipf = ["a", 
 def test_hosts_in_namespaces_run_the_same_workload_as_in_the_simulator(tmp_path):
     (tmp_path / "log.csv").write_text("time,host,kind,value\n1.5,2,logged,3\n3.25,0,logged,4.5\n")
     scenario = runs.scenario_file(tmp_path, SCENARIO)
-    ours, sim = runs.run(scenario, tmp_path / "netns"), runs.run(scenario, tmp_path / "sim", run__world="sim")
+    ours = runs.run(scenario, tmp_path / "netns")
+    sim = runs.run(scenario, tmp_path / "sim", run__world="sim")
     for kind, keys in (("published", ("attributes", "bytes")), ("subscribed", ("hash",)), ("unsubscribed", ("hash",))):
         found = [
             [

@@ -87,7 +87,8 @@ def worst(fidelity: dict) -> float:
 
 def test_a_run_produces_the_same_output_as_the_simulator(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN + FLOW)
-    ours, sim = run_on_time(scenario, tmp_path / "netns"), runs.run(scenario, tmp_path / "sim", run__world="sim")
+    ours = run_on_time(scenario, tmp_path / "netns")
+    sim = runs.run(scenario, tmp_path / "sim", run__world="sim")
     told = runs.manifest(ours)
     assert told["outcome"] == "complete" and told["world"] == "netns"
     assert told["fidelity"]["valid"] and told["fidelity"]["real_time"]
@@ -186,7 +187,10 @@ def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     ]
     times = [r["t"] for r in happened]
     assert all(at <= t < at + 0.25 + worst(fidelity) for at, t in zip((2, 2.5, 3, 3.5, 4, 4.5), times, strict=True))
-    crash, freeze, start, thaw = times[0], times[2], times[3], times[5]
+    crash = times[0]
+    freeze = times[2]
+    start = times[3]
+    thaw = times[5]
     assert sorted((r["epoch"], r["node"]) for r in runs.of_kind(ours, "node_started")) == [
         (1, 0),
         (1, 1),
@@ -279,7 +283,8 @@ def test_a_host_killed_from_outside_is_reported(tmp_path):
 @pytest.mark.extended
 @pytest.mark.needs("ip")
 def test_exec_pub_and_sub_reach_a_host(tmp_path):
-    out, heard = tmp_path / "run", tmp_path / "heard"
+    out = tmp_path / "run"
+    heard = tmp_path / "heard"
     text = CHAIN.replace("duration = 5", "duration = 300") + "[hosts]\nnames = ['ann', 'bob', 'carl']\n"
     with running(runs.scenario_file(tmp_path, text), out):
         shown = command("exec", str(out), "bob", "--", "ip", "-4", "-o", "address", "show", "wlan0")
@@ -545,7 +550,8 @@ def test_the_radio_rate_limits_tcp_throughput(tmp_path):
         process.communicate(timeout=TIMEOUT)
     assert runs.manifest(out)["fidelity"]["invalid_because"] == []
     flow = json.loads((out / "flow.json").read_text())
-    segment, radio = flow["start"]["tcp_mss_default"], UnitDiskRadio()
+    segment = flow["start"]["tcp_mss_default"]
+    radio = UnitDiskRadio()
     air = Phy().frame_time(segment + TCP_BYTES + EXTRA_HEADER_BYTES + ETHERNET_BYTES, radio.data_rate)
     bound = 8 * segment / (DIFS + air + Phy().ack_time(radio.base_rate))
     assert bound / 50 < flow["end"]["sum_received"]["bits_per_second"] < bound < radio.data_rate

@@ -15,7 +15,8 @@ def test_records_and_captures_are_those_of_real_decoding(variant, tmp_path, monk
     if "node.encryption" in variant:
         pytest.importorskip("cryptography")
     shared = digest("park-churn", SMALL | variant, tmp_path / "shared")
-    initialize, decoded = Simulation.__init__, []
+    initialize = Simulation.__init__
+    decoded = []
 
     def decode(datagram, authenticated):
         decoded.append(datagram)

@@ -14,7 +14,8 @@ from roamcast.mobility import CONTACT, Movement, TraceError, Trajectory
 from roamcast.mobility.io.contacts.common import named_contacts
 from tests.support.traces import TRACES
 
-ONE, DTNSIM2 = "contacts/one_s_connectivity.txt", "contacts/one_s_dtnsim2.txt"
+ONE = "contacts/one_s_connectivity.txt"
+DTNSIM2 = "contacts/one_s_dtnsim2.txt"
 
 
 def read(folder: Path, text: str, format: str | None = None, **options) -> Movement:
@@ -24,7 +25,8 @@ def read(folder: Path, text: str, format: str | None = None, **options) -> Movem
 
 @pytest.mark.parametrize("path", [ONE, DTNSIM2, "reference/rwp50_ped.one_contacts_100m.txt"])
 def test_real_files_match_their_expected_values(path):
-    facts, trace = json.loads((TRACES / "expected.json").read_text())[path], mobility.read(TRACES / path)
+    facts = json.loads((TRACES / "expected.json").read_text())[path]
+    trace = mobility.read(TRACES / path)
     links = trace.links
     assert [*trace.names[:2], "...", trace.names[-1]] == facts["node_ids"] and not trace.warnings
     assert (links.up[0], trace.duration, len(links)) == (facts["t_first"], facts["t_last"], facts["merged_contacts"])
@@ -40,7 +42,8 @@ def test_the_haggle_file_has_the_closed_contacts_of_its_source():
 
 def test_a_link_dump_matches_its_movement_and_is_written_in_bonnmotion_style(tmp_path):
     path = TRACES / "reference/rwp3d_15.linkdump_100.txt"
-    dump, expected = mobility.read(path), mobility.read(TRACES / "bonnmotion/rwp3d_15.movements.gz").contacts(100)
+    dump = mobility.read(path)
+    expected = mobility.read(TRACES / "bonnmotion/rwp3d_15.movements.gz").contacts(100)
     assert np.array(dump.links.tolist()) == pytest.approx(np.array(expected.tolist()), abs=1e-9)
     mobility.write(dump, tmp_path / "x.linkdump")
     assert (tmp_path / "x.linkdump").read_text() == path.read_text()

@@ -34,7 +34,8 @@ def trk(*segments: list[tuple], name: str = "") -> str:
 
 @pytest.mark.parametrize("path", [path for path, facts in FACTS.items() if facts.get("format") == "GPX"])
 def test_real_tracks_have_their_points_and_ends(path):
-    facts, movement = FACTS[path], raw_sample(path)
+    facts = FACTS[path]
+    movement = raw_sample(path)
     repeated = sum(map(int, re.findall(r"duplicate times dropped \((\d+)", movement.summary())))
     spaced = "step" in facts["read_as"]
     expected = facts["points"] - (0 if spaced else facts["points_without_time"])
@@ -124,16 +125,15 @@ def test_malformed_files_are_refused(tmp_path, text, problem):
 def test_gpsbabel_exports_agree_with_their_source(ending, meters):
     """The tolerance is half of the export's last digit."""
     source = raw_sample("gpx/drive.gpx", dimensions=3)
-    [expected], [found] = (
-        source.trajectories,
-        raw_sample(f"other/drive.{ending}", origin=source.origin, dimensions=3).trajectories,
-    )
+    [expected] = source.trajectories
+    [found] = raw_sample(f"other/drive.{ending}", origin=source.origin, dimensions=3).trajectories
     assert np.abs(found.points - expected.points).max() < meters
     assert (found.times == (5 * np.arange(12) if ending == "geojson" else expected.times)).all()
 
 
 def test_sumo_exports_agree():
-    gpx, kml = raw_sample("gpx/sumo3.gpx"), raw_sample("gpx/sumo3.kml")
+    gpx = raw_sample("gpx/sumo3.gpx")
+    kml = raw_sample("gpx/sumo3.kml")
     table = raw_sample("other/sumo3.gpsdat.txt", time_zero="first")
     assert (
         times_by_host(table) == times_by_host(gpx)

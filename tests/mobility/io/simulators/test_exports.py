@@ -13,7 +13,8 @@ from tests.support.traces import (
     x_at,
 )
 
-SUMO, THREE_CARS = "fcd/sumo30.fcd.xml.xz", "fcd/sumo3_xy.fcd.xml"
+SUMO = "fcd/sumo30.fcd.xml.xz"
+THREE_CARS = "fcd/sumo3_xy.fcd.xml"
 
 
 def ansim(*moves: tuple[float, float, float]) -> str:

@@ -65,7 +65,8 @@ def test_a_table_that_is_too_large_when_decompressed_is_refused(tmp_path):
 
 def test_concatenated_files_and_wrong_checksums_are_refused(tmp_path):
     path = tmp_path / "x.parquet"
-    joined, summed = _parquet(path) + _parquet(path, "b"), _parquet(path, write_page_checksum=True)
+    joined = _parquet(path) + _parquet(path, "b")
+    summed = _parquet(path, write_page_checksum=True)
     assert not mobility.read(path).warnings
     for data, words in ((joined, "joined"), (summed.replace(struct.pack("d", 1111.5), struct.pack("d", 9)), "damaged")):
         path.write_bytes(data)
@@ -76,7 +77,8 @@ def test_concatenated_files_and_wrong_checksums_are_refused(tmp_path):
 @pytest.mark.extended
 def test_a_damaged_footer_does_not_crash_the_reader(tmp_path):
     path = tmp_path / "x.parquet"
-    data, refused = _parquet(path, store_schema=False, write_statistics=True), 0
+    data = _parquet(path, store_schema=False, write_statistics=True)
+    refused = 0
     for at in range(len(data) - 8 - int.from_bytes(data[-8:-4], "little"), len(data) - 8):
         path.write_bytes(data[:at] + bytes([data[at] ^ 2]) + data[at + 1 :])
         try:

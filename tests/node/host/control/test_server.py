@@ -99,7 +99,9 @@ def send_and_half_close(path, requests: bytes, reads: bool) -> tuple[int, list[d
     The replies are read only if `reads` is set, and only after the node has consumed all requests.
     """
     world = World(1, devices=0)
-    broker, published, answers = world.sim.brokers[0], [], bytearray()
+    broker = world.sim.brokers[0]
+    published = []
+    answers = bytearray()
     broker.attach("counter", published.append)
     broker.subscribe("counter", "number exists")
 

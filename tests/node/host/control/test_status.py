@@ -39,7 +39,8 @@ def test_status_of_the_middle_node_of_a_chain():
 
 
 def test_reported_loss_matches_the_link_loss():
-    world, losses = World(2, devices=0, loss=0.2), []
+    world = World(2, devices=0, loss=0.2)
+    losses = []
     for _ in range(20):
         world.run(16.0)
         losses += [neighbor["loss"] for neighbor in status_of(world, 0)["neighbors"]]

@@ -61,7 +61,8 @@ def test_slow_datagrams_and_slow_timers_do_not_starve_each_other(radio):
 def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, monkeypatch, tmp_path):
     monkeypatch.setattr("roamcast.node.host.network.udp.MAX_QUEUED", 3)
     monkeypatch.setattr("roamcast.node.host.network.udp.TIME_SLICE", PATIENCE)
-    received, path = [], tmp_path / "records"
+    received = []
+    path = tmp_path / "records"
 
     async def run() -> None:
         port = HostEnvironment(Settings(1, records=path), radio, 1)

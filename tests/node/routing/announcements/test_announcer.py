@@ -31,8 +31,11 @@ def history(seed, forwarding, ads, limit, snapshots=False, may_wait=False):
     strategy = AdvertisedForwarding if ads else SubscriptionForwarding
     reconcile = "timed" if may_wait else "path"  # which needs subscriptions to leave at once
     world = TreeWorld(4, forwarding, edges=[(0, 1), (0, 2), (0, 3)], strategy=strategy, reconcile=reconcile)
-    core, links, pool = world.cores[0], sorted(world.links.values()), [parse(text) for text in TEXTS]
-    routing, held = core.routing, {link: {} for link in links}
+    core = world.cores[0]
+    links = sorted(world.links.values())
+    pool = [parse(text) for text in TEXTS]
+    routing = core.routing
+    held = {link: {} for link in links}
 
     def advertisements(link):
         return list(routing.advertisements.table.filters_of(link).values()) if ads else [WILDCARD]
@@ -81,7 +84,8 @@ def history(seed, forwarding, ads, limit, snapshots=False, may_wait=False):
             assert table.digest(link) == digest_of(one.hash for one in some), seed
 
     for _ in range(40):
-        link, some = rng.choice(links), tuple(rng.sample(pool[rng.random() < 0.7 :], rng.randint(1, 4)))
+        link = rng.choice(links)
+        some = tuple(rng.sample(pool[rng.random() < 0.7 :], rng.randint(1, 4)))
         keys = tuple(one.hash for one in some)
         core.env.time += rng.choice([0, 0.001])
         if rng.random() < 0.05:
@@ -148,7 +152,8 @@ def test_leases_lose_no_event_at_a_limit(forwarding, variant, limit, monkeypatch
 
 def chain(budget=None, **config):
     """Return three brokers in a row, and the events that the client "c" of the first receives."""
-    world, received = RadioWorld(3, make=partial(Broker, work_budget=budget), **config), []
+    world = RadioWorld(3, make=partial(Broker, work_budget=budget), **config)
+    received = []
     world.link(0, 1, 2)
     world.brokers[0].attach("c", received.append)
     world.brokers[2].attach("p", print)
@@ -188,7 +193,9 @@ def test_the_wildcard_is_recorded_and_lasts_until_the_filters_fit(limit, record,
 @pytest.mark.parametrize(("count", "wildcard"), [(10, False), (100, True)])
 def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wildcard(count, wildcard):
     world, _ = chain(budget=100, forwarding="covering", reconcile="informed")
-    near, far, held = world.brokers[0], world.brokers[2], set()
+    near = world.brokers[0]
+    far = world.brokers[2]
+    held = set()
     far.core.link_handlers[wire.Flush] = lambda *_: held.update(far.routing.table.distinct())
     filters = {near.subscribe("c", f"x = {x}") for x in range(count)}
     near.core.reconciler.flush.forward(next(iter(near.routing.links)), (), None)
