@@ -65,7 +65,7 @@ def _attribute(problem: str, path: Path, values: Sequence[str]) -> str:
     message = problem.removeprefix(f"{path}: ")
     key, _, detail = message.partition(": ")
     for given in (text.partition("=")[0].strip() for text in values):
-        if given in (key, key.partition("[")[0]) or given.startswith(f"{key}.") and "an unknown key" in detail:
+        if given in (key, key.partition("[")[0]) or (given.startswith(f"{key}.") and "an unknown key" in detail):
             return f"--set {message}"
     return problem
 

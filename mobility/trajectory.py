@@ -82,7 +82,7 @@ class Trajectory:
 
     @property
     def always_present(self) -> bool:
-        return self.presence is _ALWAYS or len(self.presence) == 1 and tuple(self.presence[0]) == ALWAYS[0]
+        return self.presence is _ALWAYS or (len(self.presence) == 1 and tuple(self.presence[0]) == ALWAYS[0])
 
     @cached_property
     def only_jumps(self) -> bool:

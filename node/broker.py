@@ -189,7 +189,8 @@ class Broker:
             return None
         tree = self.tree
         exchange = self.core.exchange
-        assert isinstance(tree, Maodv) and exchange is not None, "required by config.toml"
+        assert isinstance(tree, Maodv), "required by config.toml"
+        assert exchange is not None, "required by config.toml"
         return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
 
     def _create_overhearing(self, seen: SeenEvents) -> Overhearing | None:
@@ -346,7 +347,7 @@ class Broker:
     def is_established(self, node: NodeId) -> bool:
         """Return whether the node is a two-way neighbor or an attached device."""
         session = self.sessions.by_device.get(node)
-        return node in self.neighbors.two_way or session is not None and session.link is not None
+        return node in self.neighbors.two_way or (session is not None and session.link is not None)
 
     def _is_attached(self, device: Peer) -> bool:
         return self.sessions.is_attached(device)

@@ -224,7 +224,7 @@ class LocalClients:
         """Check a publisher's options, and fill in the key and the revision of a retained event."""
         try:
             options.check()
-            if options.retain is True or options.clear and options.retain is False:
+            if options.retain is True or (options.clear and options.retain is False):
                 options = options._replace(retain=default_key(self._local.node, attributes))
                 options.check()  # the default key may be too long
         except ValueError as error:

@@ -23,7 +23,8 @@ def test_a_scenario_is_immutable_and_replace_recomputes_its_defaults():
     park = roamcast.Scenario("park-churn", {"mobility.speed": (1, 3)}, churn={"uptime": np.float64(5)})
     longer = park.replace(run={"duration": 500})
     assert (longer.churn.uptime, longer.churn.downtime, longer.mobility.speed) == (5, 10, (1, 3))
-    assert longer.run.window[1] == 495 > park.run.duration and repr(longer) == "<Scenario park-churn: 20 hosts, 500 s>"
+    assert longer.run.window[1] == 495 > park.run.duration
+    assert repr(longer) == "<Scenario park-churn: 20 hosts, 500 s>"
     with pytest.raises(roamcast.ScenarioError, match='did you mean "reconcile"'):
         park.replace({"node.reconcil": "path"})
 
@@ -46,12 +47,14 @@ def test_commands_in_a_scenario_need_consent(calm, tmp_path):
 def test_runs_of_several_settings_share_a_warehouse(calm, tmp_path, spark):
     seeds = roamcast.run(calm, tmp_path / "runs/calm", seeds=range(1, 3))
     churn = roamcast.run(calm.replace(churn=CHURN), tmp_path / "runs/churn/s1")
-    assert churn.runs[0].report.is_file() and churn.summary()["host_churn"] > 0 == seeds.summary()["host_churn"]
+    assert churn.runs[0].report.is_file()
+    assert churn.summary()["host_churn"] > 0 == seeds.summary()["host_churn"]
     damaged = shutil.copytree(tmp_path / "runs/churn/s1", tmp_path / "runs/churn/damaged")
     (damaged / "scenario.toml").write_text("[run")
 
     result = here("analyse", "runs/*", "--warehouse", "all", "--no-reports", "--out", "means.csv", cwd=tmp_path)
-    assert result.returncode == 1 and "failed: runs/churn/damaged" in result.stderr
+    assert result.returncode == 1
+    assert "failed: runs/churn/damaged" in result.stderr
     assert "3 runs in 2 settings" in result.stdout
     assert set(pd.read_csv(tmp_path / "means.csv").setting) == {"no churn", "uptime=10"}
     assert "no churn | uptime=10" in here("compare", seeds.runs[0].path, "runs/churn/s1", cwd=tmp_path).stdout
@@ -61,7 +64,8 @@ def test_runs_of_several_settings_share_a_warehouse(calm, tmp_path, spark):
     assert results.where(uptime=None).summary()["ratio"] == seeds.summary()["ratio"]
     assert list(results.metrics().churn_uptime.dropna()) == [10]
     assert len(results.to_pandas("outcomes", "run_id")) == results.table("outcomes").count() > 0
-    assert "no churn" in results._repr_html_() and "<pre" in results.compare()._repr_html_()
+    assert "no churn" in results._repr_html_()
+    assert "<pre" in results.compare()._repr_html_()
 
 
 @pytest.mark.extended
@@ -73,16 +77,19 @@ def test_a_sweep_keeps_tables_and_on_request_records_and_captures(calm, tmp_path
     results = sweep()
     assert results.table("expected_deliveries").count() == results.summary()["expected"] > 0
     cost = results.to_pandas("overhead").bytes_per_delivery.sum()
-    assert cost == pytest.approx(results.summary()["bytes_per_delivery"]) and not (tmp_path / "out/runs").exists()
+    assert cost == pytest.approx(results.summary()["bytes_per_delivery"])
+    assert not (tmp_path / "out/runs").exists()
     for table, option in (("published", '`keep="records"`'), ("airtime", '`keep="captures"`')):
         with pytest.raises(roamcast.AnalysisError, match=option):
             results.table(table)
 
     assert sweep(keep="captures").outcome.done == 1
     renamed = sweep("renamed", keep="records")
-    assert renamed.outcome.reused == 1 and list(renamed.metrics().label) == ["renamed"]
+    assert renamed.outcome.reused == 1
+    assert list(renamed.metrics().label) == ["renamed"]
     moved = roamcast.load((tmp_path / "out").rename(tmp_path / "moved"))
-    assert moved.summary()["bytes"] == results.summary()["bytes"] and len(moved.to_pandas("published")) > 0
+    assert moved.summary()["bytes"] == results.summary()["bytes"]
+    assert len(moved.to_pandas("published")) > 0
     assert moved.sql("SELECT airtime FROM airtime JOIN runs USING (run_id) WHERE type = 'HELLO'").first()[0] > 0
 
 

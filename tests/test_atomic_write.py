@@ -16,7 +16,8 @@ def test_a_file_is_replaced(tmp_path):
     for content in (b"one", "zwei", b""):
         write_atomic(path, content)
         assert path.read_bytes() == (content if isinstance(content, bytes) else content.encode())
-    assert os.listdir(tmp_path) == ["out"] and path.stat().st_mode & 0o777 == 0o666 & ~_umask()
+    assert os.listdir(tmp_path) == ["out"]
+    assert path.stat().st_mode & 0o777 == 0o666 & ~_umask()
     write_atomic(path, "half a pair \ud800 of text")
     assert path.read_text() == "half a pair ? of text"
 
@@ -63,7 +64,8 @@ def test_a_failed_write_keeps_the_old_file(tmp_path):
             os._exit(7 if error.filename == str(path) else 8)
         os._exit(9)
     assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 7
-    assert path.read_text() == "old" and os.listdir(tmp_path) == ["out"]
+    assert path.read_text() == "old"
+    assert os.listdir(tmp_path) == ["out"]
 
 
 def test_the_manifest_is_not_written_through_a_link(tmp_path):

@@ -123,7 +123,7 @@ def _resolve_trace(path: Path, table: Tables) -> str | None:
     if "format" in table:
         return None
     table["format"] = "bonnmotion"  # so that the schema does not report it as missing too
-    if not name or not os.path.exists(table["trace"]) and not by_name(given, mobility.FORMATS.values()):
+    if not name or (not os.path.exists(table["trace"]) and not by_name(given, mobility.FORMATS.values())):
         return format_problem(
             path,
             "mobility.trace",
@@ -200,7 +200,7 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
         each[host] = table
     if isinstance(hosts.get("each"), dict):
         hosts["each"] = each
-    if hosts.get("numbers") == "names" or "numbers" not in hosts and naming.is_ambiguous:
+    if hosts.get("numbers") == "names" or ("numbers" not in hosts and naming.is_ambiguous):
         hosts["numbers"] = "ids"  # all references are ids now
     return problems, broken
 

@@ -163,7 +163,8 @@ def _parse_rows(
                 )
         if not event:
             raise LogError(f"no attribute in line {line}", "an event needs at least one")
-        assert time is not None and host is not None  # the header has both columns
+        assert time is not None
+        assert host is not None  # the header has both columns
         publications.append(Publication(time, host, event))
     return publications
 

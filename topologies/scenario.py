@@ -198,7 +198,7 @@ class Scenario(Section):
             if not tables[optional]:
                 del tables[optional]
         if trace is not None and (
-            isinstance(self.mobility, Trace | PluginModel) or self.mininet and self.mininet.attached
+            isinstance(self.mobility, Trace | PluginModel) or (self.mininet and self.mininet.attached)
         ):
             tables["mobility"] = {"trace": trace, "start": 0.0, **_saved_trace_options(self.movement())}
         if log is not None and self.workload.log is not None:

@@ -163,7 +163,7 @@ def _validate(value: Any) -> tuple[schema.MessageSchema, list[Any]]:
         raise Malformed(f"message: {spec.name} has {len(checks)} fields, found {len(value) - 1}")
     fields = value[1:]
     for item, check, field in zip(fields, checks, spec.fields):
-        if not check(item) or field.omissible and not fields[-1]:
+        if not check(item) or (field.omissible and not fields[-1]):
             raise Malformed(f"field: {spec.name}.{field.name}")
     return spec, fields
 

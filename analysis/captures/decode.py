@@ -165,7 +165,7 @@ def _recorded_airtime(frame: Headers, previous: Headers) -> float | None:
     else:
         continues = frame.aggregate == previous.aggregate and not previous.is_last_subframe
     continues &= frame.station == previous.station
-    if not frame.modulation.aggregates or frame.aggregate is None and not continues:
+    if not frame.modulation.aggregates or (frame.aggregate is None and not continues):
         return frame.modulation.duration(frame.air_bytes)
     size = AMPDU_DELIMITER + frame.air_bytes + -frame.air_bytes % 4
     return 8 * size / frame.modulation.rate if continues else frame.modulation.duration(size)

@@ -255,7 +255,7 @@ def _radiotap(headers: Headers, length: int, data: bytes) -> tuple[bytes, int, b
     headers.air_bytes = len(frame) + FCS_BYTES
     padded = bool(flags & PADDED)
     has_fcs = flags & FCS_INCLUDED and len(data) == length and not headers.is_own
-    if flags & FCS_WRONG or has_fcs and _has_bad_fcs(data[size:], padded):
+    if flags & FCS_WRONG or (has_fcs and _has_bad_fcs(data[size:], padded)):
         headers.error = BAD_FCS
     return frame, len(data) - len(frame), padded
 
@@ -487,7 +487,7 @@ def _verify_checksum(headers: Headers, addresses: bytes, udp: bytes) -> None:
     size = 8 + len(headers.payload or b"")
     pseudo = int.from_bytes(addresses, "big") + UDP + size
     stated = int.from_bytes(udp[6:8], "big")
-    if not stated or headers.air_bytes is None and (pseudo - stated) % 0xFFFF == 0:
+    if not stated or (headers.air_bytes is None and (pseudo - stated) % 0xFFFF == 0):
         return
     if (pseudo + int.from_bytes(udp[:size] + bytes(size % 2), "big")) % 0xFFFF:  # ones' complement sum
         raise _HeaderError("udp: bad checksum")

@@ -233,9 +233,9 @@ def _is_chain(
     times = list[int]()
     while len(times) < _MIN_CHAIN or position - start <= min_bytes:
         record = _plausible_record(header, data, position)
-        if len(data) - position < RECORD_HEADER or record and record[0] > len(data):
+        if len(data) - position < RECORD_HEADER or (record and record[0] > len(data)):
             return at_eof and len(times) >= 2
-        if record is None or times and abs(record[1] - times[-1]) > _MAX_GAP:
+        if record is None or (times and abs(record[1] - times[-1]) > _MAX_GAP):
             return False
         position = record[0]
         times.append(record[1])

@@ -112,7 +112,7 @@ class _SignalReader:
                 continue
             frame = decode_headers(RADIOTAP, packet.length, packet.data)
             is_snapped = len(packet.data) < packet.length  # an error, but the signal is intact
-            if frame.error and not is_snapped or frame.station is None:
+            if (frame.error and not is_snapped) or frame.station is None:
                 continue
             if (sender := _identify(frame, nodes.get(frame.station))) is None:
                 continue

@@ -129,7 +129,7 @@ class CaptureSummary:
 def select_run(table: pa.Table, captures: CaptureSet) -> pa.Table:
     """Return one capture set's rows of an aggregate, with `first` and `last` converted from ns to the run's time."""
     table = table.filter(pc.field("run_id") == captures.run_id).drop_columns("run_id")
-    start = round(1e9 * (captures.run and captures.run.epoch or 0.0))
+    start = round(1e9 * ((captures.run and captures.run.epoch) or 0.0))
     for index, name in enumerate(table.column_names):
         if name in ("first", "last"):
             elapsed = pc.subtract(table[name], start).cast(pa.float64(), safe=False)

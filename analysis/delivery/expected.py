@@ -96,7 +96,9 @@ class Subscribers:
         expected = []
         for client in self._clients:
             down = not self._uptime.was_up(client[0], start, end)
-            if self.is_subscribed(client, start, end) or down and _covers(self._requested.get(client, []), start, end):
+            if self.is_subscribed(client, start, end) or (
+                down and _covers(self._requested.get(client, []), start, end)
+            ):
                 expected.append((client, down))
         return expected
 

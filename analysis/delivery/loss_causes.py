@@ -155,8 +155,8 @@ class LossClassifier:
     def _in_store(self, bound: float | None) -> Cause | None:
         """Explain the loss of an event that depended on being carried or retained."""
         replaced = self._state.retained_until.get(self._event.id)
-        waited = self._for_late_subscriber or self._config.radio_known and bound != self._event.published
-        if not waited or replaced is None and not self._evidence.carries:
+        waited = self._for_late_subscriber or (self._config.radio_known and bound != self._event.published)
+        if not waited or (replaced is None and not self._evidence.carries):
             return None
         if replaced is not None and replaced <= self._deadline:
             return "no_end_to_end_path", "a newer value replaced it before it arrived"
@@ -177,7 +177,7 @@ class LossClassifier:
         """A host without a route records nothing, so the tables of the whole remaining path are searched."""
         missing = self._state.missing_routes
         seen = self._trace.seen
-        if missing is None or cause[0] not in WEAK_REASONS and cause not in (CLIENT_MOVED, BROKER_KEPT):
+        if missing is None or (cause[0] not in WEAK_REASONS and cause not in (CLIENT_MOVED, BROKER_KEPT)):
             return None
         hops = [
             TableHop(hop.near, client=f"@{hop.far}") if hop.link.startswith("@") else TableHop(hop.near, hop.link)

@@ -100,7 +100,7 @@ class Summary(Mapping[str, float]):
         rows = [
             self._row(m)
             for m in known
-            if (m.key in headline or m not in BUILTIN_METRICS or m.key in SAFETY and self[m.key])
+            if (m.key in headline or m not in BUILTIN_METRICS or (m.key in SAFETY and self[m.key]))
             and _is_shown(m, self.estimate(m.key))
         ]
         losses = [m for m in known if m in BUILTIN_METRICS and m.section == "Lost" and self[m.key]]

@@ -76,7 +76,7 @@ def find_errors(
             replay.check(at, injected)
     return [
         error._replace(
-            blamed=error.blamed and error.down > first_fault or first_fault <= error.up < min(error.down, end) - lag
+            blamed=(error.blamed and error.down > first_fault) or first_fault <= error.up < min(error.down, end) - lag
         )
         for error in replay.errors()
         if error.up < error.down

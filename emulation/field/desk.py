@@ -97,7 +97,7 @@ class DeskRun(NamedTuple):
         """Drop the traffic before the scenario's start, and stop every node at its end."""
         stopped = set()
         for name, record in records:
-            if name in stopped or record["t"] <= 0 and record["kind"] == "traffic":
+            if name in stopped or (record["t"] <= 0 and record["kind"] == "traffic"):
                 continue
             if record["t"] > self.duration:
                 stopped.add(name)

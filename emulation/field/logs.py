@@ -89,7 +89,7 @@ class NodeLog:
         current = None
         for number, line in enumerate(read(self.path)):
             current = starts.get(number, current)
-            usable = number not in self.skipped or keep_starts and number in starts
+            usable = number not in self.skipped or (keep_starts and number in starts)
             if usable and current and current not in self.excluded and line.record:
                 yield current, line.record
 
@@ -105,7 +105,7 @@ class NodeLog:
         if kind == "node_started" and not (line.carried and current and current.id[1] == record["epoch"]):
             current = Incarnation((self.node, record["epoch"]), number, line.carried)
             self.incarnations.append(current)
-        if current is None or current.stopped and kind not in LOG_WRITER_KINDS:
+        if current is None or (current.stopped and kind not in LOG_WRITER_KINDS):
             return "written while the node was not running"
         if line.carried and current.times and record["t"] < current.times[-1]:
             return ""

@@ -57,7 +57,8 @@ class Connection:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
         )
-        assert self._process.stdin and self._process.stdout
+        assert self._process.stdin
+        assert self._process.stdout
         self._stdin = self._process.stdin
         self._stdout = self._process.stdout
 

@@ -77,7 +77,7 @@ def _sources() -> dict[str, bytes]:
         for parent, folders, names in os.walk(folder):
             folders[:] = set(folders) - {"__pycache__", "runs", *(PACKAGES if Path(parent) == top else ())}
             for path in (Path(parent, name) for name in names):
-                if path.suffix == ".py" or folder.name == "node" and path.suffix in (".toml", ".service"):
+                if path.suffix == ".py" or (folder.name == "node" and path.suffix in (".toml", ".service")):
                     files[f"roamcast/{path.relative_to(base)}"] = path.read_bytes()
     return dict(sorted(files.items()))
 

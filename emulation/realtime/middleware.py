@@ -50,7 +50,8 @@ class _Process:
     def __init__(self, plan: Plan, host: int, epoch: int) -> None:
         table = plan.scenario.middleware
         system = registry.selected(plan.scenario)
-        assert table is not None and system is not None
+        assert table is not None
+        assert system is not None
         self._plan = plan
         self._epoch = epoch
         self._system = system

@@ -141,8 +141,7 @@ def _judge(evaluation: Evaluation, selected: tuple[Figure, ...], points: Tables)
         verdict
         for verdict in verdicts.judge(evaluation.claims, points)
         if verdict.figure in names
-        or verdict.figure not in all_figures
-        and (verdict.verdict != "unmeasured" or names == all_figures)
+        or (verdict.figure not in all_figures and (verdict.verdict != "unmeasured" or names == all_figures))
     ]
 
 

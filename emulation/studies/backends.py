@@ -68,7 +68,7 @@ def source_digest(*folders: Path) -> str:
     digest = hashlib.sha256()
     for folder in folders:
         for path in sorted(folder.rglob("*")):
-            if path.suffix == ".py" or path.suffix == ".toml" and folder.name != "topologies":
+            if path.suffix == ".py" or (path.suffix == ".toml" and folder.name != "topologies"):
                 digest.update(path.read_bytes())
     return digest.hexdigest()[:12]
 

@@ -82,7 +82,7 @@ def estimate(scenario: Scenario) -> Estimate:
     matches, published = _events(scenario, filters)
     wanted = load @ matches
     refresh = node.refresh if node.strategy == "leased" else math.inf
-    hierarchical = node.strategy == "hierarchical" or node.strategy == "leased" and node.hierarchical
+    hierarchical = node.strategy == "hierarchical" or (node.strategy == "leased" and node.hierarchical)
 
     def traffic(tree: Tree) -> Traffic:
         return tree.hierarchical() if hierarchical else tree.peer_to_peer()

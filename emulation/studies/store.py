@@ -142,7 +142,7 @@ def files_in(value: object) -> Iterator[str]:
     if isinstance(value, dict | list):
         for inner in value.values() if isinstance(value, dict) else value:
             yield from files_in(inner)
-    elif isinstance(value, str) and (os.path.isfile(value) or os.path.isdir(value) and value.strip("./")):
+    elif isinstance(value, str) and (os.path.isfile(value) or (os.path.isdir(value) and value.strip("./"))):
         yield value
 
 

@@ -260,7 +260,7 @@ def _apply_time_zero(movement: Movement, source: Source) -> Movement:
     first = _first_time(movement)
     choice = source.options.time_zero
     max_wait = 0.0 if movement.links is None else max(_HOUR, movement.duration / 2)
-    if first == 0 or choice == "file" or choice is None and first <= max_wait and movement.duration >= 0:
+    if first == 0 or choice == "file" or (choice is None and first <= max_wait and movement.duration >= 0):
         if first < 0:
             source.assume(f"{-first:.15g} s before time 0 not replayed")
         return movement

@@ -124,7 +124,7 @@ def _has_haggle_counters(table: Sequence[Sequence[float]]) -> bool:
         row[4] >= 1 and (row[4] == 1) == (row[5] == 0) for row in table
     ):
         return False
-    if table[0][0] != 0 or len(table) > 1 and all(row[4] == 1 for row in table):
+    if table[0][0] != 0 or (len(table) > 1 and all(row[4] == 1 for row in table)):
         return True
     last: dict[tuple[float, float], tuple[float, float]] = {}  # count and end of the contact before
     for i, j, start, end, count, gap in (row[:6] for row in table):

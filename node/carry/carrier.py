@@ -125,7 +125,7 @@ class Carrier(Component):
             copies = 0
             if old is not None and self.retained.get(key) is not old:
                 self._discard(old.entry.event)
-        elif self._config.carry == "epidemic" or self._sprays and copies:
+        elif self._config.carry == "epidemic" or (self._sprays and copies):
             entry = self._store.add(event, published_at, local=event.source == self._ctx.endpoint.local.node)
         else:
             return
@@ -196,7 +196,7 @@ class Carrier(Component):
         for index, (source, epoch, sequence, published, copies, attributes) in enumerate(offer.events):
             event = wire.Event(source, epoch, sequence, published, 0, attributes, b"")
             if not self._has_carried(version_of(event)) and (
-                copies != 1 or self._ctx.subscribers(attributes) and self._is_new(event, self._env.now())
+                copies != 1 or (self._ctx.subscribers(attributes) and self._is_new(event, self._env.now()))
             ):
                 wanted |= 1 << index
         return wire.CarryRequest(wanted)

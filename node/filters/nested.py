@@ -28,7 +28,7 @@ def flatten(document: Mapping[Any, object]) -> dict[str, object]:
         check_name(name)
         if name[0] == "$" and name[1:].isdecimal():
             raise FilterError(f"attribute {quoted(name)}: this name is reserved; choose another")
-        is_scalar = type(value) in (str, float, bool) or type(value) is int and abs(value) <= MAX_INTEGER
+        is_scalar = type(value) in (str, float, bool) or (type(value) is int and abs(value) <= MAX_INTEGER)
         if is_scalar and name not in attributes:
             attributes[name] = value
             continue

@@ -166,7 +166,7 @@ def value_error(keys: Mapping[str, Any]) -> Finding | None:
     for key, meaning in PAIRS.items():
         if (pair := keys.get(key)) is not None:
             malformed = isinstance(pair, str) or coordinates(pair, 2) is None
-            if malformed or key == "origin" and (abs(pair[0]) > 90 or abs(pair[1]) > 180):
+            if malformed or (key == "origin" and (abs(pair[0]) > 90 or abs(pair[1]) > 180)):
                 return key, repr(pair), f"two numbers: {meaning}"
     if keys.get("gpsd") is not None and gpsd.parse_address(keys["gpsd"]) is None:
         return "gpsd", repr(keys["gpsd"]), 'gpsd\'s HOST or HOST:PORT, such as "localhost"'

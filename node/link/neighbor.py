@@ -200,7 +200,7 @@ class Neighbor:
 
     def align_sequence(self, full: int) -> None:
         """Correct the latest sequence number, given the full number of the HELLO that follows it."""
-        if self.sequence is not None and (not self._aligned or self._wrap_assumed and full <= self.sequence):
+        if self.sequence is not None and (not self._aligned or (self._wrap_assumed and full <= self.sequence)):
             self.sequence = full - ((full - self.sequence) % SEQUENCE_MODULUS or SEQUENCE_MODULUS)
         self._aligned = True
         self._wrap_assumed = False

@@ -105,7 +105,7 @@ class Neighbors(Component):
     def heard(self, sender: Peer, counter: int, source: bytes = b"") -> bool:
         """Register a datagram. Return False to drop it: it is a duplicate, or its id belongs to another sender."""
         entry = self._table.get(sender.node)
-        if entry is None or entry.peer != sender or entry.source != source and not self._endpoint.keyed:
+        if entry is None or entry.peer != sender or (entry.source != source and not self._endpoint.keyed):
             return self._add_entry(entry, sender, counter, source)
         if counter > entry.counter and entry.claimant is None:  # no sign of a duplicate id
             entry.heard_at = self._env.now()

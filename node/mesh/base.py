@@ -37,7 +37,8 @@ class MeshStrategy(BaseStrategy):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
-        assert ctx.transport is not None and ctx.store is not None
+        assert ctx.transport is not None
+        assert ctx.store is not None
         if self.header is not None:
             message_codec.check(self.header)
         self.subscribers = Subscribers(ctx.endpoint.limiter)
@@ -152,7 +153,7 @@ class MeshStrategy(BaseStrategy):
         message = envelope.event
         age = envelope.age / 1000
         header = None if self.header is None else message_codec.decode(self.header, envelope.header)
-        if type(message) is not wire.Event or header is None and self.header is not None:
+        if type(message) is not wire.Event or (header is None and self.header is not None):
             self._endpoint.dropped("misplaced")
             return
         event = Event(message, self.now() - age)

@@ -56,7 +56,7 @@ class RetainedValues:
             is_local = current.event is None
             if current.digest == _value_of(message).digest:
                 self._missing.pop(message.topic, None)
-                if stored or current.event == message.event or late and is_local:
+                if stored or current.event == message.event or (late and is_local):
                     return False
             if own and is_local:
                 return False

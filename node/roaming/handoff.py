@@ -314,7 +314,7 @@ class Handoffs:
         path = message.tree_path
         traveled = (*route, self._local)
         valid = is_valid_route_record(route, self._local, previous_hop) and len(traveled) <= MAX_ROUTE
-        if not valid or path and path[: len(traveled)] != traveled:
+        if not valid or (path and path[: len(traveled)] != traveled):
             self._endpoint.dropped("bad_route")
             return
         key = message._replace(route=route[:1], tree_path=path[-1:])

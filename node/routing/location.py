@@ -31,7 +31,7 @@ MAX_OLD_CELLS = 64
 
 def _reaches(area: Area | None, box: Rectangle | None) -> bool:
     """Return whether a message for `area` (None: anywhere) concerns the brokers in `box` (None: without positions)."""
-    return area is None or box is not None and area.intersects(box)
+    return area is None or (box is not None and area.intersects(box))
 
 
 class LocationForwarding(SubscriptionForwarding):

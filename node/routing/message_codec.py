@@ -72,7 +72,7 @@ def _converter(hint: Any, encoding: bool) -> Converter:
     items = [_converter(arg, encoding) for arg in args if arg not in (..., NoneType)]
     if origin in (Union, UnionType) and len(items) == 1:
         return lambda value: None if value is None else items[0](value)
-    if origin is list or origin is tuple and ... in args:
+    if origin is list or (origin is tuple and ... in args):
         return partial(_sequence, items[0])
     if origin is tuple:
         return partial(_tuple, items)

@@ -35,7 +35,8 @@ class BaseStrategy(Strategy):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
-        assert ctx.neighbors is not None and ctx.transport is not None, "these strategies need a radio"
+        assert ctx.neighbors is not None, "these strategies need a radio"
+        assert ctx.transport is not None, "these strategies need a radio"
         self.node, self.epoch = ctx.endpoint.local
         self.parameters = SimpleNamespace(**ctx.endpoint.config.settings())
         self.random = Random(self._env.random.getrandbits(64))

@@ -256,7 +256,7 @@ def value_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
         if error := key.error(value):
             yield error
         low, high = ([f"node.{other} = {values[other]:g}"] if other else [] for other in (key.at_least, key.at_most))
-        if low and value < values[key.at_least] or high and value > values[key.at_most]:
+        if (low and value < values[key.at_least]) or (high and value > values[key.at_most]):
             within = f"at least {low[0]}" if low else f"at most {high[0]}"
             yield name, f"{value:g}", f"a number from {low[0]} to {high[0]}" if low and high else within
     try:
@@ -398,7 +398,7 @@ def _users(name: str) -> dict[str, tuple[str, ...]]:
     """Return the choices that read this key, by their own key. Empty if every configuration reads it."""
     users = {
         owner: tuple(
-            choice.name for choice in key.choices.values() if name in choice.keys or name in key.keys and choice.part
+            choice.name for choice in key.choices.values() if name in choice.keys or (name in key.keys and choice.part)
         )
         for owner, key in keys().items()
     }

@@ -48,7 +48,7 @@ class DuplicateDetector(Generic[Position]):
             self._restarts = False
             if kind not in LOG_WRITER_KINDS:
                 self._latest = t
-        elif self._block or kind in UNIQUE_KINDS or t != self._latest and kind not in LOG_WRITER_KINDS:
+        elif self._block or kind in UNIQUE_KINDS or (t != self._latest and kind not in LOG_WRITER_KINDS):
             self._restarts |= starts and not self._block
             self._block.append(position)
         else:

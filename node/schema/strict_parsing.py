@@ -14,7 +14,7 @@ def loses_precision(text: str) -> bool:
     True for 9007199254740993.0, and False for 0.1.
     """
     nearest = float(text)
-    if len(text) <= 15 and 1e-300 < abs(nearest) < 1e300 or not math.isfinite(nearest):
+    if (len(text) <= 15 and 1e-300 < abs(nearest) < 1e300) or not math.isfinite(nearest):
         return False  # 15 digits always fit
     try:
         written = Decimal(text)

@@ -201,9 +201,6 @@ class CoveringRenewals(Renewals):
                 self._withdraw(key)
 
     def _is_needed(self, key: FilterHash) -> bool:
-        return (
-            key in self._summary.filters
-            or self._variant_1
-            and key in self._summary.widest
-            and not self._announced.overflowed
+        return key in self._summary.filters or (
+            self._variant_1 and key in self._summary.widest and not self._announced.overflowed
         )

@@ -111,7 +111,7 @@ class Lane:
         if self._active:
             return
         self._active = True
-        while self._current is not None or self._waiting and self._is_ready():
+        while self._current is not None or (self._waiting and self._is_ready()):
             if self._current is None:
                 self._current = self._waiting.popitem(last=False)[1]
             if not self._queue.advance(self._current):

@@ -81,7 +81,8 @@ def _load_driver() -> ModuleType:
     """Load the driver by path, because its packages import Roamcast's dependencies."""
     path = Path(roamcast.__path__[0], "emulation/worlds/mininet/driver.py")
     spec = importlib.util.spec_from_file_location("driver", path)
-    assert spec is not None and spec.loader is not None
+    assert spec is not None
+    assert spec.loader is not None
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module

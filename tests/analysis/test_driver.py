@@ -42,8 +42,11 @@ def test_a_killed_analysis_leaves_no_partial_run_and_a_rerun_completes_it(tmp_pa
     process = multiprocessing.get_context("fork").Process(target=analyse_run, args=(path, crashing(tables, after)))
     process.start()
     process.join(120)
-    assert process.exitcode == -signal.SIGKILL and tables.files(after)
-    assert not warehouse.read(after) and not tables.is_current(read(path)) and not (path / "summary.json").exists()
+    assert process.exitcode == -signal.SIGKILL
+    assert tables.files(after)
+    assert not warehouse.read(after)
+    assert not tables.is_current(read(path))
+    assert not (path / "summary.json").exists()
     analyse_run(path)
     assert warehouse.read("outcomes") == expected
 
@@ -74,13 +77,15 @@ def test_an_interrupted_run_with_a_torn_line_and_a_missing_file(tmp_path):
     summary = json.loads((path / "summary.json").read_text())
     assert (summary["numbers"]["expected"], summary["numbers"]["delivered"], summary["window"]) == (1, 1, [0, 13])
     for text in ("torn last line", "future (1)", "no records of 1 of 3 hosts (h2)", "ended after 18 s of 20 s"):
-        assert text in warnings(result) and text in (path / "report.html").read_text()
+        assert text in warnings(result)
+        assert text in (path / "report.html").read_text()
 
 
 @pytest.mark.extended
 def test_a_run_without_records(tmp_path):
     result = analyse_run(Log(2, 20.0).write(tmp_path / "run"), report=True)
-    assert result.numbers["expected"] == 0 and "no records" in warnings(result)
+    assert result.numbers["expected"] == 0
+    assert "no records" in warnings(result)
 
 
 @pytest.mark.extended
@@ -89,7 +94,8 @@ def test_a_killed_run_ends_with_its_last_record(tmp_path):
     (path / "manifest.json").write_text(json.dumps({"outcome": "running", "ended": 0.0}))
     (path / "world.jsonl").unlink()
     result = analyse_run(path)
-    assert result.run.ended == 10.1 and "no physical bound" in warnings(result)
+    assert result.run.ended == 10.1
+    assert "no physical bound" in warnings(result)
 
 
 @pytest.mark.extended
@@ -134,7 +140,8 @@ def test_randomly_damaged_records_still_give_a_report(tmp_path, seed):
         lines = file.read_bytes().splitlines()
         file.write_bytes(b"\n".join(damage(line) if rng.random() < 0.1 else line for line in lines))
     result = analyse_run(path, report=True)
-    assert 0 < result.numbers["ratio"] < 1 and "are not records" in warnings(result)
+    assert 0 < result.numbers["ratio"] < 1
+    assert "are not records" in warnings(result)
 
 
 @pytest.mark.extended
@@ -148,7 +155,9 @@ def test_markup_in_names_and_records_is_escaped_in_the_report(tmp_path):
         file.write_text(re.sub(r'"(client|s|reason|type|version|cause)":"', rf"\g<0>{markup}", file.read_text()))
     analyse_run(path, report=True)
     page = (path / "report.html").read_text()
-    assert "&lt;/script&gt;" in page and "<script>alert" not in page and "<img src=x" not in page
+    assert "&lt;/script&gt;" in page
+    assert "<script>alert" not in page
+    assert "<img src=x" not in page
 
 
 def test_an_unwritable_warehouse_gives_one_error(tmp_path):

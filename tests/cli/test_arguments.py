@@ -41,7 +41,8 @@ def test_a_usage_error_is_one_line(tmp_path, arguments, message):
     result = here(*arguments.split(), cwd=tmp_path)
     [line] = result.stderr.splitlines()
     assert (result.returncode, result.stdout) == (2, "")
-    assert line.startswith(f"roamcast: {message}") and f"`roamcast {arguments.split()[0]} --help`" in line
+    assert line.startswith(f"roamcast: {message}")
+    assert f"`roamcast {arguments.split()[0]} --help`" in line
 
 
 @pytest.mark.parametrize("name", commands())
@@ -72,7 +73,8 @@ def test_a_negative_value_is_refused_by_the_command(tmp_path, arguments):
     (tmp_path / "x.toml").write_text("run.duration = 20\nhosts.count = 2\nmobility.area = [100, 100]\n")
     (tmp_path / "x.movements").write_text("0 1 1 9 2 2\n")
     result = here(*f"{arguments}=-5".split(), cwd=tmp_path)
-    assert result.returncode == 2 and "-5" in result.stderr
+    assert result.returncode == 2
+    assert "-5" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -88,4 +90,5 @@ def test_a_negative_value_is_refused_by_the_command(tmp_path, arguments):
 def test_an_option_that_cannot_be_honored_is_refused(tmp_path, arguments):
     (tmp_path / "n").write_text("id = 1")
     result = here(*arguments.split(), cwd=tmp_path)
-    assert result.returncode == 2 and "found together with" in result.stderr
+    assert result.returncode == 2
+    assert "found together with" in result.stderr

@@ -46,7 +46,8 @@ def test_output_to_a_full_disk_gives_a_one_line_error(words, tmp_path):
     words = [str(tmp_path / "node.toml") if word == "NODE" else word for word in words]
     with open("/dev/full", "w") as full:
         done = run(*words, stdout=full, stderr=subprocess.PIPE)
-    assert done.returncode == 1 and done.stderr == SENTENCE, done.stderr
+    assert done.returncode == 1, done.stderr
+    assert done.stderr == SENTENCE, done.stderr
 
 
 def test_a_broken_pipe_is_not_an_error(tmp_path):
@@ -54,7 +55,8 @@ def test_a_broken_pipe_is_not_an_error(tmp_path):
     os.close(reading)
     with open(writing, "w") as nobody:
         done = run("--help", stdout=nobody, stderr=subprocess.PIPE)
-    assert done.returncode == 0 and done.stderr == ""
+    assert done.returncode == 0
+    assert done.stderr == ""
 
 
 def test_a_command_continues_and_keeps_its_exit_code_after_a_broken_pipe(monkeypatch):
@@ -72,7 +74,8 @@ def test_a_command_continues_and_keeps_its_exit_code_after_a_broken_pipe(monkeyp
         monkeypatch.setattr(sys, "stdout", nobody)
         monkeypatch.setattr(sys, "stderr", sys.stderr)  # main wraps it
         monkeypatch.setattr(main, "_dispatch", command)
-        assert main.main([]) == 3 and done == [0, 1, 2]
+        assert main.main([]) == 3
+        assert done == [0, 1, 2]
 
 
 def test_a_full_stderr_does_not_change_the_exit_code():
@@ -99,7 +102,8 @@ def test_opened_files_never_reuse_a_closed_standard_descriptor():
 
 def test_a_closed_stdout_is_not_an_error():
     done = run("--version", stdout=None, stderr=subprocess.PIPE, preexec_fn=lambda: os.close(1))
-    assert done.returncode == 0 and done.stderr == ""
+    assert done.returncode == 0
+    assert done.stderr == ""
 
 
 def closed(*numbers: int):
@@ -124,7 +128,9 @@ def test_output_for_a_closed_stream_does_not_go_to_another_stream(numbers, tmp_p
     assert done.returncode == 0
     assert ("recorded in" in done.stdout, "delivered" in done.stderr) == (1 not in numbers, 2 not in numbers)
     wrong = run("nonsense", stdout=subprocess.PIPE, stderr=subprocess.PIPE, preexec_fn=closed(*numbers))
-    assert wrong.returncode == 2 and wrong.stdout == "" and ("no such command" in wrong.stderr) == (2 not in numbers)
+    assert wrong.returncode == 2
+    assert wrong.stdout == ""
+    assert ("no such command" in wrong.stderr) == (2 not in numbers)
 
 
 @pytest.mark.extended
@@ -139,5 +145,6 @@ def test_a_full_log_does_not_end_the_run(tmp_path):
             stdout=subprocess.PIPE,
             stderr=full,
         )
-    assert done.returncode == 0 and "recorded in" in done.stdout
+    assert done.returncode == 0
+    assert "recorded in" in done.stdout
     assert json.loads((tmp_path / "run" / "manifest.json").read_text())["outcome"] == "complete"

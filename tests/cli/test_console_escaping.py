@@ -32,7 +32,8 @@ def harmless(text: str) -> bool:
 
 @pytest.mark.extended
 def test_unprintable_characters_are_escaped_as_in_json():
-    assert escape(EVIL) == SHOWN and json.loads(f'"{SHOWN}"') == EVIL
+    assert escape(EVIL) == SHOWN
+    assert json.loads(f'"{SHOWN}"') == EVIL
     assert escape("plain, gr\u00fcn, \u65e5\u672c\nnext line") == "plain, gr\u00fcn, \u65e5\u672c\nnext line"
     assert escape("\ud800") == r"\ud800"  # a lone surrogate, which cannot be encoded
     assert harmless(escape("".join(map(chr, range(sys.maxunicode + 1)))))
@@ -55,7 +56,9 @@ def test_scenario_errors_and_warnings_are_escaped(tmp_path):
     ):
         (tmp_path / "evil.toml").write_text(text, encoding="utf-8")
         result = here("check", "evil.toml", cwd=tmp_path)
-        assert result.returncode == 2 and harmless(result.stdout + result.stderr) and result.stderr.count("\n") == 1
+        assert result.returncode == 2
+        assert harmless(result.stdout + result.stderr)
+        assert result.stderr.count("\n") == 1
         assert r"\u001b" in result.stderr
 
 
@@ -64,7 +67,9 @@ def test_file_names_are_escaped(tmp_path, command):
     name = EVIL.replace("\x00", "") + ".toml"
     for more in [["x"]] if command == "exec" else [[], ["--measure"]] if command == "run" else [[]]:
         result = here(*command.split(), name, *more, cwd=tmp_path)
-        assert result.returncode == 2 and harmless(result.stdout + result.stderr) and r"\u001b[2J" in result.stderr
+        assert result.returncode == 2
+        assert harmless(result.stdout + result.stderr)
+        assert r"\u001b[2J" in result.stderr
 
 
 def test_scenario_commands_are_escaped(tmp_path):
@@ -72,7 +77,8 @@ def test_scenario_commands_are_escaped(tmp_path):
     (tmp_path / "evil.toml").write_text(text.replace("[run]", '[run]\nworld = "netns"'), encoding="utf-8")
     for command in ("check", "run"):
         result = here(command, "evil.toml", cwd=tmp_path)
-        assert harmless(result.stdout + result.stderr) and r"\u001b[2J" in result.stdout + result.stderr
+        assert harmless(result.stdout + result.stderr)
+        assert r"\u001b[2J" in result.stdout + result.stderr
 
 
 def test_capture_contents_are_escaped(tmp_path):
@@ -81,7 +87,9 @@ def test_capture_contents_are_escaped(tmp_path):
         str(tmp_path / "air.pcap"), [frame(wire.encode(Peer(1, 1), 1, [wire.Data((), event)])), frame(EVIL.encode())]
     )
     result = here("capture", "dissect", "air.pcap", cwd=tmp_path)
-    assert result.returncode == 0 and harmless(result.stdout) and result.stdout.count("\n") == 2
+    assert result.returncode == 0
+    assert harmless(result.stdout)
+    assert result.stdout.count("\n") == 2
 
 
 @pytest.mark.extended
@@ -110,9 +118,11 @@ def test_published_events_are_escaped(tmp_path):
         evil = EVIL.replace("\x00", "")
         assert roamcast("pub", "--control", "n.sock", f"{evil}={evil}", cwd=tmp_path).returncode == 0
         line = sub.stdout.readline()
-        assert harmless(line) and json.loads(line)["attributes"] == {evil: evil}
+        assert harmless(line)
+        assert json.loads(line)["attributes"] == {evil: evil}
         result = roamcast("pub", "--control", "n.sock", evil, cwd=tmp_path)
-        assert result.returncode == 2 and harmless(result.stderr)
+        assert result.returncode == 2
+        assert harmless(result.stderr)
     finally:
         node.terminate()
         node.communicate(timeout=PATIENCE)
@@ -128,7 +138,8 @@ def test_names_edited_after_a_run_are_escaped_in_its_table():
         [dict.fromkeys([metric.key for metric in METRICS], 0.0) | correct],
         [Diagnostic("missing-records", "", f"{EVIL}\nVerdict      fine")],
     ).table()
-    assert harmless(table) and sum(line.startswith("Verdict ") for line in table.split("\n")) == 1
+    assert harmless(table)
+    assert sum(line.startswith("Verdict ") for line in table.split("\n")) == 1
 
 
 def test_a_problem_is_one_line():

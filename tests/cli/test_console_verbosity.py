@@ -71,12 +71,15 @@ def test_quiet_hides_progress_and_verbose_shows_the_stages(name, folder):
         done = here(*words, *out, *([how] if how else []), cwd=folder)
         assert done.returncode == 0, done.stderr
         results[how] = done
-    assert progress in results[""].stderr and not STAGE.search(results[""].stderr)
-    assert progress in results["-v"].stderr and stages <= set(STAGE.findall(results["-v"].stderr)), results["-v"].stderr
+    assert progress in results[""].stderr
+    assert not STAGE.search(results[""].stderr)
+    assert progress in results["-v"].stderr, results["-v"].stderr
+    assert stages <= set(STAGE.findall(results["-v"].stderr)), results["-v"].stderr
     assert not STAGE.search(results["-q"].stderr)
     warnings = [line for line in results[""].stderr.splitlines() if line.startswith("warning: ")]
     # warnings stay, and nothing else
-    assert results["-q"].stderr.splitlines() == warnings and (warnings or name not in ("run", "sweep"))
+    assert results["-q"].stderr.splitlines() == warnings
+    assert warnings or name not in ("run", "sweep")
     hints = ("Draw it: ", "Add --full", "roamcast analyse ")  # what to type next
     timed = re.compile(r" in \d+\.\d s|-[qv]\b")
     assert [timed.sub("", line) for line in results["-q"].stdout.splitlines()] == [

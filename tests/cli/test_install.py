@@ -138,7 +138,8 @@ def test_the_wheel_has_every_file_of_the_packages(site):
         for path in tracked_files()
         if relative(path).startswith(("src", *PACKAGES))
     ]
-    assert "py.typed" in names and [name for name in names if not (site / "roamcast" / name).is_file()] == []
+    assert "py.typed" in names
+    assert [name for name in names if not (site / "roamcast" / name).is_file()] == []
 
 
 @pytest.mark.parametrize("symlinks", ["intact", "missing", "text files", "folders"])
@@ -165,9 +166,11 @@ def test_a_scenario_is_run_and_analysed_with_the_lab_extra(installed, tmp_path):
         (ROOT / "topologies/park-12.toml").read_text().replace("duration = 120", "duration = 40")
     )
     done = roamcast(installed, "check", str(tmp_path / "walk.toml"), **lab)
-    assert done.returncode == 0 and ": OK: 12 hosts, 40 s in sim" in done.stdout, done.stderr
+    assert done.returncode == 0, done.stderr
+    assert ": OK: 12 hosts, 40 s in sim" in done.stdout, done.stderr
     done = roamcast(installed, "run", str(tmp_path / "walk.toml"), "--out", str(tmp_path / "run"), **lab)
-    assert done.returncode == 0 and "delivery ratio" in done.stdout, done.stderr
+    assert done.returncode == 0, done.stderr
+    assert "delivery ratio" in done.stdout, done.stderr
     assert (tmp_path / "run/report.html").is_file()
 
 
@@ -185,7 +188,8 @@ def test_mypy_checks_a_users_script(request, kind, tmp_path):
         capture_output=True,
         text=True,
     )
-    assert done.stdout.count(": error: ") == 1 and 'Argument 1 to "receive" of "Client"' in done.stdout, done.stdout
+    assert done.stdout.count(": error: ") == 1, done.stdout
+    assert 'Argument 1 to "receive" of "Client"' in done.stdout, done.stdout
 
 
 def test_the_base_install_has_two_direct_dependencies(site):
@@ -210,10 +214,12 @@ def test_a_command_with_missing_dependencies_names_the_extra(installed):
     for command, words in arguments.items():
         assert command in commands()
         done = roamcast(installed, command, *words)
-        assert done.returncode == 2 and done.stderr.count("\n") == 1, (command, done.stderr)
+        assert done.returncode == 2, (command, done.stderr)
+        assert done.stderr.count("\n") == 1, (command, done.stderr)
         assert "pip install '.[lab]'" in done.stderr, (command, done.stderr)
     shown = roamcast(installed, "--help")
-    assert shown.returncode == 0 and all(f"  {command}" in shown.stdout for command in BASE_COMMANDS | arguments.keys())
+    assert shown.returncode == 0
+    assert all(f"  {command}" in shown.stdout for command in BASE_COMMANDS | arguments.keys())
 
 
 @contextlib.contextmanager
@@ -229,12 +235,14 @@ def a_node(installed: Path, tmp_path: Path) -> Iterator[tuple[Path, Path]]:
         [installed / "roamcast", "node", "--config", config], env=isolated(tmp_path), stderr=subprocess.PIPE, text=True
     )
     try:
-        assert select.select([node.stderr], [], [], TIMEOUT)[0] and "node 1, epoch" in node.stderr.readline()
+        assert select.select([node.stderr], [], [], TIMEOUT)[0]
+        assert "node 1, epoch" in node.stderr.readline()
         yield control, config
     finally:
         node.terminate()
         node.communicate(timeout=TIMEOUT)
-    assert node.returncode == 0 and '"kind":"node_stopped"' in (tmp_path / "1.jsonl").read_text()
+    assert node.returncode == 0
+    assert '"kind":"node_stopped"' in (tmp_path / "1.jsonl").read_text()
 
 
 def test_an_installed_node_serves_local_programs(installed, tmp_path):

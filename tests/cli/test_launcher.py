@@ -132,7 +132,8 @@ def installed(root: Path, module: str) -> str:
 
 def error_line(done: subprocess.CompletedProcess) -> str:
     """Return the last line of a failed set-up, and assert that there is no traceback."""
-    assert done.returncode == 1 and "Traceback" not in done.stderr + done.stdout
+    assert done.returncode == 1
+    assert "Traceback" not in done.stderr + done.stdout
     return done.stderr.splitlines()[-1]
 
 
@@ -140,7 +141,8 @@ def test_first_start_sets_up_and_the_second_only_starts(set_up_once):
     base, first = set_up_once
     checkout = base / "a checkout"
     assert (first.returncode, first.stdout) == (0, "['up']\n"), first.stderr
-    assert "setting up" in first.stderr and installed(checkout, "traffic") == "1.0"
+    assert "setting up" in first.stderr
+    assert installed(checkout, "traffic") == "1.0"
     assert (checkout / ".venv/java/bin/java").exists()
     assert {path.name for path in checkout.glob(".venv*")} == {".venv", ".venv.lock"}
     second = start(checkout, "echo", "up")
@@ -181,28 +183,33 @@ def test_a_second_start_costs_one_comparison(ready, tmp_path):
 def test_help_needs_no_set_up(checkout, words, says):
     """Only the standard library is available, as on a bare Debian."""
     done = start(checkout, *words)
-    assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith(says)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.startswith(says)
     assert not list(checkout.glob(".venv*"))
 
 
 @pytest.mark.parametrize("word", ["ecko", "--bogus", "../cli/echo", "-"])
 def test_an_unknown_command_is_reported_without_a_set_up(checkout, word):
     done = start(checkout, word)
-    assert done.returncode == 2 and "no such command" in done.stderr and done.stderr.count("\n") == 1
+    assert done.returncode == 2
+    assert "no such command" in done.stderr
+    assert done.stderr.count("\n") == 1
     assert not list(checkout.glob(".venv*"))
 
 
 def test_a_help_flag_for_another_program_is_not_intercepted(checkout):
     """Arguments after `--` belong to the other program, as in `roamcast exec RUN HOST -- ip --help`."""
     done = start(checkout, "echo", "--", "--help")
-    assert (done.returncode, done.stdout) == (0, "['--help']\n") and "set up in" in done.stderr
+    assert (done.returncode, done.stdout) == (0, "['--help']\n")
+    assert "set up in" in done.stderr
 
 
 def test_a_changed_lock_file_reinstalls_and_removes_obsolete_packages(ready):
     wheels = ready.parent / "wheels"
     (ready / "requirements.lock").write_text(wheel(wheels, "uv", "1.0") + wheel(wheels, "radio", "2.0"))
     again = start(ready, "echo")
-    assert "setting up" in again.stderr and again.returncode == 0
+    assert "setting up" in again.stderr
+    assert again.returncode == 0
     assert installed(ready, "radio") == "2.0"
     with pytest.raises(subprocess.CalledProcessError):
         installed(ready, "traffic")
@@ -212,7 +219,8 @@ def test_a_failed_set_up_leaves_the_old_environment(ready):
     lock = ready / "requirements.lock"
     lock.write_text(lock.read_text() + "absent==9.9 --hash=sha256:" + "0" * 64 + "\n")
     failed = start(ready, "echo")
-    assert "could not install the Python packages" in error_line(failed) and "absent" in failed.stderr
+    assert "could not install the Python packages" in error_line(failed)
+    assert "absent" in failed.stderr
     assert installed(ready, "traffic") == "1.0"
 
 
@@ -220,7 +228,8 @@ def test_a_hash_mismatch_is_refused(checkout):
     lock = checkout / "requirements.lock"
     lock.write_text(re.sub(r"(traffic.*\n.*sha256:)\w{4}", r"\g<1>0000", lock.read_text()))
     failed = start(checkout, "echo")
-    assert "could not install" in error_line(failed) and "Hash mismatch" in failed.stderr
+    assert "could not install" in error_line(failed)
+    assert "Hash mismatch" in failed.stderr
     assert not list(checkout.glob(".venv/lib/*/site-packages/traffic*"))
 
 
@@ -259,9 +268,11 @@ def test_an_interrupted_set_up_is_never_treated_as_complete(checkout, stop):
             (set_up,) = children(process.pid)  # the shell's child; its own child, pip, survives a kill
             os.kill(set_up, stop)
     process.communicate(timeout=600)
-    assert process.returncode != 0 and (checkout / ".venv/requirements.lock").read_text() == ""
+    assert process.returncode != 0
+    assert (checkout / ".venv/requirements.lock").read_text() == ""
     after = start(checkout, "echo")
-    assert after.returncode == 0 and "set up in" in after.stderr
+    assert after.returncode == 0
+    assert "set up in" in after.stderr
     assert installed(checkout, "traffic") == "1.0"
 
 
@@ -437,13 +448,15 @@ def test_the_certificate_authority_configured_for_pip_is_used(checkout, tmp_path
         }
         done = subprocess.run(own_mounts(NO_CERTIFICATES, checkout), env=environment, capture_output=True, text=True)
     assert (done.returncode, done.stdout) == (0, "[]\n"), done.stderr
-    assert "certificates" not in done.stderr and installed(checkout, "traffic") == "1.0"
+    assert "certificates" not in done.stderr
+    assert installed(checkout, "traffic") == "1.0"
 
 
 def test_settings_for_other_environments_do_not_break_the_set_up(checkout, tmp_path):
     (tmp_path / "pip.conf").write_text("[install]\nuser = true\n[global]\nrequire-virtualenv = true\n")
     done = start(checkout, "echo", PIP_CONFIG_FILE=str(tmp_path / "pip.conf"))
-    assert done.returncode == 0 and installed(checkout, "traffic") == "1.0", done.stderr
+    assert done.returncode == 0, done.stderr
+    assert installed(checkout, "traffic") == "1.0", done.stderr
 
 
 def test_a_full_disk_is_reported_before_any_download(monkeypatch, tmp_path):
@@ -470,7 +483,8 @@ def test_a_missing_java_stops_only_analyses(ready):
     )
     (ready / ".venv/java").unlink()
     done = start(ready, "echo")
-    assert done.returncode == 0 and "set JAVA_HOME" in done.stderr
+    assert done.returncode == 0
+    assert "set JAVA_HOME" in done.stderr
     assert start(ready, "--help").stderr == ""  # help needs no Java, so the warning is not repeated
 
 
@@ -486,7 +500,8 @@ def test_the_lock_files_are_complete_and_agree():
             ROOT / (f"cli/bootstrap/locks/{extra}.lock" if extra in extras.MODULES else "requirements.lock")
         ).read_text()
         pinned = dict(re.findall(r"(?m)^([\w.-]+)==((?:.*\\\n)*.*)", lock))
-        assert all("--hash=sha256:" in block for block in pinned.values()) and "://" not in lock
+        assert all("--hash=sha256:" in block for block in pinned.values())
+        assert "://" not in lock
         names = {re.split(r"[<>=\[;]", line)[0] for line in requirements + project["dependencies"]}
         assert names - {"roamcast"} <= set(pinned)
         for name, block in pinned.items():
@@ -501,10 +516,12 @@ def test_an_extra_is_installed_on_first_use(ready):
     (ready / "cli/commands/echo.py").write_text(ECHO.replace("print(args.words)", command))
     lock.write_text("absent==9.9 --hash=sha256:" + "0" * 64)
     failed = start(ready, "echo")
-    assert failed.returncode == 2 and "the extra 'notebook' is not installed" in failed.stderr
+    assert failed.returncode == 2
+    assert "the extra 'notebook' is not installed" in failed.stderr
     lock.write_text(wheel(wheels, "jupyterlab", "1.0") + wheel(wheels, "ipykernel", "1.0"))
     first, second = start(ready, "echo"), start(ready, "echo")
-    assert first.returncode == 0 and "installing" in first.stderr
+    assert first.returncode == 0
+    assert "installing" in first.stderr
     assert (second.returncode, second.stderr) == (0, "")
     assert installed(ready, "traffic") == "1.0"
 
@@ -520,5 +537,6 @@ def test_a_node_only_install_names_the_dependencies_of_other_commands(tmp_path):
         capture_output=True,
         text=True,
     )
-    assert done.returncode == 2 and "needs the Python package pydantic" in done.stderr
+    assert done.returncode == 2
+    assert "needs the Python package pydantic" in done.stderr
     assert done.stderr.count("\n") == 1

@@ -16,15 +16,18 @@ PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 
 def test_help_lists_every_command_with_a_line(tmp_path):
     shown = roamcast("--help", cwd=tmp_path)
-    assert shown.returncode == 0 and shown.stderr == ""
+    assert shown.returncode == 0
+    assert shown.stderr == ""
     listed = re.findall(r"^  (\w+) +\w.+$", shown.stdout, re.MULTILINE)
-    assert sorted(listed) == commands() and listed[0] == "run"
+    assert sorted(listed) == commands()
+    assert listed[0] == "run"
     assert max(map(len, shown.stdout.splitlines())) <= 110
 
 
 def test_an_unknown_command_suggests_the_closest_match(tmp_path):
     shown = here("rum", cwd=tmp_path)
-    assert shown.returncode == 2 and shown.stdout == ""
+    assert shown.returncode == 2
+    assert shown.stdout == ""
     assert shown.stderr == "roamcast: rum: no such command; did you mean run? (see `roamcast --help`)\n"
 
 
@@ -103,7 +106,10 @@ def test_bad_arguments_never_cause_a_traceback(tmp_path, monkeypatch, capsys, wo
     except SystemExit as end:  # argparse
         code = end.code
     printed = capsys.readouterr()
-    assert code == 2 and printed.out == "" and printed.err.strip() and "\x1b" not in printed.err
+    assert code == 2
+    assert printed.out == ""
+    assert printed.err.strip()
+    assert "\x1b" not in printed.err
     assert [file.name for file in tmp_path.iterdir()] == ["walk.toml"]
 
 

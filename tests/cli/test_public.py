@@ -23,7 +23,8 @@ def test_the_public_names_are_those_of_the_node(tmp_path):
         config.NodeConfig,
         __version__,
     )
-    assert all(hasattr(roamcast, name) for name in roamcast.__all__) and not hasattr(roamcast, "Clint")
+    assert all(hasattr(roamcast, name) for name in roamcast.__all__)
+    assert not hasattr(roamcast, "Clint")
 
 
 def test_the_client_imports_without_the_dependencies_of_the_node(tmp_path):

@@ -47,7 +47,8 @@ def test_a_typo_gets_one_line_and_does_not_hide_a_wrong_speed(refused):
 )
 def test_a_common_mistake_gets_a_hint(refused, words, said):
     [line] = refused(words)
-    assert said in line and "ann" not in line
+    assert said in line
+    assert "ann" not in line
 
 
 def test_the_file_and_the_option_each_get_their_own_problems(refused):
@@ -90,14 +91,16 @@ def test_check_says_which_commands_a_run_would_start_and_as_whom(scenario):
     assert first.startswith(
         f'programs.toml: hosts.command: hosts 0 ("ann"), 1 ("ben") would run, as {WHO} on this machine: sh -c '
     )
-    assert f"{scenario}/touched" in first and first.endswith("; `roamcast run` starts it only with --allow-commands")
+    assert f"{scenario}/touched" in first
+    assert first.endswith("; `roamcast run` starts it only with --allow-commands")
     assert f"host 2 (\"cho\") would run, as {WHO} on this machine: ls 'a b'; " in second
     assert not (scenario / "touched").exists()
 
 
 def test_run_refuses_commands_without_allow_commands(scenario):
     result = here("run", "programs.toml", cwd=scenario)
-    assert result.returncode == 2 and result.stdout == ""
+    assert result.returncode == 2
+    assert result.stdout == ""
     assert result.stderr.splitlines()[-1] == (
         "roamcast: programs.toml: hosts.command: read them, and add "
         "--allow-commands if you trust them; nothing was started"
@@ -109,7 +112,9 @@ def test_run_also_refuses_per_host_commands(scenario):
     text = (scenario / "programs.toml").read_text()
     (scenario / "programs.toml").write_text(text.replace('\ncommand = ["sh"', "\n#", 1))
     result = here("run", "programs.toml", cwd=scenario)
-    assert result.returncode == 2 and "host 2" in result.stderr and "hosts 0" not in result.stderr
+    assert result.returncode == 2
+    assert "host 2" in result.stderr
+    assert "hosts 0" not in result.stderr
 
 
 @pytest.mark.extended

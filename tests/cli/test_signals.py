@@ -78,13 +78,17 @@ def test_an_interrupt_during_the_analysis_after_a_run(tmp_path, number):
     while not (
         (java := children(process.pid)) and manifest.exists() and '"outcome": "complete"' in manifest.read_text()
     ):
-        assert process.poll() is None and time.monotonic() < deadline
+        assert process.poll() is None
+        assert time.monotonic() < deadline
         time.sleep(0.05)
     time.sleep(0.5)
     process.send_signal(number)
     out, err = process.communicate(timeout=600)
-    assert process.returncode in (130, -signal.SIGINT) and "Traceback" not in err, err
-    assert err.endswith("roamcast: interrupted\n") and out.startswith("Ran 20 s in ") and "recorded in run\n" in out
+    assert process.returncode in (130, -signal.SIGINT), err
+    assert "Traceback" not in err, err
+    assert err.endswith("roamcast: interrupted\n")
+    assert out.startswith("Ran 20 s in ")
+    assert "recorded in run\n" in out
     assert '"outcome": "complete"' in manifest.read_text()
     while any(Path("/proc", str(pid)).exists() for pid in java):
         assert time.monotonic() < deadline, "Java outlives its program"
@@ -103,7 +107,8 @@ def test_an_interrupt_while_tasks_read_frames(tmp_path):
     deadline = time.monotonic() + 600
     reading = tmp_path / "run" / "tables" / "frames"
     while not reading.exists():
-        assert process.poll() is None and time.monotonic() < deadline
+        assert process.poll() is None
+        assert time.monotonic() < deadline
         time.sleep(0.02)
     java = children(process.pid)
     process.send_signal(signal.SIGINT)
@@ -137,7 +142,8 @@ def test_two_runs_into_one_directory_at_once(tmp_path):
     assert sorted(code for *_, code in ended) == [0, 2, 2]
     for out, err, code in ended:
         if code:
-            assert out == "" and err == "roamcast: run: exists already; choose another with --out, or remove it\n"
+            assert out == ""
+            assert err == "roamcast: run: exists already; choose another with --out, or remove it\n"
     assert '"outcome": "complete"' in (tmp_path / "run" / "manifest.json").read_text()
 
 

@@ -31,7 +31,9 @@ def scripts() -> dict[str, str]:
 @pytest.mark.needs("ruby")
 def test_the_vagrantfile_is_valid_ruby():
     done = subprocess.run(["ruby", "-wc", FILE], capture_output=True, text=True)
-    assert done.returncode == 0 and done.stdout == "Syntax OK\n" and done.stderr == "", done.stderr
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == "Syntax OK\n", done.stderr
+    assert done.stderr == "", done.stderr
 
 
 RECORDER = """
@@ -64,10 +66,12 @@ def test_both_providers_are_configured():
     assert done.returncode == 0, done.stderr
     said = done.stdout.splitlines()
     for provider in ("virtualbox", "libvirt"):
-        assert f"vm.provider({provider}).memory= 4096" in said and f"vm.provider({provider}).cpus= 2" in said
+        assert f"vm.provider({provider}).memory= 4096" in said
+        assert f"vm.provider({provider}).cpus= 2" in said
     assert "vm.provider(virtualbox).customize modifyvm id --ioapic on" in said
     assert any(re.fullmatch(r"vm.box_version= >= \d{8}\.0\.0", line) for line in said)
-    assert "configure 2" in said and any(line.startswith("vm.box= ") for line in said)
+    assert "configure 2" in said
+    assert any(line.startswith("vm.box= ") for line in said)
     assert list(scripts()) == re.findall(r"^vm\.provision ([\w-]+) type=shell", done.stdout, re.MULTILINE)
 
 
@@ -75,13 +79,15 @@ def test_the_scripts_are_valid_shell():
     assert list(scripts()) == ["apt", "kernel", "mininet-wifi", "roamcast"]
     for text in scripts().values():
         done = subprocess.run(["sh", "-n"], input=text, capture_output=True, text=True)
-        assert done.returncode == 0 and text.lstrip().startswith("set -eu\n"), done.stderr
+        assert done.returncode == 0, done.stderr
+        assert text.lstrip().startswith("set -eu\n"), done.stderr
         assert "#{" not in text
 
 
 def test_mininet_wifi_is_pinned_and_only_the_parts_we_use_are_installed():
     text = scripts()["mininet-wifi"]
-    assert re.search(r"git checkout -q [0-9a-f]{40}$", text, re.MULTILINE) and "util/install.sh -l -n\n" in text
+    assert re.search(r"git checkout -q [0-9a-f]{40}$", text, re.MULTILINE)
+    assert "util/install.sh -l -n\n" in text
     assert "https://github.com/intrig-unicamp/mininet-wifi" in text
 
 

@@ -13,7 +13,8 @@ def exchange(control: str) -> Received:
         assert client.settle()
         published = client.publish({"kind": "temp", "value": 31}, b"payload")
         event = client.receive(30.0)
-    assert event is not None and event.id == published
+    assert event is not None
+    assert event.id == published
     return event
 
 

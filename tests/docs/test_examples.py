@@ -43,14 +43,16 @@ def test_scenario_fragments_load(page, tmp_path):
 def test_trace_samples_are_read_without_options_or_warnings(name, tmp_path):
     (tmp_path / name).write_text(SAMPLES[name])
     movement = mobility.read(tmp_path / name)
-    assert movement.names and not movement.warnings
+    assert movement.names
+    assert not movement.warnings
 
 
 def test_the_gps_samples_show_the_same_walk(tmp_path):
     for name in ("ann.gpx", "ann.nmea", "ann.gpsd", "ann.geojson"):
         (tmp_path / name).write_text(SAMPLES[name])
         movement = mobility.read(tmp_path / name, origin=(48.0, 11.0))
-        assert movement.duration == 10 and movement.positions(10)[0] == pytest.approx([0, 11.12], abs=0.01), name
+        assert movement.duration == 10, name
+        assert movement.positions(10)[0] == pytest.approx([0, 11.12], abs=0.01), name
 
 
 def test_every_format_is_described():
@@ -67,4 +69,5 @@ def test_client_programs_import_only_public_names(page):
         if isinstance(node, ast.ImportFrom)
         for alias in node.names
     }
-    assert imported and imported <= {("roamcast", name) for name in roamcast.__all__}
+    assert imported
+    assert imported <= {("roamcast", name) for name in roamcast.__all__}

@@ -61,14 +61,16 @@ def test_the_examples_work_in_a_copy_of_the_checkout(tmp_path):
         capture_output=True,
         text=True,
     )
-    assert done.returncode == 0 and done.stdout.count("\nPASSED ") == len(ADDED), done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.stdout.count("\nPASSED ") == len(ADDED), done.stdout + done.stderr
     run = [sys.executable, "-m", "roamcast.cli", "run", "topologies/chain-5.toml", "--no-analysis", "--out", "run"]
     done = subprocess.run(
         [*run, "--set", "node.strategy=nearby"], cwd=tmp_path, env=own, capture_output=True, text=True
     )
     assert done.returncode == 0, done.stderr
     kinds = {json.loads(line)["kind"] for text in records(tmp_path / "run").values() for line in text.splitlines()}
-    assert "forwarded" in kinds and "delivered" not in kinds  # the subscribers are four hops away
+    assert "forwarded" in kinds
+    assert "delivered" not in kinds  # the subscribers are four hops away
 
 
 def _insert_metric(path: Path, row: str) -> None:
@@ -128,26 +130,28 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
     routed = [line for line in lines if line["kind"] == "delivered" and not line["recovered"]]  # backfill has no limit
     assert max(line["hops"] for line in routed) == 3
     other = roamcast(folder, "run", "near.toml", "--set", "node.reconcile=timed", "--no-analysis", "--out", "other")
-    assert other.returncode == 0 and records(folder / "other") != records(run)  # hasty has an effect
+    assert other.returncode == 0
+    assert records(folder / "other") != records(run)  # hasty has an effect
     # a changed plug-in is refused, and the archived copy works
     (folder / "near.py").write_text((folder / "near.py").read_text().replace("MAX_HOPS = 3", "MAX_HOPS = 1"))
     message = refused(roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two"))
-    assert (
-        "parts.near: found the SHA-256" in message
-        and "near.py begins with" in message
-        and "the run's parts folder" in message
-    )
+    assert "parts.near: found the SHA-256" in message
+    assert "near.py begins with" in message
+    assert "the run's parts folder" in message
     assert "had the SHA-256" in refused(
         roamcast(folder, "journal", "one/journals/3.journal", "--check", "one/nodes/3.jsonl")
     )
     copies = "one/parts/near.py:one/parts/hasty.py"
     done = roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two", parts=copies)
-    assert done.returncode == 0 and records(folder / "two") == records(run), done.stderr
+    assert done.returncode == 0, done.stderr
+    assert records(folder / "two") == records(run), done.stderr
     done = roamcast(folder, "journal", "one/journals/3.journal", "--check", "one/nodes/3.jsonl", parts=copies)
-    assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "all the same" in done.stdout, done.stdout + done.stderr
     assert "is a plugin that is not loaded" in refused(roamcast(folder, "journal", "one/journals/3.journal", parts=""))
     done = roamcast(folder, "run", "one/scenario.toml", parts="")
-    assert done.returncode == 2 and 'node.strategy: found "near"; expected "subscription"' in done.stderr
+    assert done.returncode == 2
+    assert 'node.strategy: found "near"; expected "subscription"' in done.stderr
     assert "parts.near: found a plug-in that is not installed" in done.stderr
 
 
@@ -238,10 +242,8 @@ def test_a_field_node_checks_and_loads_plugins(folder):
         'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\n'
     )
     message = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
-    assert (
-        'node.strategy: found "near"; expected "subscription"' in message
-        and "a plugin, whose file ROAMCAST_ROUTING_PLUGINS names" in message
-    )
+    assert 'node.strategy: found "near"; expected "subscription"' in message
+    assert "a plugin, whose file ROAMCAST_ROUTING_PLUGINS names" in message
     text = (folder / "near.py").read_text()
     (folder / "near.py").write_text(text.replace("(self, event, in_link)", "(self, event)"))
     assert "near.py: near: Near.next_hops takes (event)" in refused(roamcast(folder, "node", "--config", "node.toml"))
@@ -261,7 +263,8 @@ def test_a_field_node_checks_and_loads_plugins(folder):
     digest = hashlib.sha256(text.encode()).hexdigest()
     assert header["parts"] == {"strategy": {"name": "near", "sha256": digest, "code": digest}}
     done = roamcast(folder, "journal", "1.journal")
-    assert done.returncode == 0 and "node_started" in done.stdout
+    assert done.returncode == 0
+    assert "node_started" in done.stdout
 
 
 SWEEP_KEY = """
@@ -291,7 +294,8 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
     assert len(set(done.stdout.split())) == 2, done.stderr
     manifests = [json.loads((folder / number / "manifest.json").read_text()) for number in "12"]
     first, second = ({one["name"]: one for one in manifest["parts"]} for manifest in manifests)
-    assert first["near"]["code"] != second["near"]["code"] and first["hasty"] == second["hasty"]
+    assert first["near"]["code"] != second["near"]["code"]
+    assert first["hasty"] == second["hasty"]
 
 
 REPLAYS = """
@@ -318,6 +322,5 @@ def test_a_replay_warns_that_a_module_of_a_plugin_has_changed(folder):
         "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}",
     }
     done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)
-    assert done.stdout.count("strategy 'near' had different modules") == 1 and done.stdout.startswith("same\n"), (
-        done.stderr
-    )
+    assert done.stdout.count("strategy 'near' had different modules") == 1, done.stderr
+    assert done.stdout.startswith("same\n"), done.stderr

@@ -23,7 +23,8 @@ def rows(heading: str) -> list[list[str]]:
 
 
 def code(cell: str) -> str:
-    assert cell[0] == cell[-1] == "`" and "`" not in cell[1:-1]
+    assert cell[0] == cell[-1] == "`"
+    assert "`" not in cell[1:-1]
     return cell[1:-1]
 
 
@@ -38,13 +39,15 @@ def test_matching_examples(row):
 
 def test_there_are_examples_of_every_operator():
     used = {constraint.op for row in rows("What matches") for constraint in filters.parse(code(row[0])).constraints}
-    assert used | {"<=", ">"} >= set(language.OPERATORS) and ">" in used
+    assert used | {"<=", ">"} >= set(language.OPERATORS)
+    assert ">" in used
 
 
 @pytest.mark.parametrize("row", rows("One filter, many ways to write it"), ids=lambda row: row[0])
 def test_alternative_spellings_parse_to_the_same_filter(row):
     shown, also = map(code, row)
-    assert str(filters.parse(also)) == shown and filters.parse(also) == filters.parse(shown)
+    assert str(filters.parse(also)) == shown
+    assert filters.parse(also) == filters.parse(shown)
 
 
 @pytest.mark.parametrize("row", rows("What is refused"), ids=lambda row: row[0])

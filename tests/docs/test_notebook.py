@@ -39,7 +39,8 @@ def test_the_command_serves_a_copy(tmp_path):
         connection = HTTPConnection("127.0.0.1", port, timeout=60)
         deadline = time.monotonic() + 600
         while connection.sock is None:
-            assert server.poll() is None and time.monotonic() < deadline
+            assert server.poll() is None
+            assert time.monotonic() < deadline
             try:
                 connection.connect()
             except ConnectionRefusedError:

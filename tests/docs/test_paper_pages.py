@@ -35,7 +35,8 @@ def test_seeds_are_added_within_the_time_budget_and_never_repeated(tmp_path, mon
     monkeypatch.setattr(engine, "run_all", run_all)
     monkeypatch.setattr(command, "time", SimpleNamespace(monotonic=lambda: len(executed)))  # a run takes a second
     seeds = [command.add_seeds(papers.load("location"), Page(seeds=4), tmp_path, budget) for budget in (0, 17, 0, 99)]
-    assert seeds == [0, 2, 2, 4] and executed == sorted([1, 2, 3, 4] * 6)
+    assert seeds == [0, 2, 2, 4]
+    assert executed == sorted([1, 2, 3, 4] * 6)
 
 
 def test_a_figure_gets_no_runs_beyond_its_seed_limit(tmp_path, monkeypatch):

@@ -96,7 +96,8 @@ def test_the_installed_package_is_swept_and_plotted(installed):
     done = roamcast("sweep", "study.toml", "--out", "study")
     assert done.returncode == 0, done.stderr
     runs = pd.read_csv(folder / "study/runs.csv")
-    assert runs["bytes"].nunique() == 2 and runs["ratio_to_bound"].max() > 0.85
+    assert runs["bytes"].nunique() == 2
+    assert runs["ratio_to_bound"].max() > 0.85
     assert not runs[["twice", "unsubscribed"]].any(axis=None)
     done = command.here("plot", "study", "--x", "node.parameters.beta", "--metric", "ratio", cwd=folder)
     assert done.returncode == 0, done.stderr  # without the plug-in

@@ -28,7 +28,8 @@ def test_every_cited_paper_is_listed():
         re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/reference/papers.md").read_text(encoding="utf-8"), re.MULTILINE)
     )
     named = {(re.sub(r"\n *", "", found), name) for name, text in texts() for found in SHORT_NAME.findall(text)}
-    assert len(named) > 20 and [(paper, name) for paper, name in sorted(named) if paper not in listed] == []
+    assert len(named) > 20
+    assert [(paper, name) for paper, name in sorted(named) if paper not in listed] == []
 
 
 def test_every_referenced_page_exists():
@@ -74,7 +75,8 @@ def test_commits_cited_in_the_docs_are_in_the_history():
             ["git", "merge-base", "--is-ancestor", one[0], "HEAD"], cwd=ROOT, capture_output=True, check=False
         ).returncode
     ]
-    assert named and wrong == []
+    assert named
+    assert wrong == []
 
 
 @pytest.mark.parametrize("page", PAGES, ids=relative)

@@ -29,4 +29,5 @@ def test_sql_gives_the_printed_delivery_ratio_under_churn(tmp_path):
     overview, comparison, ratios = pages.follow(with_two_seeds("churn"), tmp_path)
     first, second = (float(line.split()[2]) for line in ratios.splitlines()[-2:])
     assert float(re.search(r"uptime=30 +2 +([\d.]+)", overview)[1]) == pytest.approx(50 * (first + second), abs=0.11)
-    assert "no churn" in comparison and "paired t" in comparison
+    assert "no churn" in comparison
+    assert "paired t" in comparison

@@ -131,12 +131,12 @@ def is_compatible(
         and (tables or reconcile not in ("notified", "informed", "path"))
         and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased", "wrapped", "colored"))
         and (forwarding != "flooding" or strategy == "leased")
-        and (forwarding in ("identity", "covering") or recovery == "none" and reconcile in ("strawman", "timed"))
+        and (forwarding in ("identity", "covering") or (recovery == "none" and reconcile in ("strawman", "timed")))
         and (tables or recovery == "none")
         and (advertisements == "off" or tables or strategy == "wrapped")
-        and (advertisements == "off" or recovery == "none" and reconcile not in ("informed", "path"))
+        and (advertisements == "off" or (recovery == "none" and reconcile not in ("informed", "path")))
         and (not exchanges or tree != "fixed")
-        and (not exchanges or tables and forwarding != "merging" and advertisements == "off")
+        and (not exchanges or (tables and forwarding != "merging" and advertisements == "off"))
     )
 
 

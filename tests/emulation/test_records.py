@@ -36,7 +36,8 @@ def test_a_line_is_the_json_of_its_record(tmp_path_factory, fields):
     writer.record("published", **fields)
     writer.flush()
     text = path.read_text(encoding="utf-8")
-    assert text.count("\n") == 1 and text.endswith("\n")
+    assert text.count("\n") == 1
+    assert text.endswith("\n")
     assert list(records.read(path)) == [{"t": 1.234568, "node": 7, "kind": "published", **fields}]
 
 
@@ -111,7 +112,9 @@ def test_a_full_disk_keeps_what_fits_and_is_reported_once(tmp_path):
     """)
     path = tmp_path / "0.jsonl"
     shown = subprocess.run([sys.executable, "-c", program, path], capture_output=True, text=True, check=True)
-    assert shown.stdout.startswith("0.jsonl: ") and path.stat().st_size == 1000
+    assert shown.stdout.startswith("0.jsonl: ")
+    assert path.stat().st_size == 1000
     numbers = [record["number"] for record in records.read(path)]
-    assert numbers == list(range(len(numbers))) and len(numbers) > 20
+    assert numbers == list(range(len(numbers)))
+    assert len(numbers) > 20
     assert resource.getrlimit(resource.RLIMIT_FSIZE)[0] != 1000

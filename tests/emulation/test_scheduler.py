@@ -18,7 +18,8 @@ def test_actions_run_in_time_order_with_ties_in_scheduling_order(times):
         clock.call_at(time, lambda number=number: ran.append((clock.now(), number)))
     clock.run(100.5)
     assert ran == sorted((time, number) for number, time in enumerate(times))
-    assert clock.actions == len(times) and clock.now() == 100.5
+    assert clock.actions == len(times)
+    assert clock.now() == 100.5
 
 
 def test_an_action_due_at_the_end_waits_for_the_next_run():
@@ -78,4 +79,5 @@ def test_stopping_ends_a_run_between_two_actions():
 
     clock.call_at(0.0, act)
     clock.run(100.0)
-    assert ran == [0.0, 1.0, 2.0] and clock.now() == 2.0
+    assert ran == [0.0, 1.0, 2.0]
+    assert clock.now() == 2.0

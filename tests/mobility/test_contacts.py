@@ -264,13 +264,15 @@ def test_contacts_do_not_depend_on_how_often_their_parts_are_joined(monkeypatch)
     movement = mobility.random_waypoint(30, (400, 400), (1, 20), (0, 5), duration=60, seed=1)
     at_the_end = movement.contacts(100.0)
     monkeypatch.setattr("roamcast.mobility.contacts.CHUNK", 50)
-    assert len(at_the_end) > 100 and movement.contacts(100.0).tolist() == at_the_end.tolist()
+    assert len(at_the_end) > 100
+    assert movement.contacts(100.0).tolist() == at_the_end.tolist()
 
 
 @pytest.mark.parametrize(("first", "apart"), [(10.1, 100.0), (0.0, 123.4), (-0.7, 0.1), (5_000.3, 33.3)])
 def test_stationary_hosts_exactly_one_range_apart_are_in_contact(first, apart):
     chain = _movement(*([(0, round(first + k * apart, 6), 0)] for k in range(20)))
-    assert len(chain.contacts(apart)) == 19 and len(chain.contacts(apart * (1 - 1e-7))) == 0
+    assert len(chain.contacts(apart)) == 19
+    assert len(chain.contacts(apart * (1 - 1e-7))) == 0
 
 
 @pytest.mark.parametrize("east", [0, 5_500_000])

@@ -129,13 +129,15 @@ def test_gps_logs_and_tables_with_a_header_need_no_options():
     paths = [
         path for pattern in patterns for path in corpus.path("traces").glob(pattern) if "noheader" not in path.name
     ]
-    assert len(paths) > 10 and all(len(mobility.read(path)) for path in paths)
+    assert len(paths) > 10
+    assert all(len(mobility.read(path)) for path in paths)
 
 
 def test_both_core_scenario_formats_agree_with_the_mobility_script():
     xml = read("core/sample1.xml.xz")
     imn = read("core/sample1.imn.xz")
-    assert xml.names == imn.names and not {"4", "10"} & set(xml.names)  # a switch and a WLAN
+    assert xml.names == imn.names
+    assert not {"4", "10"} & set(xml.names)  # a switch and a WLAN
     assert (xml.positions(0) == imn.positions(0)).all()
     assert (xml.positions(0)[4:8] == read("ns2/core_sample1.scen").positions(0)).all()
 

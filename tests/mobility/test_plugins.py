@@ -99,11 +99,13 @@ def test_a_model_from_an_installed_package_has_its_version(parts, monkeypatch):
     monkeypatch.setenv("ROAMCAST_MOBILITY_PLUGINS", "")
     plugins.load.cache_clear()
     part = plugins.models()["round"]
-    assert (
-        part.manifest_entry() | {"sha256": ""}
-        == {"name": "round", "from": "walks 1.2", "file": "walks_of_mine.py", "sha256": ""}
-        and len(part.sha256) == 64
-    )
+    assert part.manifest_entry() | {"sha256": ""} == {
+        "name": "round",
+        "from": "walks 1.2",
+        "file": "walks_of_mine.py",
+        "sha256": "",
+    }
+    assert len(part.sha256) == 64
     plugins.load.cache_clear()
 
 
@@ -134,7 +136,9 @@ def test_an_invalid_model_is_refused(parts, text, message):
     plugins.load.cache_clear()
     with pytest.raises(topologies.ScenarioError) as error:
         topologies.load(parts / "circle.toml")
-    assert message in str(error.value) and "\n" not in str(error.value) and "mobility.name: found " in str(error.value)
+    assert message in str(error.value)
+    assert "\n" not in str(error.value)
+    assert "mobility.name: found " in str(error.value)
     plugins.load.cache_clear()
 
 
@@ -164,7 +168,9 @@ def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
         ("circle.py", "found no METRICS in it"),
     ):
         done = measure(name)
-        assert done.returncode == 2 and message in done.stderr and done.stderr.count("\n") == 1, done.stderr
+        assert done.returncode == 2, done.stderr
+        assert message in done.stderr, done.stderr
+        assert done.stderr.count("\n") == 1, done.stderr
 
 
 @pytest.fixture
@@ -225,7 +231,7 @@ def test_the_cache_key_covers_imported_modules(site, monkeypatch, file, more, in
         monkeypatch.setattr(plugin_loader, "_LIBRARIES", (*plugin_loader._LIBRARIES, folder))
     before = key_of(folder)
     site({file: PACKAGE[file] + more})
-    assert (key_of(folder) == before) == ("unused" in file or installed and "helper" in file)
+    assert (key_of(folder) == before) == ("unused" in file or (installed and "helper" in file))
 
 
 def test_the_cache_key_covers_the_version_and_input_files(site):
@@ -246,7 +252,8 @@ def test_the_cache_keys_cover_the_modules_of_a_metric(site, monkeypatch):
     key = key_of(folder)
     inputs = input_fingerprint(run)
     site({"my_helper.py": "A = 1\n"})
-    assert key_of(folder) != key and input_fingerprint(run) != inputs
+    assert key_of(folder) != key
+    assert input_fingerprint(run) != inputs
 
 
 def test_runs_with_different_plugin_code_are_not_pooled(site):

@@ -35,7 +35,8 @@ def test_positions_are_interpolated_between_waypoints_and_constant_outside():
 def test_a_host_is_absent_outside_its_presence_intervals():
     track = _track((0, 0, 0), (10, 10, 0), presence=[(2.0, 4.0), (6.0, np.inf)])
     assert [track.present(t) for t in (1.9, 2, 3.9, 4, 6, 1e9)] == [False, True, True, False, True, True]
-    assert np.isnan(track.position(5.0)).all() and np.isnan(track.velocity(5.0)).all()
+    assert np.isnan(track.position(5.0)).all()
+    assert np.isnan(track.velocity(5.0)).all()
     movement = Movement(["a"], [track], 10.0)
     assert [bool(movement.present(t)[0]) for t in (1.9, 2, 3.9, 4, 6)] == [False, True, True, False, True]
     assert movement.positions(7.0).tolist() == [[7, 0]]
@@ -67,7 +68,8 @@ def test_a_movement_agrees_with_its_trajectories(parts, instants):
 @given(tracks(), st.floats(0, 20), st.floats(0.5, 30))
 def test_a_window_is_the_same_path_shifted_in_time(track, start, length):
     cut = track.window(start, length)
-    assert cut.times[0] == 0.0 and cut.times[-1] <= length
+    assert cut.times[0] == 0.0
+    assert cut.times[-1] <= length
     for share in (0.0, 0.1, 0.5, 0.77, 0.999):
         t = share * length
         edges = np.abs(track.presence - (start + t))
@@ -80,7 +82,8 @@ def test_a_window_is_the_same_path_shifted_in_time(track, start, length):
 def test_taking_a_window_is_idempotent(track, start, length):
     once = track.window(start, length)
     again = once.window(0.0, length)
-    assert (once.times == again.times).all() and (once.points == again.points).all()
+    assert (once.times == again.times).all()
+    assert (once.points == again.points).all()
 
 
 def test_a_window_drops_redundant_waypoints():

@@ -62,8 +62,10 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
         {"kind": "b", "value": 1.5},
     )
     delivered = {record["node"]: record for record in world.of_kind("delivered")}
-    assert delivered[5]["hops"] == 5 and delivered[5]["event"] == "0.1.1"
-    assert not world.of_kind("duplicate") and not world.of_kind("event_dropped")
+    assert delivered[5]["hops"] == 5
+    assert delivered[5]["event"] == "0.1.1"
+    assert not world.of_kind("duplicate")
+    assert not world.of_kind("event_dropped")
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
@@ -153,11 +155,13 @@ def test_a_lossy_tree_link_does_not_flap():
     world.run(1500.0)
     assert_one_tree(world)
     reasons = Counter(record["reason"] for record in world.of_kind("link_lost"))
-    assert reasons.keys() <= {"channel", "left"} and reasons["channel"] <= 2, reasons
+    assert reasons.keys() <= {"channel", "left"}, reasons
+    assert reasons["channel"] <= 2, reasons
     downs = world.of_kind("neighbor_down")
     failures = [record["t"] for record in downs if record["reason"] == "channel"]
     for record in downs:  # after a channel failure, the next beacon no longer lists the peer
-        assert record["reason"] in ("channel", "one_way") and any(0 <= record["t"] - at < 2 for at in failures)
+        assert record["reason"] in ("channel", "one_way")
+        assert any(0 <= record["t"] - at < 2 for at in failures)
 
 
 def test_both_ends_close_a_dead_link_within_a_beacon_interval_and_a_probe():
@@ -296,10 +300,12 @@ def test_malformed_and_replayed_datagrams_are_counted_and_change_nothing():
         broker.datagram_received(datagram)
     for datagram in heard:
         broker.datagram_received(datagram)
-    assert state_of(broker) == before and broker.endpoint.counter == sent
+    assert state_of(broker) == before
+    assert broker.endpoint.counter == sent
     world.run(1.5)
     new = drops(world, 0) - dropped
-    assert new["stale"] == len(heard) and new.total() == len(bad) + len(heard)
+    assert new["stale"] == len(heard)
+    assert new.total() == len(bad) + len(heard)
 
 
 class MessageFuzzer:
@@ -441,7 +447,8 @@ def test_traffic_adds_up_to_the_bytes_on_the_air():
     )
     assert events == 5
     types = {row["type"] for record in world.records if record["kind"] == "traffic" for row in record["sent"]}
-    assert {"HELLO", "SUB", "EVENT", "ACK", "LEADER", "JOIN"} <= types and "DATA" not in types
+    assert {"HELLO", "SUB", "EVENT", "ACK", "LEADER", "JOIN"} <= types
+    assert "DATA" not in types
 
 
 def test_a_quiet_interval_writes_no_traffic_record():

@@ -55,7 +55,8 @@ def test_records_of_a_subscription_an_event_and_its_delivery():
         ("unsubscribed", {"client": "c", "hash": subscription.hash.hex()}),
     ]
     ((_, event),) = core.delivered
-    assert event.payload == b"12345" and event.published == 2.5
+    assert event.payload == b"12345"
+    assert event.published == 2.5
 
 
 def test_an_event_is_delivered_once_however_many_filters_match():
@@ -135,7 +136,8 @@ def test_bad_filters_and_attributes_are_refused_before_anything_happens(operatio
     core = single_node()
     with pytest.raises(FilterError):
         operation(core.clients)
-    assert not core.env.records and core.clients.publish("c", {}).sequence == 1
+    assert not core.env.records
+    assert core.clients.publish("c", {}).sequence == 1
 
 
 def test_clients_and_their_filters_are_bounded():

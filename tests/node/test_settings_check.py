@@ -110,7 +110,8 @@ def test_settings_that_prevent_a_link_are_logged_once(first, second, expected, c
         broker.publish("app", {"a": 1})
     world.run(5)
     lines = logged(world, capsys)
-    assert len(lines) == len(expected) and all(any(part in line for line in lines) for part in expected), lines
+    assert len(lines) == len(expected), lines
+    assert all(any(part in line for line in lines) for part in expected), lines
 
 
 def test_a_flooding_node_detects_a_tree_from_beacons_alone():

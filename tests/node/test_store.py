@@ -20,11 +20,13 @@ def numbers(store):
 
 def test_an_event_is_stored_once_for_the_longest_requested_time():
     store = event_store(env := Env([]))
-    assert store.add(event(1), keep=50) is store.add(event(1), keep=5) and store.bytes == ENTRY_OVERHEAD
+    assert store.add(event(1), keep=50) is store.add(event(1), keep=5)
+    assert store.bytes == ENTRY_OVERHEAD
     env.time = 49.0
     assert numbers(store) == [1]
     env.time = 51.0
-    assert not numbers(store) and store.get((7, 1, 1)) is None
+    assert not numbers(store)
+    assert store.get((7, 1, 1)) is None
 
 
 def test_the_largest_class_loses_its_oldest_event():
@@ -43,4 +45,5 @@ def test_expired_events_are_evicted_before_older_ones():
     store.add(event(1), keep=1)
     env.time = 2.0
     store.add(event(2))
-    assert numbers(store) == [0, 2] and not env.of_kind("limit_reached")
+    assert numbers(store) == [0, 2]
+    assert not env.of_kind("limit_reached")

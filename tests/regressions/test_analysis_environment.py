@@ -32,7 +32,8 @@ def test_case_16_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch)
     assert wanted["messages"] == 3 * 15 * 8
     for name in ["[*]{,}? %41#\\:\n\t'\"~$;&x=1né漢", "2024-05-01T10:30:00", "_under", ".dot", "-dash"]:
         path = log.write(Path(name))
-        assert known(analyse(path).summary()) == wanted and (path / "report.html").is_file(), name
+        assert known(analyse(path).summary()) == wanted, name
+        assert (path / "report.html").is_file(), name
     [found] = analyse("plain").compare(other=analyse(path)).comparisons
     assert {row.difference.mean for row in found.rows if row.difference.mean == row.difference.mean} == {0.0}
 
@@ -61,10 +62,10 @@ def test_case_25_missing_localhost_is_reported_before_the_run(tmp_path):
     assert recorded.returncode == 0, recorded.stderr
     for words in (["run", "walk.toml", "--out", "run"], ["analyse", "recorded"]):
         done = subprocess.run([*without, *words], cwd=tmp_path, env=ENVIRONMENT, capture_output=True, text=True)
-        assert done.returncode == 2 and not (tmp_path / "run").exists()
+        assert done.returncode == 2
+        assert not (tmp_path / "run").exists()
         said = done.stderr.splitlines()[-1]
-        assert (
-            said.startswith("roamcast: this machine cannot resolve localhost (")
-            and "echo '127.0.0.1 localhost' >> /etc/hosts" in said
-        )
-        assert "Ran" not in done.stdout and "Traceback" not in done.stderr
+        assert said.startswith("roamcast: this machine cannot resolve localhost (")
+        assert "echo '127.0.0.1 localhost' >> /etc/hosts" in said
+        assert "Ran" not in done.stdout
+        assert "Traceback" not in done.stderr

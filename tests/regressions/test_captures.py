@@ -30,4 +30,6 @@ def test_round2_case_09_a_capture_of_all_interfaces_is_read(tmp_path):
     frames = Counter((row["sender"], row["link"]) for row in build.decode_file(path).to_pylist())
     assert frames == {(0, "cooked"): 13, (2, "cooked"): 12, (1, "cooked outgoing"): 15}
     result = here("capture", "dissect", path, cwd=tmp_path)
-    assert result.returncode == 0 and result.stdout.count(" Roamcast ") == 40 and "malformed" not in result.stdout
+    assert result.returncode == 0
+    assert result.stdout.count(" Roamcast ") == 40
+    assert "malformed" not in result.stdout

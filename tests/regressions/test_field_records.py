@@ -30,11 +30,9 @@ def test_case_01_a_host_is_down_after_a_power_cut(tmp_path, back, client, expect
     lives = pd.read_parquet(path / "tables" / "uptime")
     assert lives[lives["node"] == 1]["down"].tolist() == [19.005] + ([75.0] if back else [])
     notes = [note for note in summary.notes if "without a recorded end" in note]
-    assert (
-        len(notes) == 1
-        and "host 1's records end at 19.0 s of 75.0 s" in notes[0]
-        and ("back at 30.0 s" in notes[0]) == bool(back)
-    )
+    assert len(notes) == 1
+    assert "host 1's records end at 19.0 s of 75.0 s" in notes[0]
+    assert ("back at 30.0 s" in notes[0]) == bool(back)
 
 
 @pytest.mark.parametrize("wall", [12.0, 1_600_000_000.0, 1.9e9])
@@ -72,7 +70,11 @@ def test_case_03_only_hosts_with_records_are_counted(tmp_path):
     for node in set(range(104)) - set(ids):
         (path / "nodes" / f"{node}.jsonl").unlink()
     summary = analyse(path).summary()
-    assert ": 3 hosts, 40 s" in summary.title and summary["bytes_per_host_second"] == 120.0
-    assert summary["ratio"] == 0.5 and not any("no records" in note for note in summary.notes)
+    assert ": 3 hosts, 40 s" in summary.title
+    assert summary["bytes_per_host_second"] == 120.0
+    assert summary["ratio"] == 0.5
+    assert not any("no records" in note for note in summary.notes)
     page = (path / "report.html").read_text()
-    assert "3 hosts" in page and "104 hosts" not in page and "<td>103</td>" in page
+    assert "3 hosts" in page
+    assert "104 hosts" not in page
+    assert "<td>103</td>" in page

@@ -28,8 +28,10 @@ def run_with(folder: Path, commands: dict[int, str], neighbors: str = "frames") 
     delayed = {host: f"sleep 2; {command}" for host, command in commands.items()}
     run = runs.run(clique(folder, delayed, f'[netns]\nneighbors = "{neighbors}"\n'), folder / "run")
     fidelity = runs.manifest(run)["fidelity"]
-    assert fidelity["invalid_because"] == [] and fidelity["tap_drops"] == 0
-    assert "host 0" not in notes(run) and "could not get" not in notes(run)
+    assert fidelity["invalid_because"] == []
+    assert fidelity["tap_drops"] == 0
+    assert "host 0" not in notes(run)
+    assert "could not get" not in notes(run)
     return run
 
 
@@ -53,22 +55,26 @@ def test_case_22_an_outage_is_recorded_and_ipv6_addresses_are_restored(tmp_path,
     run = run_with(tmp_path, {2: command}, neighbors)
     assert "host 2's wlan0 was down from " in notes(run)
     (down, start), (up, end) = states(run, 2)
-    assert (down, up) == ("down", "up") and 2 <= start < end
+    assert (down, up) == ("down", "up")
+    assert 2 <= start < end
     records = runs.of_kind(run, "radio_up", "radio_down")
     changes = {(r["kind"], r["from"], r["to"]) for r in records if start <= r["t"] <= end + 1}
     assert {("radio_down", 2, 0), ("radio_down", 0, 2), ("radio_up", 2, 0), ("radio_up", 0, 2)} <= changes
     output = (run / "programs" / "2.log").read_text()
-    assert str(addresses.ipv6(2)) in output and str(addresses.link_local(2)) in output
+    assert str(addresses.ipv6(2)) in output
+    assert str(addresses.link_local(2)) in output
     assert deliveries(run, 2, end)
 
 
 def test_case_23_the_run_continues_after_an_interface_is_deleted(tmp_path):
     run = run_with(tmp_path, {3: "ip link delete wlan0"})
     manifest = runs.manifest(run)
-    assert manifest["outcome"] == "complete" and manifest["ended"] == pytest.approx(8, abs=0.01)
+    assert manifest["outcome"] == "complete"
+    assert manifest["ended"] == pytest.approx(8, abs=0.01)
     assert "host 3's wlan0 was removed at " in notes(run)
     state, since = states(run, 3)[-1]
-    assert state == "gone" and not deliveries(run, 3, since + 0.5)
+    assert state == "gone"
+    assert not deliveries(run, 3, since + 0.5)
     assert 3 in {record["to"] for record in runs.of_kind(run, "radio_down")}
 
 

@@ -42,15 +42,19 @@ def test_case_14_a_slow_reader_learns_how_many_events_it_missed(node):
     sub.send_signal(signal.SIGCONT)
     said = sub.stderr.readline()  # though nothing more is published
     until(lambda: len(got) + int(said.split()[0].replace(",", "")) == 3000, f"some are missing: {len(got)}, {said}")
-    assert got == list(range(len(got))) and "lost here: read too slowly" in said
+    assert got == list(range(len(got)))
+    assert "lost here: read too slowly" in said
     sub.send_signal(signal.SIGINT)
-    assert sub.wait(PATIENCE) == 0 and "events lost in all" in sub.stderr.read()
+    assert sub.wait(PATIENCE) == 0
+    assert "events lost in all" in sub.stderr.read()
     reader.join()
     node.end()
-    assert len(node.kinds("delivered")) == len(got) and len(node.kinds("undelivered")) == 3000 - len(got)
+    assert len(node.kinds("delivered")) == len(got)
+    assert len(node.kinds("undelivered")) == 3000 - len(got)
     assert all(one["published"] > 0 for one in node.kinds("undelivered"))
     done = roamcast("journal", journal, "--check", node.records)
-    assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "all the same" in done.stdout, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("command", [["pub", "kind=a"], ["sub", "*"]], ids=" ".join)

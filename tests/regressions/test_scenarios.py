@@ -26,7 +26,8 @@ def test_case_09_a_number_that_is_another_hosts_name_is_refused(tmp_path, place)
 def test_case_19_periodic_publishers_do_not_fire_at_one_instant():
     together = chain(flow(hosts=None))
     times = [event.time for _, _, event in plan.all_events(together)]
-    assert len(set(times)) == len(times) == 36 and codes(together) == []
+    assert len(set(times)) == len(times) == 36
+    assert codes(together) == []
     separate_tables = [{"hosts": [host], "every": 5, "event": {"a": 2}} for host in range(3)]
     assert codes(chain(flow() | {"workload.publish": separate_tables})) == ["simultaneous-events"]
 

@@ -70,7 +70,8 @@ def test_epidemic_carrying_nearly_reaches_the_bound_in_a_sparse_network():
 def test_round2_case_06_a_late_subscriber_gets_the_retained_value(tree):
     overrides = {"workload.publish": [VALVE], "node.tree": tree}
     numbers = measure("late.toml", overrides)
-    assert numbers["delivered"] == numbers["expected"] == 1 and numbers["latency_median"] < 1
+    assert numbers["delivered"] == numbers["expected"] == 1
+    assert numbers["latency_median"] < 1
     assert not codes(topologies.load(CASES / "late.toml", overrides))
 
 
@@ -85,7 +86,8 @@ def test_only_current_values_are_expected(later, count):
 def test_a_restarted_subscriber_gets_the_value_again():
     faults = [{"at": 45, "host": 1, "action": "crash"}, {"at": 47, "host": 1, "action": "start"}]
     result = measure_scenario(topologies.load(CASES / "late.toml", {"workload.publish": [VALVE], "faults": faults}))
-    assert result["records"]["delivered"] == 2 and result["numbers"]["twice"] == 0
+    assert result["records"]["delivered"] == 2
+    assert result["numbers"]["twice"] == 0
 
 
 @pytest.mark.parametrize("device", [0, 1])

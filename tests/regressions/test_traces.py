@@ -49,14 +49,18 @@ def test_case_04_tabs_and_other_whitespace_separate_words(tmp_path, blank):
 def test_case_05_tcl_is_refused_with_its_line_and_nothing_is_written(tmp_path, line):
     (tmp_path / "x.tcl").write_text(PLACED + line)
     result = here("trace", "convert", "x.tcl", "x.csv", cwd=tmp_path)
-    assert result.returncode == 2 and "x.tcl:3: " in result.stderr and result.stderr.count("\n") == 1
+    assert result.returncode == 2
+    assert "x.tcl:3: " in result.stderr
+    assert result.stderr.count("\n") == 1
     assert [path.name for path in tmp_path.iterdir()] == ["x.tcl"]
 
 
 @pytest.mark.parametrize("other", ["$bs_(0)", "$node_(00)", "$n0", "$node_0"])
 def test_case_06_two_arrays_with_one_id_are_refused(tmp_path, other):
     message = refusal(tmp_path, f"{PLACED}{other} set X_ 900\n")
-    assert message.startswith("trace:3: ") and other in message and "$node_(0) (line 1)" in message
+    assert message.startswith("trace:3: ")
+    assert other in message
+    assert "$node_(0) (line 1)" in message
 
 
 def test_case_06_two_arrays_with_different_ids_are_read(tmp_path):
@@ -84,10 +88,12 @@ def test_case_08_legs_of_speed_zero_get_a_warning_that_names_the_option(tmp_path
 
 def test_case_10_a_car_that_has_left_does_not_meet_a_later_one(tmp_path):
     [warning] = read(tmp_path, CARS, "x.ns2mobility.tcl").warnings
-    assert warning.code == "missing-activity" and "x.ns2activity.tcl" in warning.hint
+    assert warning.code == "missing-activity"
+    assert "x.ns2activity.tcl" in warning.hint
     (tmp_path / "x.ns2activity.tcl").write_text(ACTIVITY)
     movement = read(tmp_path, CARS, "x.ns2mobility.tcl")
-    assert not len(movement.contacts(1000)) and not movement.warnings
+    assert not len(movement.contacts(1000))
+    assert not movement.warnings
 
 
 def test_case_11_ambiguous_dimensions_must_be_declared(tmp_path):
@@ -107,7 +113,8 @@ def test_case_11_a_wrong_number_of_nodes_is_refused(tmp_path):
 
 def test_case_11_unix_times_count_from_the_first_waypoint(tmp_path):
     movement = read(tmp_path, "1353301460 10 10 1353301480 30 10\n", "x.movements")
-    assert x_at(movement, 5) == [15] and "time counted from 2012-11-19T05:04:20Z" in movement.assumptions
+    assert x_at(movement, 5) == [15]
+    assert "time counted from 2012-11-19T05:04:20Z" in movement.assumptions
 
 
 @pytest.mark.parametrize(
@@ -127,14 +134,18 @@ def test_case_12_a_similar_format_is_refused_and_the_right_one_suggested(tmp_pat
 )
 def test_case_13_an_unsupported_format_is_named_with_a_way_to_convert_it(tmp_path, text, name, hint):
     message = refusal(tmp_path, text)
-    assert name in message and hint in message and "format =" not in message
+    assert name in message
+    assert hint in message
+    assert "format =" not in message
 
 
 def test_round2_case_03_a_walk_with_two_phones_delivers_everything(tmp_path):
     result = here("run", write_walk(tmp_path), "--measure", "--json", cwd=tmp_path)
-    assert result.returncode == 0 and "warning" not in result.stderr
+    assert result.returncode == 0
+    assert "warning" not in result.stderr
     numbers = json.loads(result.stdout)["numbers"]
-    assert numbers["ratio"] == 1 and numbers["expected"] > 100, numbers
+    assert numbers["ratio"] == 1, numbers
+    assert numbers["expected"] > 100, numbers
 
 
 def test_round2_case_03_one_line_states_the_assumptions(tmp_path):

@@ -21,14 +21,16 @@ def numbers(row: str, overrides: dict | None = None) -> dict[str, float]:
 
 def test_a_burst_closes_no_link_and_leaves_no_backlog():
     result = numbers("burst", {"run.duration": 19, "run.deadline": 2})
-    assert result["ratio_to_bound"] >= 0.99 and result["closed_in_range"] == 0
+    assert result["ratio_to_bound"] >= 0.99
+    assert result["closed_in_range"] == 0
 
 
 @pytest.mark.extended
 def test_latency_is_normal_five_seconds_after_a_burst_with_a_group_key():
     result = numbers("burst-keyed")
     control = numbers("burst-control", {"node.secret": "emulated"})
-    assert result["ratio_to_bound"] >= 0.99 and result["closed_in_range"] == 0
+    assert result["ratio_to_bound"] >= 0.99
+    assert result["closed_in_range"] == 0
     assert result["early_p95"] <= NORMAL_LATENCY * control["early_p95"]
 
 
@@ -46,7 +48,8 @@ def test_backfill_covers_a_link_that_stalls_for_seconds_before_it_closes():
 @pytest.mark.extended
 def test_fading_parents_are_left_before_events_have_to_wait():
     result = numbers("fading-100")
-    assert result["ratio_to_bound"] >= 0.99 and result["latency_p95"] < 0.06
+    assert result["ratio_to_bound"] >= 0.99
+    assert result["latency_p95"] < 0.06
 
 
 @pytest.mark.extended
@@ -65,7 +68,8 @@ def test_one_setting_adapts_the_node_to_five_kilobits_per_second():
     slow = {"radio.base_rate": 5000, "radio.data_rate": 5000, "mobility.speed": 0.01, "workload.publish_interval": 1000}
     times = {"run.duration": 6000, "run.warm_up": 2000, "run.deadline": 1000}
     result = numbers("park", slow | times | {"node.time_scale": 200})
-    assert result["ratio_to_bound"] >= 0.99 and result["closed_in_range"] == 0
+    assert result["ratio_to_bound"] >= 0.99
+    assert result["closed_in_range"] == 0
     assert result["latency_median"] < 10
 
 

@@ -47,18 +47,22 @@ def test_a_run_over_contacts_equals_the_run_over_their_movement(tmp_path):
     meeting = scenario(trace="t.conn")
     moved = runner.run(moving, tmp_path / "moved")
     met = runner.run(meeting, tmp_path / "met")
-    assert records(met) == records(moved) and len(runs.of_kind(met, "radio_down")) > 20
+    assert records(met) == records(moved)
+    assert len(runs.of_kind(met, "radio_down")) > 20
     assert runs.contents(runs.run(met / "scenario.toml", tmp_path / "again")) == runs.contents(met)
     assert runs.manifest(moved)["origin"] == {"latitude": 50.7, "longitude": 7.1}
     assert topologies.load(moved / "scenario.toml").movement().origin == (50.7, 7.1)
 
     found = analyse_run(analysed.read(met))
-    assert len(found.moves) and found.moves["speed"].isna().all()
+    assert len(found.moves)
+    assert found.moves["speed"].isna().all()
     params = {"scenario": tomllib.loads(meeting.to_toml()), "run_id": "a", "setting": "", "folder": None}
     numbers = backends.run_and_analyse(params)["numbers"]
     assert numbers["delivered"] == found.numbers["delivered"] > 0
     page = html.render(found)
-    assert "no positions, so there is no map" in page and '<canvas id="map"' not in page and "range 150 m" not in page
+    assert "no positions, so there is no map" in page
+    assert '<canvas id="map"' not in page
+    assert "range 150 m" not in page
     assert not found.tables.read("outcomes")["speed"].drop_null()
 
 

@@ -99,7 +99,8 @@ def test_the_wrapper_with_advertisements_meets_the_bound_of_equation_3_11(tmp_pa
     found = run_and_analyse(
         chain(WRAPPED | ADVERTISED, [corrupt(at=9)], unserved, publish=publish, duration=22), tmp_path
     )
-    assert verdicts(found) == [HEALED] and "the bound is 8.4 s (equation 3.11)" in found.episodes[0].explanation
+    assert verdicts(found) == [HEALED]
+    assert "the bound is 8.4 s (equation 3.11)" in found.episodes[0].explanation
     assert 0 < found.numbers["heal_tables"] <= 4.3
     assert found.numbers["lost_corrupted"] == found.numbers["expected"] - found.numbers["delivered"] > 0
 
@@ -141,7 +142,8 @@ def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
     assert verdicts(found) == [HEALED], found.notes
     outcomes = found.tables.read("outcomes").to_pandas()
     after = outcomes[outcomes["published"] > found.episodes[0].last + found.episodes[0].tables]
-    assert len(after) > 20 and after["in_time"].all()
+    assert len(after) > 20
+    assert after["in_time"].all()
 
 
 @pytest.mark.extended
@@ -159,7 +161,9 @@ def test_healing_times_agree_with_digest_repairs_and_the_last_loss(tmp_path, nod
 def test_without_a_repair_mechanism_summary_and_report_say_never_healed(tmp_path):
     found = run_and_analyse(chain({"digest": False}, [corrupt()]), tmp_path)
     summary = Summary.of_run(found)
-    assert summary["heal_never"] == 1 and math.isnan(summary["heal_tables"]) and math.isnan(summary["heal_deliveries"])
+    assert summary["heal_never"] == 1
+    assert math.isnan(summary["heal_tables"])
+    assert math.isnan(summary["heal_deliveries"])
     assert "faults[0] at 8.0 s: never healed" in summary.table()
     assert "<td>never healed</td>" in html.render(found)
 
@@ -172,14 +176,16 @@ def test_an_exceeded_bound_and_missing_records_are_reported(tmp_path):
     assert verdicts(analyse_run(run.read(path))) == [LATE]
     (path / "nodes" / "1.jsonl").unlink()
     (episode,) = analyse_run(run.read(path)).episodes
-    assert episode.verdict == INCONCLUSIVE and "hosts 1 were not recorded" in episode.explanation
+    assert episode.verdict == INCONCLUSIVE
+    assert "hosts 1 were not recorded" in episode.explanation
 
 
 @pytest.mark.extended
 def test_healing_that_is_cut_short_cannot_be_judged(tmp_path):
     found = run_and_analyse(chain(LEASED, [corrupt(), corrupt(at=9.5)], duration=11), tmp_path)
     assert verdicts(found) == [INCONCLUSIVE, INCONCLUSIVE]
-    assert "the next fault struck" in found.episodes[0].explanation and "the run ended" in found.episodes[1].explanation
+    assert "the next fault struck" in found.episodes[0].explanation
+    assert "the run ended" in found.episodes[1].explanation
 
 
 @pytest.mark.extended
@@ -208,7 +214,8 @@ def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
     found = run_and_analyse(
         chain(node, [corrupt(), {"at": 11, "host": host, "action": "crash"}], duration=24), tmp_path
     )
-    assert verdicts(found) == [HEALED] and found.numbers["heal_tables"] < 3
+    assert verdicts(found) == [HEALED]
+    assert found.numbers["heal_tables"] < 3
     assert "went down" not in found.episodes[0].explanation
 
 
@@ -222,7 +229,8 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
     restored = [one for one in runs.of_kind(path, "table_changed") if one["injected"] and one["t"] < 19]
     assert [(one["node"], one["link"][:3]) for one in restored if "gone" in str(one["added"])] == [(1, "1-2")]
     assert verdicts(found) == [HEALED, HEALED], found.notes
-    assert all(one.tables > 0 for one in found.episodes) and found.episodes[1].what == sorted(EVERYTHING)
+    assert all(one.tables > 0 for one in found.episodes)
+    assert found.episodes[1].what == sorted(EVERYTHING)
     written = [one for one in records.read(path / "nodes" / "1.jsonl") if not is_host_record(one)]
     replayed = list(journal_replay.replay(path / "journals" / "1.journal"))
     if world == "netns":  # the kill can come between an input's entry in the journal and its records
@@ -294,7 +302,8 @@ def test_no_corruption_crashes_a_node_while_everything_changes(tmp_path, node):
 def test_a_restart_without_effect_says_why(tmp_path):
     alone = [{"at": 9.2, "link": [1, other], "action": "cut"} for other in (0, 2)]
     [one] = run_and_analyse(chain(LEASED, [*RESTART, *alone], GONE), tmp_path).episodes
-    assert one.verdict == HARMLESS and "did not rejoin" in one.explanation
+    assert one.verdict == HARMLESS
+    assert "did not rejoin" in one.explanation
 
 
 @pytest.mark.parametrize(("later", "blamed"), [(0.01, False), (0.1, False), (1.0, True)])
@@ -329,4 +338,5 @@ def test_a_note_says_from_which_injection_its_times_are_measured(last, when):
         "faults[0]", ["tables"], 1, 1, 25.0, last, recovery_time.HEALED, "right after 9.8 s"
     )
     [note] = [note.message for note in check_corruptions({}, {0}, [episode])]
-    assert note.startswith(f"faults[0] {when}") and ("from the last injection" in note) == (last == 26.0)
+    assert note.startswith(f"faults[0] {when}")
+    assert ("from the last injection" in note) == (last == 26.0)

@@ -73,7 +73,9 @@ def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
     with (run / "nodes" / "0.jsonl").open("a") as log:
         log.write("\n")
     text = cli(0, "plot run run --over time --out .")
-    assert "late [invalid-run]" in text and "[changed-files]" in text and "1 seeds each" in text
+    assert "late [invalid-run]" in text
+    assert "[changed-files]" in text
+    assert "1 seeds each" in text
 
 
 @pytest.mark.extended
@@ -87,7 +89,8 @@ def test_no_output_replaces_a_file_of_a_run_or_study(run, cli, out):
 def test_a_sweep_overwrites_no_unrelated_file(cli, name):
     write_study("node.hello_interval")
     Path(name).write_bytes(b"\xff")
-    assert "another --out" in cli(2, "sweep s.toml --out .") and Path(name).read_bytes() == b"\xff"
+    assert "another --out" in cli(2, "sweep s.toml --out .")
+    assert Path(name).read_bytes() == b"\xff"
 
 
 def test_a_sweep_removes_only_its_own_temporary_files(tmp_path):

@@ -68,7 +68,8 @@ def test_a_desk_run_is_within_three_points_of_the_simulator(tmp_path, monkeypatc
 
     real = analyse_run(result.path, report=True)
     assert {item.code for item in real.diagnostics if item.level == "warning"} <= {"slow-disk", "withheld-latencies"}
-    assert "kept in step" in (report := (result.path / "report.html").read_text()) and 'id="map"' in report
+    assert "kept in step" in (report := (result.path / "report.html").read_text())
+    assert 'id="map"' in report
     for name, simulated in (("sim", scenario), ("replay", topologies.load(result.path / "scenario.toml"))):
         numbers = analyse_run(runner.run(simulated, tmp_path / name)).numbers
         assert 0.3 < numbers["ratio"] < 0.9  # the trace decides the result

@@ -58,7 +58,8 @@ def test_captures_contain_no_attribute_or_payload(folder):
     assert len(of_kind(folder / "private", "delivered")) == 4
     payload = content(folder / "plain/captures").partition(b"alice\x58\xc8")[2][:200]  # a CBOR string of 200 bytes
     for text in (b"patient", b"alice", payload[:32], payload[-32:]):
-        assert text in content(folder / "plain/captures") and text not in content(folder / "private/captures")
+        assert text in content(folder / "plain/captures")
+        assert text not in content(folder / "private/captures")
     assert_no_key(content(folder / "private"))
 
 
@@ -74,7 +75,8 @@ def test_captures_contain_no_attribute_or_payload(folder):
 )
 def test_dissect(folder, name, keys, shown):
     result = here("capture", "dissect", f"{name}/captures/1.pcap", *(["--keys", keys] if keys else []), cwd=folder)
-    assert shown in result.stdout and "malformed" not in result.stdout, result.stderr
+    assert shown in result.stdout, result.stderr
+    assert "malformed" not in result.stdout, result.stderr
 
 
 @pytest.mark.extended
@@ -83,16 +85,20 @@ def test_wireshark_shows_the_header(folder):
     here("capture", "dissect", "--out", "roamcast.lua", cwd=folder)
     command = ["tshark", "-X", "lua_script:roamcast.lua", "-r", "private/captures/1.pcap"]
     shown = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=True).stdout
-    assert "#1 ENCRYPTED" in shown and "malformed" not in shown
+    assert "#1 ENCRYPTED" in shown
+    assert "malformed" not in shown
 
 
 @pytest.mark.extended
 def test_the_analysis_decrypts_only_with_the_key(spark, folder):
     result = here("capture", "frames", "private", cwd=folder)
-    assert "ENCRYPTED" in result.stdout and "--keys" in result.stderr, result.stderr
-    assert "EVENT" not in result.stdout and "Frames against records: none" in result.stdout
+    assert "ENCRYPTED" in result.stdout, result.stderr
+    assert "--keys" in result.stderr, result.stderr
+    assert "EVENT" not in result.stdout
+    assert "Frames against records: none" in result.stdout
     result = here("capture", "ingest", "private", "--keys", "right.keys", cwd=folder)
-    assert result.returncode == 0 and "disagree" not in result.stderr, result.stderr
+    assert result.returncode == 0, result.stderr
+    assert "disagree" not in result.stderr, result.stderr
     rows = pq.read_table(folder / "private/tables/frames", columns=["messages"])["messages"].to_pylist()
     assert any("alice" in message["fields"] for row in rows for message in row)
     assert_no_key(content(folder / "private"))
@@ -113,4 +119,5 @@ def test_clones_with_the_same_id_and_epoch_use_different_nonces():
 
     trio.run(start)
     trio.run(start)
-    assert sent[0][:16] == sent[1][:16] and sent[0][16:24] != sent[1][16:24]
+    assert sent[0][:16] == sent[1][:16]
+    assert sent[0][16:24] != sent[1][16:24]

@@ -130,9 +130,8 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
     for segment in (cards[0], *rotated_files(cards[0])):  # as if it came from another machine
         segment.write_bytes(segment.read_bytes().replace(b'"machine":"', b'"machine":"0'))
     result = collect(cards, tmp_path / "walk", NodeConfig())
-    assert (
-        sorted(clock.method for clock in result.clocks.values()) == [DATAGRAMS, REFERENCE] and result.skipped_lines == 0
-    )
+    assert sorted(clock.method for clock in result.clocks.values()) == [DATAGRAMS, REFERENCE]
+    assert result.skipped_lines == 0
     assert_aligned(result, cards)
     assert_analysed(tmp_path / "walk")
     shutil.copytree(tmp_path / "walk", tmp_path / "cut", ignore=shutil.ignore_patterns("tables", "report.html"))
@@ -145,21 +144,24 @@ def lose_the_last_seconds(records: Path, seconds: float) -> None:
     recorded = records.read_bytes().splitlines(keepends=True)
     end = json.loads(recorded[-1])["t"] - seconds
     kept = [line for line in recorded if json.loads(line)["t"] <= end]
-    assert any(b'"kind":"published"' in line for line in recorded[len(kept) :]) and len(kept) > 100
+    assert any(b'"kind":"published"' in line for line in recorded[len(kept) :])
+    assert len(kept) > 100
     records.write_bytes(b"".join(kept))
 
 
 def assert_only_the_last_second_is_lost(device: Device, card: Path, gone: float, allowed: float) -> None:
     recorded = [json.loads(line) for line in lines(device.records)]
     kept = [json.loads(line) for line in lines(card / device.records.name)]
-    assert kept == recorded[: len(kept)] and len(kept) > 100
+    assert kept == recorded[: len(kept)]
+    assert len(kept) > 100
     wall = next(r["unix_time"] - r["t"] for r in kept if r["kind"] == "clock")
     assert gone - (recorded[len(kept)]["t"] + wall if len(kept) < len(recorded) else gone) <= allowed
     assert kept[-1]["t"] + wall > gone - allowed - 1.5  # there is a record of traffic every second
     inputs = [
         json.loads(line)["t"] for line in (card / "journal").read_text().splitlines(True)[1:] if line.endswith("\n")
     ]
-    assert gone - (inputs[-1] + wall) <= allowed + 0.5 and all(a <= b for a, b in pairwise(inputs))
+    assert gone - (inputs[-1] + wall) <= allowed + 0.5
+    assert all(a <= b for a, b in pairwise(inputs))
 
 
 def assert_aligned(result, cards: list[Path]) -> None:
@@ -181,6 +183,7 @@ def assert_analysed(run: Path) -> None:
     summary = analyse(run).summary()
     numbers = summary.numbers[0]
     assert numbers["expected"] == 0 or numbers["ratio"] > 0.9  # 8 s are less than the deadline's 10
-    assert summary.correct and numbers["deliveries"] > 100
+    assert summary.correct
+    assert numbers["deliveries"] > 100
     assert (run / "report.html").is_file()
     assert any("field" in note and "contacts that its nodes observed" in note for note in summary.notes)

@@ -33,7 +33,9 @@ def test_seeds_are_hosts_or_addresses(given, seeds):
 )
 def test_a_bad_setting_gets_one_error(setting, message, tmp_path):
     result = here("check", CHAIN, "--set", "node.tree=fixed", "--set", setting, cwd=tmp_path)
-    assert result.returncode == 2 and message in result.stderr and result.stderr.count("\n") == 1, result.stderr
+    assert result.returncode == 2, result.stderr
+    assert message in result.stderr, result.stderr
+    assert result.stderr.count("\n") == 1, result.stderr
 
 
 def test_the_simulator_routes_between_hosts_that_are_out_of_range(tmp_path):

@@ -44,7 +44,9 @@ def test_coinciding_actions_in_the_simulator(tmp_path):
 def test_coinciding_actions_in_real_time(tmp_path):
     path = scenario(tmp_path, (*RESTART, (2, 0.5, "freeze"), (2, 1.5, "thaw")), f'world = "netns"\n{LIMITS}')
     published = {record["node"]: record["t"] for record in runs.of_kind(runs.run(path, tmp_path / "run"), "published")}
-    assert published.keys() == {0, 1, 2} and published[1] >= 2 and published[2] >= 1.5
+    assert published.keys() == {0, 1, 2}
+    assert published[1] >= 2
+    assert published[2] >= 1.5
 
 
 @pytest.mark.extended

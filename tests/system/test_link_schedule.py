@@ -84,7 +84,8 @@ def test_a_link_that_passes_a_tenth_of_the_frames_exists():
     scenario = pair(loss=0.9)
     kinds = []
     Medium(Clock(), scenario.movement(), scenario.radio, 1, print, lambda kind, **fields: kinds.append(kind))
-    assert kinds == ["radio_up"] * 2 and not runner.warnings(scenario)
+    assert kinds == ["radio_up"] * 2
+    assert not runner.warnings(scenario)
 
 
 @pytest.mark.parametrize("restarts", [False, True])

@@ -81,14 +81,17 @@ def test_deliveries_to_moving_hosts_agree_with_the_trace():
             distance = math.dist(path.position(t), paths[source].position(t))
             if t > 5 and abs(distance - 100) > 1.5:
                 assert ((fields["event"], host) in delivered) == (distance < 100)
-    assert metrics["expected"] > 100 and metrics["ratio"] == 1 and metrics["unsubscribed"] == 0
+    assert metrics["expected"] > 100
+    assert metrics["ratio"] == 1
+    assert metrics["unsubscribed"] == 0
 
 
 @pytest.mark.parametrize("workload", [flow(area=[9, 0, 1, 5]), flow({"area": [9, 0, 1, 5]})])
 def test_an_inverted_area_gets_one_error(workload):
     with pytest.raises(topologies.ScenarioError, match=r"area: found \[9, 0, 1, 5\], which is inverted") as error:
         chain(workload)
-    assert str(error.value).endswith("such as [1, 0, 9, 5]") and "\n" not in str(error.value)
+    assert str(error.value).endswith("such as [1, 0, 9, 5]")
+    assert "\n" not in str(error.value)
 
 
 @pytest.mark.parametrize(

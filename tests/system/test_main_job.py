@@ -56,10 +56,12 @@ def test_a_run_interrupted_by_ctrl_c_is_analysed(tmp_path):
     world = tmp_path / "run" / "world.jsonl"
     deadline = time.monotonic() + 600
     while not (world.exists() and world.stat().st_size > 15_000):
-        assert process.poll() is None and time.monotonic() < deadline
+        assert process.poll() is None
+        assert time.monotonic() < deadline
         time.sleep(0.05)
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=600)
     assert process.returncode == 130, err
-    assert "Interrupted: the run stopped after" in out and "delivery ratio" in out
+    assert "Interrupted: the run stopped after" in out
+    assert "delivery ratio" in out
     assert (tmp_path / "run" / "report.html").exists()

@@ -105,9 +105,12 @@ def test_a_run_directory_runs_again_and_draws_its_map_without_the_original_file(
     assert runs.contents(first) == runs.contents(second)
     data, notes = background(analysis_run.read(first), [0, 0, 700, 400])
     corners = {tuple(at) for at in data["footprints"][0]["outlines"][0]}
-    assert corners == {(x, y) for x in (223, 445) for y in (-111, 111)} and not notes and not data["osm"]
+    assert corners == {(x, y) for x in (223, 445) for y in (-111, 111)}
+    assert not notes
+    assert not data["osm"]
     lines = {line["label"]: np.array(line["line"]) for line in data["graticule"]}
-    assert set(lines["0.0004° E"][:, 0]) == {445} and set(lines["0.0002° S"][:, 1]) == {-221}
+    assert set(lines["0.0004° E"][:, 0]) == {445}
+    assert set(lines["0.0002° S"][:, 1]) == {-221}
     (second / "footprints").write_text("{")
     assert "the map shows no footprints" in background(analysis_run.read(second), [0, 0, 700, 400])[1][0]
     assert len({provenance(analysis_run.read(path))["sha256.obstacles"] for path in (first, second)}) == 2
@@ -173,7 +176,8 @@ class TestInNamespaces:
     def test_a_stronger_sender_is_heard_one_way(self, example, tmp_path):
         values = {"run": {"duration": 3, "deadline": 1, "world": "netns"}, "hosts.0.tx_power": 45}
         path = runner.run(topologies.load(example, values), tmp_path / "run")  # its self-check probes with real frames
-        assert runs.manifest(path)["outcome"] == "complete" and links(path) == AROUND | {(0, 1)}
+        assert runs.manifest(path)["outcome"] == "complete"
+        assert links(path) == AROUND | {(0, 1)}
 
     def test_real_frames_go_around_the_house(self, example, tmp_path):
         text = SCENARIO.replace("duration = 30", 'duration = 4\ndeadline = 1\nworld = "netns"')
@@ -185,7 +189,8 @@ class TestInNamespaces:
 
 def test_the_worked_example_delivers_around_the_house(example):
     numbers = measure_scenario(topologies.load(example))["numbers"]
-    assert numbers["ratio"] == 1 and numbers["hops_mean"] > 1
+    assert numbers["ratio"] == 1
+    assert numbers["hops_mean"] > 1
 
 
 @pytest.mark.parametrize(

@@ -38,7 +38,8 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     )
     path = runner.run(scenario, tmp_path / "run")
     assert [times(path, host, "node_started", "node_stopped") for host in range(4)] == [[0], [10, 30, 40], [0, 25], []]
-    assert times(path, 1, "subscribed") == [10, 40] and runs.manifest(path)["never_up"] == [3]
+    assert times(path, 1, "subscribed") == [10, 40]
+    assert runs.manifest(path)["never_up"] == [3]
     found = analyse_run(analysed.read(path))
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
@@ -46,7 +47,8 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
         found.numbers,
         collector.metrics(),
     ):  # published at 15-28 and 45-58 s for host 1, at 5-23 s for host 2
-        assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18 and numbers["bound"] == 1
+        assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18
+        assert numbers["bound"] == 1
         assert numbers["bytes"] / numbers["bytes_per_host_second"] == pytest.approx(60 + 40 + 25)
     assert "· trace t.movements ·" in headline(found.run)
     assert not [note for note in found.notes if "record" in note]
@@ -96,4 +98,5 @@ class TestInNamespaces:
         assert all(t >= due - 0.01 for t, due in zip(times(path, 1, "node_started", "node_stopped"), (1, 2, 3)))
         assert len(set((path / "programs" / "1.log").read_text().split())) == 2
         assert not (path / "programs" / "3.log").exists()
-        assert runs.manifest(path)["fidelity"]["valid"] and not analysed.read(path).missing_hosts
+        assert runs.manifest(path)["fidelity"]["valid"]
+        assert not analysed.read(path).missing_hosts

@@ -45,9 +45,12 @@ def test_events_missed_during_a_one_minute_partition_are_recovered(tmp_path):
             assert len(everything) == len(set(everything)), "nothing twice"
             suppliers = of_kind(directory, "event_recovered")
     due, came, _ = found["none"]
-    assert due > 200 and came == 0
-    assert found["combined"][0] == due and found["combined"][1] >= 0.97 * due
+    assert due > 200
+    assert came == 0
+    assert found["combined"][0] == due
+    assert found["combined"][1] >= 0.97 * due
     late = found["combined"][2]
-    assert all(record["recovered"] for record in late) and all(record["t"] > 165.0 for record in late)
+    assert all(record["recovered"] for record in late)
+    assert all(record["t"] > 165.0 for record in late)
     assert {(record["event"], record["node"]) for record in late} <= {(r["event"], r["node"]) for r in suppliers}
     assert all(r["received_from"] != r["node"] and r["rounds"] >= 1 and r["seconds"] > 0 for r in suppliers)

@@ -22,5 +22,6 @@ def test_at_walking_speed_the_tree_is_repaired_within_two_seconds(tmp_path):
         assert found.unfinished <= 1
         assert sum(s <= 2.0 for s in found.seconds) >= 0.9 * len(found.seconds)
         seconds += found.seconds
-    assert len(seconds) > 61 and statistics.median(seconds) < 1.5
+    assert len(seconds) > 61
+    assert statistics.median(seconds) < 1.5
     assert sorted(seconds)[int(0.95 * len(seconds))] <= 2.0

@@ -39,7 +39,8 @@ def test_in_a_static_chain_every_event_arrives_once_over_four_hops(chain):
     by_event = {record["event"]: record for record in delivered}
     assert len(by_event) == len(delivered)  # nothing twice
     expected = {record["event"] for record in published if record["t"] < 55.0}
-    assert len(expected) == 40 and expected <= set(by_event)
+    assert len(expected) == 40
+    assert expected <= set(by_event)
     assert {(record["node"], record["hops"]) for record in delivered} == {(4, 4)}
     assert all(record["t"] - record["published"] < 0.5 for record in delivered if record["event"] in expected)
 
@@ -72,7 +73,8 @@ def test_the_run_directory_is_complete(park):
     assert (found["outcome"], found["ended"], found["world"]) == ("complete", 60.0, "sim")
     assert found["workload"]["published"] == len(of_kind(park, "published"))
     assert found["workload"]["delivered"] == len(of_kind(park, "delivered"))
-    assert found["fidelity"]["receptions"] > 1000 and found["fidelity"]["speed"] > 1
+    assert found["fidelity"]["receptions"] > 1000
+    assert found["fidelity"]["speed"] > 1
     for host in range(12):
         assert len(list(pcap.read(park / "captures" / f"{host}.pcap"))) > 100
 
@@ -106,7 +108,8 @@ def test_the_park_scenario_delivers_most_events(park):
     wanted = {(record["node"], record["constraints"][0]["values"][0]["s"]) for record in of_kind(park, "subscribed")}
     due = {(node, event) for event, kind in published.items() for node, want in wanted if want == kind}
     had = {(record["node"], record["event"]) for record in of_kind(park, "delivered")}
-    assert len(due) > 100 and len(due & had) / len(due) > 0.7
+    assert len(due) > 100
+    assert len(due & had) / len(due) > 0.7
 
 
 def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
@@ -130,7 +133,8 @@ def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
         return contents(tmp_path / name)
 
     one, two, other = again("one", "1", 7), again("two", "2", 7), again("other", "1", 8)
-    assert one.keys() == two.keys() and [name for name in one if one[name] != two[name]] == []
+    assert one.keys() == two.keys()
+    assert [name for name in one if one[name] != two[name]] == []
     assert one["world.jsonl"] != other["world.jsonl"]
 
 
@@ -168,7 +172,9 @@ def test_different_protocols_get_the_same_channel_and_workload(tmp_path):
     flood = met("flood", node__strategy="flood", node__tree="none")
     other = met("other", node__forwarding="covering", node__hello_interval=0.7)
     seed = met("seed", run__seed=2)
-    assert len([change for change in one[0] if change[0] > 0.0]) > 30 and len(one[1]) > 50 and len(one[2]) == 24
+    assert len([change for change in one[0] if change[0] > 0.0]) > 30
+    assert len(one[1]) > 50
+    assert len(one[2]) == 24
     assert one[:3] == flood[:3] == other[:3]
     assert len({one[3], flood[3], other[3]}) == 3  # and yet they sent different things
     assert all(seed[k] != one[k] for k in range(3))
@@ -213,10 +219,12 @@ def test_hosts_stop_crash_and_return(tmp_path):
     assert [(r["node"], r["epoch"]) for r in of_kind(found, "node_started")] == [(0, 1), (1, 1), (2, 1), (1, 2)]
     assert [r["node"] for r in of_kind(found, "node_stopped")] == [2]
     times = [record["t"] for record in of_kind(found, "delivered")]
-    assert any(5 < t < 10 for t in times) and any(20 < t < 25 for t in times)
+    assert any(5 < t < 10 for t in times)
+    assert any(20 < t < 25 for t in times)
     assert not [t for t in times if 10.1 < t < 15 or t > 25]
     silent = [r for r in of_kind(found, "radio_down") if 1 in (r["from"], r["to"])]
-    assert len(silent) == 6 and all(t == 10.0 or 25.0 <= t < 25.05 for t in (r["t"] for r in silent))
+    assert len(silent) == 6
+    assert all(t == 10.0 or 25.0 <= t < 25.05 for t in (r["t"] for r in silent))
 
 
 def test_a_host_whose_first_fault_is_start_joins_late(tmp_path):
@@ -251,7 +259,8 @@ def test_a_link_can_be_cut_and_restored(tmp_path):
         (20.0, "radio_up", 2, 1),
     ]
     lost = [r["t"] for r in of_kind(found, "neighbor_down")]
-    assert lost and all(10.0 < t < 16.0 for t in lost)
+    assert lost
+    assert all(10.0 < t < 16.0 for t in lost)
 
 
 def test_an_existing_directory_is_refused_and_left_alone(tmp_path):

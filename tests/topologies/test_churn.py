@@ -67,7 +67,8 @@ def test_nothing_is_expected_at_a_host_that_goes_down_as_it_starts(tmp_path, fir
         "faults": [{"at": at, "host": 1, "action": action} for at, action in faults],
     }
     found = measure_scenario(topologies.build(tables))
-    assert found["records"]["published"] > 10 and found["numbers"]["expected"] == 0
+    assert found["records"]["published"] > 10
+    assert found["numbers"]["expected"] == 0
 
 
 def test_a_restart_at_the_instant_of_a_start_leaves_the_host_up():

@@ -35,7 +35,8 @@ def test_periods_have_the_distribution_and_the_means(keys, reference):
     faults = list(draw_faults(Churn(**TIMES, **keys), 0, 100_000, seed=1))[1:]
     periods = np.diff([fault.at for fault in faults])
     is_up = np.array([fault.action == "start" for fault in faults[:-1]])
-    assert len(periods) > 3000 and (is_up[1:] != is_up[:-1]).all()
+    assert len(periods) > 3000
+    assert (is_up[1:] != is_up[:-1]).all()
     for sample, mean in ((periods[is_up], UPTIME), (periods[~is_up], DOWNTIME)):
         assert stats.kstest(sample / mean * reference.mean(), reference.cdf).pvalue > ALPHA
 
@@ -58,7 +59,8 @@ def test_the_crash_share_changes_the_actions_but_not_the_times():
     none, some, every = (list(draw_faults(Churn(**TIMES, crash_share=share), 0, 40_000, 1)) for share in (0, 0.3, 1))
     assert [fault.at for fault in none] == [fault.at for fault in some] == [fault.at for fault in every]
     crashes = [sum(fault.action == "crash" for fault in faults) for faults in (none, some, every)]
-    assert crashes[0] == 0 and stats.binomtest(crashes[1], crashes[2], 0.3).pvalue > ALPHA
+    assert crashes[0] == 0
+    assert stats.binomtest(crashes[1], crashes[2], 0.3).pvalue > ALPHA
 
 
 def test_a_hosts_schedule_depends_only_on_the_seed():
@@ -71,7 +73,8 @@ def test_a_hosts_schedule_depends_only_on_the_seed():
 
 def test_hosts_with_their_own_faults_are_spared_and_a_saved_scenario_replays():
     scenario = chain({"churn": {"uptime": 5, "downtime": 2}, "faults": [{"at": 9, "host": 1, "action": "stop"}]})
-    assert scenario.downtime().keys() == {0, 1, 2} and scenario.downtime()[1] == [(9, np.inf)]
+    assert scenario.downtime().keys() == {0, 1, 2}
+    assert scenario.downtime()[1] == [(9, np.inf)]
     assert topologies.build(tomllib.loads(scenario.to_toml())).all_faults() == scenario.all_faults()
     assert "churn" not in tomllib.loads(chain({}).to_toml())
 

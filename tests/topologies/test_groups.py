@@ -38,7 +38,8 @@ def test_fixing_a_host_leaves_the_others_on_their_paths(load):
     expected = positions(load(MODEL))
     assert positions(load(MODEL + "hosts.1.position = [7, 8]")) == [expected[0], [7, 8], *expected[2:]]
     added = load(MODEL + "hosts.sink.position = [7, 8]")
-    assert added.names == ["0", "1", "2", "3", "sink"] and positions(added) == [*expected, [7, 8]]
+    assert added.names == ["0", "1", "2", "3", "sink"]
+    assert positions(added) == [*expected, [7, 8]]
 
 
 @pytest.mark.parametrize(
@@ -70,7 +71,8 @@ def test_groups_have_their_own_models_and_random_streams(load):
     assert [path.speed(10) for path in scenario.movement().trajectories[4:]] == [15, 15]
     mixed = positions(scenario)
     plain = positions(load(MODEL))
-    assert mixed[2:4] == plain[2:] and len({tuple(point) for point in mixed[:2] + plain[:2]}) == 4
+    assert mixed[2:4] == plain[2:]
+    assert len({tuple(point) for point in mixed[:2] + plain[:2]}) == 4
 
 
 def test_overrides_apply_to_groups_and_host_settings_take_precedence(load):
@@ -84,7 +86,8 @@ def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
     first = runner.run(load(source + CARS + "hosts.mast.position = [7, 8, 9]"), tmp_path / "first")
     second = runner.run(topologies.load(first / "scenario.toml"), tmp_path / "second")
     records = [{file.name: file.read_bytes() for file in run.rglob("*.jsonl")} for run in (first, second)]
-    assert records[0] and records[0] == records[1]
+    assert records[0]
+    assert records[0] == records[1]
     run = read(first)
     assert moves_by_seed(run)
     assert "1 fixed, 2 cars (random_waypoint) · radio unit_disk, range 150 m (2 with 300 m)" in run_details.headline(

@@ -49,7 +49,8 @@ def test_a_number_in_quotes_is_a_name(tmp_path, place):
 
 def test_numeric_names_equal_to_the_host_ids_are_accepted(tmp_path):
     found = scenario(tmp_path, PLACES["faults[0].host"].format(1), nodes=(0, 1, 2))
-    assert found.faults[0].host == 1 and found.hosts.numbers is None
+    assert found.faults[0].host == 1
+    assert found.hosts.numbers is None
     for text in ("1", "'1'"):
         assert scenario(tmp_path, PLACES["faults[0].host"].format(text), nodes=(0, 1, 2)).faults[0].host == 1
 
@@ -131,7 +132,8 @@ def test_a_saved_scenario_refers_to_the_same_hosts(tmp_path, names, numbers):
     name = '"pi5"' if "pi5" in names else '"c"' if "names = " in names else "2"
     found = scenario(tmp_path, PLACES["faults[0].host"].format(name), names + numbers, nodes=(0, 1, 2))
     (tmp_path / "again.toml").write_text(found.to_toml())
-    assert topologies.load(tmp_path / "again.toml").faults == found.faults and found.faults[0].host == 2
+    assert topologies.load(tmp_path / "again.toml").faults == found.faults
+    assert found.faults[0].host == 2
 
 
 @pytest.mark.parametrize(("names", "value", "ways"), [
@@ -170,7 +172,8 @@ def test_an_id_that_matches_the_number_in_another_name_is_ambiguous(names, value
 )
 def test_unambiguous_ids_are_accepted(names):
     naming = Naming(names)
-    assert not naming.is_ambiguous and [naming.host(host) for host in range(len(names))] == list(range(len(names)))
+    assert not naming.is_ambiguous
+    assert [naming.host(host) for host in range(len(names))] == list(range(len(names)))
 
 
 def test_the_command_line_also_refuses_an_ambiguous_number(tmp_path, capsys):
@@ -216,4 +219,5 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
         load_with_files(tmp_path, text.format("", 1))
     assert load_with_files(tmp_path, text.format("", '"3"')).node.root == 2
     named = load_with_files(tmp_path, text.format('numbers = "names"', 2))
-    assert named.node.root == 1 and load_with_files(tmp_path, named.to_toml()).node.root == 1
+    assert named.node.root == 1
+    assert load_with_files(tmp_path, named.to_toml()).node.root == 1

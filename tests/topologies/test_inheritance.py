@@ -50,7 +50,8 @@ def test_a_scenario_merges_its_base_with_its_own_values(folder):
     found = load(folder, 'base = "park.toml"\n[run]\nduration = 90\n[node]\nreplay_window = 0', {"run.seed": 4})
     base = topologies.load(folder / "park.toml")
     assert (found.run.duration, found.run.warm_up, found.run.window, found.run.seed) == (90, 10, (10, 80), 4)
-    assert (found.run.name, found.node.replay_window) == ("mine", 0) and found.mobility == base.mobility
+    assert (found.run.name, found.node.replay_window) == ("mine", 0)
+    assert found.mobility == base.mobility
     (folder / "again.toml").write_text(found.to_toml())
     assert topologies.load(folder / "again.toml") == found, "what it extends is written out"
 
@@ -63,7 +64,8 @@ def test_bases_nest_and_paths_are_relative_to_the_file_that_contains_them(folder
         'base = "../park.toml"\n[mobility]\ntrace = "traces/two.movements.gz"\n[hosts]\ncount = 2'
     )
     found = load(folder, 'base = "deep/walk.toml"\n[run]\nduration = 30')
-    assert found.mobility.trace == str(deep / "two.movements.gz") and len(found.movement()) == 2
+    assert found.mobility.trace == str(deep / "two.movements.gz")
+    assert len(found.movement()) == 2
 
 
 @pytest.mark.parametrize(

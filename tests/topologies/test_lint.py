@@ -117,7 +117,9 @@ def test_warnings_that_are_not_ignored_reach_the_manifest_and_the_analysis(tmp_p
 def test_the_range_and_unexpected_ids_are_in_the_summary_instead():
     scenario = chain(LOG | {"radio.data_sensitivity": -80, "hosts.names": ["1", "2", "3"]})
     ranges, ids = summary.derived_values(scenario)
-    assert "196 m" in ranges and "94 m" in ranges and 'host "3" has the id 2' in ids
+    assert "196 m" in ranges
+    assert "94 m" in ranges
+    assert 'host "3" has the id 2' in ids
 
 
 RUN = "[run]\nduration = 60\n"

@@ -58,9 +58,12 @@ def outcome(path) -> list[str]:
         topologies.load(path)
     except topologies.ScenarioError as error:
         message = str(error).splitlines()
-        assert error.problems and 1 <= len(message) <= 21
+        assert error.problems
+        assert 1 <= len(message) <= 21
         for problem in error.problems:
-            assert problem.startswith(f"{path}: ") and problem.isprintable() and len(problem) < 600
+            assert problem.startswith(f"{path}: ")
+            assert problem.isprintable()
+            assert len(problem) < 600
         return error.problems
     return []
 
@@ -141,7 +144,8 @@ def test_a_special_file_is_refused_at_once(tmp_path):
     for name in special_files(tmp_path, ".toml"):
         with pytest.raises(topologies.ScenarioError) as caught:
             topologies.load(tmp_path / name)
-        assert len(caught.value.problems) == 1 and "\n" not in str(caught.value)
+        assert len(caught.value.problems) == 1
+        assert "\n" not in str(caught.value)
 
 
 def test_a_trace_that_is_a_special_file_is_refused_at_once(tmp_path):
@@ -179,7 +183,8 @@ def test_damaged_traces(tmp_path, name):
     (tmp_path / name).write_bytes(DAMAGED[name])
     (tmp_path / "x.toml").write_text(f'[run]\nduration = 60\n[mobility]\ntrace = "{name}"\n')
     [problem] = outcome(tmp_path / "x.toml")
-    assert "mobility.trace: " in problem and name in problem
+    assert "mobility.trace: " in problem
+    assert name in problem
 
 
 def test_a_gzip_bomb_is_not_unpacked(tmp_path, monkeypatch):
@@ -233,7 +238,8 @@ def test_the_number_of_described_problems_is_limited(tmp_path, text):
 def test_detecting_a_study_reads_the_file_once(monkeypatch):
     read = []
     monkeypatch.setattr(study.loader, "read", lambda path: read.append(path) or {})
-    assert not study.is_study("x.toml") and len(read) == 1
+    assert not study.is_study("x.toml")
+    assert len(read) == 1
 
 
 @pytest.mark.extended

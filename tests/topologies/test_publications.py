@@ -35,7 +35,8 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
         (2.5, 0, {"kind": "temp", "value": 21.5, "wet": True}),
         (2.5, 0, {"kind": "door", "door": "07", "wet": False}),
     ]
-    assert scenario.workload.kinds == 0 and plan.describe(scenario) == "3 publications"
+    assert scenario.workload.kinds == 0
+    assert plan.describe(scenario) == "3 publications"
     assert [(time, event) for _, _, (time, event, *_) in plan.all_events(scenario)] == [
         (time, event) for time, _, event in wanted
     ]
@@ -79,11 +80,9 @@ def test_a_log_that_cannot_be_replayed_gives_a_one_line_error(tmp_path, text, me
     with pytest.raises(ScenarioError) as error:
         logged(tmp_path, text)
     problem = str(error.value)
-    assert (
-        problem.startswith(f"{tmp_path / 'x.toml'}: workload.log: found ")
-        and message in problem
-        and "\n" not in problem
-    )
+    assert problem.startswith(f"{tmp_path / 'x.toml'}: workload.log: found ")
+    assert message in problem
+    assert "\n" not in problem
 
 
 def test_a_log_with_events_that_nodes_would_reject_is_refused(tmp_path):

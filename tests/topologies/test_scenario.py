@@ -49,7 +49,8 @@ def test_defaults(tmp_path):
 def test_the_default_model_is_random_waypoint_or_static_if_positions_are_given(tmp_path):
     given = load(tmp_path, BASE)
     left_out = load(tmp_path, BASE.replace('model = "random_waypoint"\n', ""))
-    assert left_out == given and left_out.mobility.model == "random_waypoint"
+    assert left_out == given
+    assert left_out.mobility.model == "random_waypoint"
     standing = load(tmp_path, "[run]\nduration = 60\n[mobility]\npositions = [[0, 0], [3, 4]]\n")
     assert (standing.mobility.model, standing.names) == ("static", ["0", "1"])
 
@@ -129,7 +130,8 @@ def test_static_positions(tmp_path):
 
 def test_random_waypoint_follows_the_seed(tmp_path):
     one, same, other = (load(tmp_path, BASE, {"run.seed": seed}).movement().positions(30.0) for seed in (1, 1, 2))
-    assert (one == same).all() and (one != other).any()
+    assert (one == same).all()
+    assert (one != other).any()
 
 
 def test_a_trace_is_cut_to_the_run(tmp_path):
@@ -177,7 +179,8 @@ def test_a_run_repeats_from_its_own_directory(tmp_path, start):
     )
     assert again.model_copy(update={"mobility": first.mobility}) == first
     for one, other in zip(first.movement().trajectories, again.movement().trajectories):
-        assert (one.times == other.times).all() and (one.points == other.points).all()
+        assert (one.times == other.times).all()
+        assert (one.points == other.points).all()
 
 
 def test_the_model_stays_in_the_written_scenario(tmp_path):
@@ -276,7 +279,8 @@ def test_written_toml_loads_to_an_equal_scenario(tmp_path_factory, table):
 
 def test_log_distance_reads_its_parameters(tmp_path):
     scenario = load(tmp_path, BASE + '[radio]\nmodel = "log_distance"\ntx_power = 10\n')
-    assert isinstance(scenario.radio, LogDistanceRadio) and scenario.radio.tx_power == 10.0
+    assert isinstance(scenario.radio, LogDistanceRadio)
+    assert scenario.radio.tx_power == 10.0
 
 
 def test_a_standard_sets_the_defaults_of_radio_and_node(tmp_path):
@@ -309,4 +313,5 @@ def test_per_host_commands_survive_a_round_trip(tmp_path):
     assert [first.hosts.command_of(k) for k in range(3)] == [("true",), ("babeld", "wlan0"), ("true",)]
     assert [first.hosts.runs_node(k) for k in range(3)] == [True, False, True]
     written = first.to_toml()
-    assert "[hosts.1]" in written and load(tmp_path, written) == first
+    assert "[hosts.1]" in written
+    assert load(tmp_path, written) == first

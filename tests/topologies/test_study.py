@@ -35,11 +35,9 @@ def test_a_grid_has_every_combination(tmp_path):
         'seeds = "1-3,7"\n[grid]\nnode.reconcile = ["path", "timed"]\nmobility.speed = [[1, 2], [3, '
         "4]]\nradio.loss = [0]",
     )
-    assert (
-        found.seeds == (1, 2, 3, 7)
-        and found.runs == 16
-        and found.keys == ("node.reconcile", "mobility.speed", "radio.loss")
-    )
+    assert found.seeds == (1, 2, 3, 7)
+    assert found.runs == 16
+    assert found.keys == ("node.reconcile", "mobility.speed", "radio.loss")
     assert [one.label for one in found.settings] == [
         f"reconcile={name}, speed={speed}, loss=0" for name in ("path", "timed") for speed in ("[1, 2]", "[3, 4]")
     ]
@@ -58,8 +56,10 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
         "as in the base",
         "flooding",
         "model=log_distance",
-    ] and found.seeds == (4, 2, 9)
-    assert found.settings[1].values == {"node.tree": "none", "node.strategy": "flood"} and found.stop.least == 3
+    ]
+    assert found.seeds == (4, 2, 9)
+    assert found.settings[1].values == {"node.tree": "none", "node.strategy": "flood"}
+    assert found.stop.least == 3
 
 
 @pytest.mark.parametrize(
@@ -175,12 +175,14 @@ def test_an_error_in_the_base_names_the_base(tmp_path):
 
 @pytest.mark.parametrize("name", sorted(path.name for path in (FOLDER / "studies").glob("*.toml")))
 def test_shipped_studies_load_and_are_listed(name):
-    assert study.load(FOLDER / "studies" / name).runs > 1 and study.is_study(FOLDER / "studies" / name)
+    assert study.load(FOLDER / "studies" / name).runs > 1
+    assert study.is_study(FOLDER / "studies" / name)
     assert f"`studies/{name}`" in (FOLDER / "README.md").read_text()
 
 
 def test_common_notations_for_seeds_are_parsed():
-    assert study.parse_seeds("1-3, 9,5") == (1, 2, 3, 9, 5) and study.parse_seeds("0") == (0,)
+    assert study.parse_seeds("1-3, 9,5") == (1, 2, 3, 9, 5)
+    assert study.parse_seeds("0") == (0,)
     for text in ("1-", "-1", "a", "1..3", "1 2", "٣", "1,,2"):
         with pytest.raises(ValueError, match="give numbers and ranges"):
             study.parse_seeds(text)

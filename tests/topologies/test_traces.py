@@ -72,7 +72,8 @@ def test_heights_and_absences_are_accepted_together(tmp_path):
     high = FIRST + "$node_(0) set Z_ 3\n" + '$ns_ at 1 "$node_(0) setdest 50 50 1"\n'
     switches = '$ns_ at {} "$g(0) start"\n'
     movement = _scenario(tmp_path, "x.tcl", high + switches.format(9)).movement()
-    assert not movement.present(8.9)[0] and movement.positions(9)[0, 2] == 3
+    assert not movement.present(8.9)[0]
+    assert movement.positions(9)[0, 2] == 3
     for text, rest in (
         (high + switches.format(0), ""),
         (high.replace("Z_ 3", "Z_ 0") + switches.format(9), ""),

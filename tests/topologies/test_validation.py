@@ -30,7 +30,8 @@ def _problems(tmp_path, text: str) -> list[str]:
     problems = caught.value.problems
     assert str(caught.value) == "\n".join(problems)
     for problem in problems:
-        assert problem.startswith(f"{path}: ") and "\n" not in problem
+        assert problem.startswith(f"{path}: ")
+        assert "\n" not in problem
     return [problem.removeprefix(f"{path}: ") for problem in problems]
 
 
@@ -402,7 +403,8 @@ def test_each_mistake_gives_one_error(tmp_path, changes, message):
 )
 def test_a_toml_syntax_error_names_the_line(tmp_path, text, message):
     (problem,) = _problems(tmp_path, text)
-    assert message in problem and "line 3" in problem
+    assert message in problem
+    assert "line 3" in problem
 
 
 def test_an_internal_field_name_is_not_accepted_as_a_key(tmp_path):
@@ -462,9 +464,8 @@ def _with_trace(
 
 def test_missing_trace(tmp_path):
     (problem,) = _with_trace(tmp_path, trace="traces/gone.movements")
-    assert problem.startswith("mobility.trace: ") and problem.endswith(
-        "gone.movements: no such file; check the name; the path is relative to the scenario"
-    )
+    assert problem.startswith("mobility.trace: ")
+    assert problem.endswith("gone.movements: no such file; check the name; the path is relative to the scenario")
 
 
 def test_trace_shorter_than_the_run(tmp_path):
@@ -500,7 +501,8 @@ def test_a_static_trace_has_unlimited_duration(tmp_path):
 def test_damaged_trace_names_its_line(tmp_path):
     (tmp_path / "t2.movements").write_text("0 1 1\n0 x 1\n")
     (problem,) = _with_trace(tmp_path, trace="t2.movements")
-    assert problem.startswith("mobility.trace: ") and problem.endswith('t2.movements:2: found "x"; expected numbers')
+    assert problem.startswith("mobility.trace: ")
+    assert problem.endswith('t2.movements:2: found "x"; expected numbers')
 
 
 def test_trace_of_unknown_format(tmp_path):

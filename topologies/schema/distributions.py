@@ -24,7 +24,7 @@ Scalar = str | bool | int | float
 
 def _check_scalar(value: Any) -> Any:
     """Report a value of the wrong type once, not once for each member of the union."""
-    if isinstance(value, str | bool | int) or isinstance(value, float) and math.isfinite(value):
+    if isinstance(value, str | bool | int) or (isinstance(value, float) and math.isfinite(value)):
         return value
     raise PydanticCustomError("attribute_type", "not an attribute's value")
 
@@ -146,7 +146,9 @@ class Walk(Section):
     def problem(self) -> str:
         if self.walk[1] < 0:
             return "expected a step of 0 or more"
-        if self.within is None or self.within[0] <= self.walk[0] <= self.within[1] and self.within[0] < self.within[1]:
+        if self.within is None or (
+            self.within[0] <= self.walk[0] <= self.within[1] and self.within[0] < self.within[1]
+        ):
             return ""
         return "expected the first value within its bounds, the lower one first"
 

@@ -149,7 +149,7 @@ class Publish(Section):
         if self.on is not None and self.off is not None and mean(self.on) + mean(self.off) > 0:
             span *= mean(self.on) / (mean(self.on) + mean(self.off))
         regular = self.process == "periodic" and not self.jitter and self.on is None and self.day is None
-        starts_at_once = self.spread == 0 or self.spread is None and publishers == 1
+        starts_at_once = self.spread == 0 or (self.spread is None and publishers == 1)
         return publishers * burst * (math.ceil(span / self.every) if regular and starts_at_once else span / self.every)
 
     def peak_rate(self) -> float:

@@ -131,7 +131,7 @@ def _shortest_paths(
     running = [
         n
         for n, timeline in timelines.items()
-        if n in required or timeline.begins <= times[-1] and times[0] <= timeline.ends
+        if n in required or (timeline.begins <= times[-1] and times[0] <= timeline.ends)
     ]
     for names in (running, timelines):
         index = {name: k for k, name in enumerate(names)}

@@ -163,7 +163,7 @@ def claim_radio(interface: str) -> None:
     if not shutil.which("iw"):
         raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
     client = sys.argv[2].partition(" ")[0].partition("%")  # of SSH_CONNECTION; a link-local address names its interface
-    if client[2] == interface or not client[2] and f" dev {interface} " in _query("ip", "route", "get", client[0]):
+    if client[2] == interface or (not client[2] and f" dev {interface} " in _query("ip", "route", "get", client[0])):
         raise AgentError(f"ssh runs over {interface}, and setting up that radio would lock you out; connect by cable")
     if HAS_SYSTEMD and Path("/etc/NetworkManager").is_dir():
         text = f"[keyfile]\nunmanaged-devices=interface-name:{interface};interface-name:p2p-dev-{interface}\n"
@@ -336,7 +336,7 @@ def _has_failed(unit: str) -> bool:
     text = _query("systemctl", "show", "--property=SubState,Job,NRestarts,ExecMainStartTimestampMonotonic", unit)
     values = dict(line.split("=", 1) for line in text.splitlines())
     uptime = time.monotonic() - int(values["ExecMainStartTimestampMonotonic"]) / 1e6
-    if values["SubState"] == "auto-restart" or int(values["NRestarts"]) > 1 and uptime < 5:  # it keeps crashing
+    if values["SubState"] == "auto-restart" or (int(values["NRestarts"]) > 1 and uptime < 5):  # it keeps crashing
         return True
     return values["SubState"] in ("failed", "dead") and not values["Job"]
 

@@ -185,6 +185,7 @@ class _TrackedBroker(Broker):
         self, tracker: Involvement, node: NodeId, epoch: int, config: NodeConfig, env: Environment, decode: Decode
     ) -> None:
         super().__init__(node, epoch, config, _TrackedEnvironment(tracker, env), decode)
-        assert isinstance(self.links, _TrackedLinks) and isinstance(self.core, _TrackedCore)
+        assert isinstance(self.links, _TrackedLinks)
+        assert isinstance(self.core, _TrackedCore)
         self.links.tracker = self.core.tracker = tracker
         self.core.now = env.now

@@ -139,7 +139,7 @@ def _declared_dimensions(path: Path, lines: _Lines, parameters: params.Parameter
     declared = [(f"#{found}D", found) for found in sorted(lines.dimensions)]
     if parameters.dimensions:
         declared.append((f"J={parameters.dimensions}D in {parameters.path.name}", parameters.dimensions))
-    if option == 3 or option and not declared:  # a file that says 3D is read so, and its heights are dropped later
+    if option == 3 or (option and not declared):  # a file that says 3D is read so, and its heights are dropped later
         declared.append((f"dimensions = {option} in the scenario", option))
     for where, found in declared[1:]:
         if found != declared[0][1]:

@@ -54,7 +54,7 @@ def _get(container: object, *keys: str) -> Any:
 
 
 def _is_blank(value: object) -> bool:
-    return value is None or isinstance(value, str) and not value.strip()
+    return value is None or (isinstance(value, str) and not value.strip())
 
 
 def _check_crs(collector: FixCollector, *containers: object) -> None:

@@ -23,7 +23,7 @@ _HEIGHTS = ("altMSL", "alt", "altHAE")
 
 
 def _recognize(head: Head) -> Match:
-    matches = nmea.TPV.search(head.text) or _OTHER.search(head.text) and not nmea.SIGNATURE.search(head.text)
+    matches = nmea.TPV.search(head.text) or (_OTHER.search(head.text) and not nmea.SIGNATURE.search(head.text))
     return Match.SURE if matches and not head.tags else Match.NO
 
 

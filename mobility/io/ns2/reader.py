@@ -301,7 +301,7 @@ def _check_activity(source: Source, script: _Script, activity: Path | None) -> N
     nodes = script.nodes.values()
     message = "hosts that arrive late or leave stay up all the time, and relay"
     first_leg = min((node.legs[0, LINE] for node in nodes if len(node.legs)), default=0)
-    if script.has_status or not script.has_z and any((node.legs[:, FOURTH] > 0).any() for node in nodes):
+    if script.has_status or (not script.has_z and any((node.legs[:, FOURTH] > 0).any() for node in nodes)):
         source.warn("missing-activity", message, "use the .movements file of the same DisasterArea run")
     elif any(node.line > first_leg and _appears_late(node) for node in nodes) or _has_partial_trips(script):
         source.warn("missing-activity", message, f"add SUMO's {activity_file(source.path).name} next to the trace")
@@ -310,7 +310,7 @@ def _check_activity(source: Source, script: _Script, activity: Path | None) -> N
 def _has_partial_trips(script: _Script) -> bool:
     """Return whether nodes have a leg at nearly every step, as in SUMO's export, and some begin late or end early."""
     trips = [node.legs[:, TIME] for node in script.nodes.values() if len(node.legs)]
-    if len(trips) < 2 or min(map(len, trips)) < _MIN_LEGS and max(map(len, trips)) < _MIN_STEPS:
+    if len(trips) < 2 or (min(map(len, trips)) < _MIN_LEGS and max(map(len, trips)) < _MIN_STEPS):
         return False
     steps = np.concatenate([np.diff(times) for times in trips])
     step = np.median(steps)

@@ -71,7 +71,7 @@ def _blocks(path: Path) -> Iterator[tuple[int, list[str], dict[str, tuple[int, s
         previous = text
         unescaped = re.sub(r"\\.", "", text)
         depth += unescaped.count("{") - unescaped.count("}")
-        if depth < 0 or line == start and "{" not in text:
+        if depth < 0 or (line == start and "{" not in text):
             raise line_error(path, line, "node n1 {")
         if depth == 0:
             yield start, title, settings

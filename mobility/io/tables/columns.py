@@ -119,7 +119,7 @@ class Layout:
         index = {role: names.index(name) for name, role in reversed(_ROLES.items()) if name in names}
         for column, (name, cell) in enumerate(zip(names, headings)):
             unused = column not in index.values() and cell.strip() != "-"
-            if unused and (explicit or name and cell == headings[index[_ROLES[name]]]):
+            if unused and (explicit or (name and cell == headings[index[_ROLES[name]]])):
                 raise self._error(f"found {'a second' if name else 'an unknown'} column {quote(cell)}; {_COLUMNS_HINT}")
         return index
 

@@ -211,7 +211,7 @@ class ColoredTree(Tree):
     # ---- links
     def link_pending(self, link: LinkId) -> bool:
         role = self.proposals.role
-        return link == self.joiner.asked or role is not None and role.is_new_end and link == role.towards_new
+        return link == self.joiner.asked or (role is not None and role.is_new_end and link == role.towards_new)
 
     def confirm_pending_link(self, link: LinkId) -> None:
         self._open_link(link)

@@ -68,7 +68,8 @@ class MergedFilters(AnnouncedFilters):
             due = {
                 merger.hash: merger
                 for merger, group in merged.items()
-                if merger.hash not in self._mergers or since is not None and any(member.hash in due for member in group)
+                if merger.hash not in self._mergers
+                or (since is not None and any(member.hash in due for member in group))
             }
         self._mergers |= due
         for key in self.to_unsub:

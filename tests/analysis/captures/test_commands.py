@@ -52,7 +52,8 @@ def output(ingested, folder):
     """Run `frames` once on stored frames, captures of runs and a file. Return a reader of its tables."""
     result = here("capture", "frames", *RUNS, "1.pcap", "--out", "out", cwd=folder)
     assert result.returncode == 0, result.stderr
-    assert result.stdout.endswith("All rows: out\n") and result.stdout.count(" of Roamcast, ") == len(RUNS) + 1
+    assert result.stdout.endswith("All rows: out\n")
+    assert result.stdout.count(" of Roamcast, ") == len(RUNS) + 1
     assert result.stdout.count("Frames against records: not compared") == 1  # the run with the size limit
     return lambda run, table: pd.read_parquet(next(folder.glob(f"out/{run}*/{table}.parquet")))
 
@@ -63,9 +64,11 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
     def records(kind):
         return Warehouse(folder / run / "tables").read(kind).to_pandas()
 
-    assert output(run, "disagreements").empty and output(run, "malformed").empty
+    assert output(run, "disagreements").empty
+    assert output(run, "malformed").empty
     hearing = output(run, "hearing")
-    assert len(hearing) == 8 and (abs(hearing.receiver.astype(int) - hearing.sender) == 1).all()
+    assert len(hearing) == 8
+    assert (abs(hearing.receiver.astype(int) - hearing.sender) == 1).all()
     assert (hearing.beacons > 20).all()
     if run != "dsss":  # at 1 Mbit/s, some beacons of hidden terminals collide
         assert (hearing.beacons_missed == 0).all()
@@ -77,7 +80,8 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
     attempts = 1 + medium.retries / (medium.broadcasts + medium.unicasts)  # Ethernet captures lack the retries
     assert 0.999 <= medium.airtime / airtime.airtime.sum() <= attempts + 0.001
     events = output(run, "events")
-    assert set(events.event) == set(records("delivered").event) and set(map(tuple, events.reached)) == {(1, 2, 3, 4)}
+    assert set(events.event) == set(records("delivered").event)
+    assert set(map(tuple, events.reached)) == {(1, 2, 3, 4)}
 
 
 @pytest.mark.extended
@@ -102,7 +106,9 @@ def test_a_numbered_file_outside_a_run_is_treated_as_a_sniffer_capture(output):
 def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
     run = shutil.copytree(folder / "damaged", tmp_path / "damaged")
     status, *warnings = commands.ingest([run], lambda: pytest.fail("needs no Spark"))
-    assert "nothing has changed" in status and warnings and set(warnings) <= set(ingested.stderr.splitlines())
+    assert "nothing has changed" in status
+    assert warnings
+    assert set(warnings) <= set(ingested.stderr.splitlines())
     (run / "captures/4.pcap").write_bytes(SNIFFED)
     assert store.read_marker(*commands.find_capture_sets([run])) is None
 
@@ -151,5 +157,7 @@ def test_bad_arguments_give_a_one_line_error_before_any_work(tmp_path, command, 
     for name, content in {"text.pcap": b"not a capture", "walk.pcap": SNIFFED, "walk.cap": SNIFFED}.items():
         (tmp_path / name).write_bytes(content)
     result = here(*command.split(), cwd=tmp_path)
-    assert result.returncode == 2 and error in result.stderr and result.stderr.count("\n") == 1
+    assert result.returncode == 2
+    assert error in result.stderr
+    assert result.stderr.count("\n") == 1
     assert not (tmp_path / "run" / "tables").exists()

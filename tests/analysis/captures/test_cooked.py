@@ -54,7 +54,8 @@ def test_a_cooked_frame_reads_like_its_ethernet_frame(tmp_path, link, form, outg
     expected = read(tmp_path, 1, [mac(0 if direction == HOST else None) + mac(1) + ethertype + bytes(packet)])
     actual = read(tmp_path, link, [cooked(link, packet, OUTGOING if outgoing else direction)], form)
     columns = ["station", "source", "destination", "sender", "counter", "messages", "malformed"]
-    assert actual.select(columns) == expected.select(columns) and actual["counter"].to_pylist() == [7]
+    assert actual.select(columns) == expected.select(columns)
+    assert actual["counter"].to_pylist() == [7]
     assert actual["estimated_airtime"].to_numpy() == expected["estimated_airtime"].to_numpy()
 
 

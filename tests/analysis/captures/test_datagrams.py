@@ -37,7 +37,8 @@ def test_datagrams_are_read_as_the_node_reads_them(data):
     except wire.Malformed:
         return
     actual = datagrams.decode_datagram(bytes(payload))
-    assert actual is not None and (actual.sender, actual.counter) == (expected.sender.node, expected.counter)
+    assert actual is not None
+    assert (actual.sender, actual.counter) == (expected.sender.node, expected.counter)
     assert [item.type for item in actual.messages] == [type(item).name for item in expected.messages]
     assert sum(item.bytes for item in actual.messages) == len(payload)
 
@@ -69,7 +70,8 @@ def test_a_keyed_datagram_is_read(to):
     context = MAC_CONTEXT._replace(destination=to)
     payload = wire.encode(Peer(17, 3), 12, [wire.Challenge(bytes(8)), wire.Reply(b"n" * 8)], context)
     actual = datagrams.decode_datagram(payload)
-    assert actual[:4] == (17, 3, 12, True) and [item.type for item in actual.messages] == ["CHALLENGE", "REPLY"]
+    assert actual[:4] == (17, 3, 12, True)
+    assert [item.type for item in actual.messages] == ["CHALLENGE", "REPLY"]
     assert sum(item.bytes for item in actual.messages) == len(payload)
 
 

@@ -135,7 +135,8 @@ def test_a_frame_that_a_crash_has_filled_with_zeros_is_malformed(tmp_path, frame
     actual = decode_bytes(tmp_path, build.pcap([frame, frame[:kept].ljust(len(frame), b"\0")], link))[
         "malformed"
     ].to_pylist()
-    assert actual[0] is None and "only zeros" in actual[1]
+    assert actual[0] is None
+    assert "only zeros" in actual[1]
 
 
 def inside(protocol: int, payload: bytes) -> bytes:
@@ -226,7 +227,8 @@ def test_tshark_reads_these_headers_the_same_way(tmp_path):
     output = subprocess.check_output(["tshark", "-r", tmp_path / "x.pcap", "-Tfields", *fields], text=True)
     assert [line.strip() for line in output.splitlines()] == [*(item[2] for item in HEADERS.values()), "3\t0x0001"]
     first, *_, last = dissect.lines(tmp_path / "x.pcap")
-    assert first.endswith(" -60 dBm") and last.endswith(" (sent 4 times) (not acknowledged)")
+    assert first.endswith(" -60 dBm")
+    assert last.endswith(" (sent 4 times) (not acknowledged)")
 
 
 def test_a_broadcast_has_no_retries_whatever_its_header_says():

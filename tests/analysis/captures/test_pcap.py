@@ -69,10 +69,12 @@ def test_every_format_is_read(tmp_path, form, link, nano, order, gzipped):
     assert [(row["sender"], row["counter"], row["epoch"]) for row in actual] == [
         (k % 2, k // 2 + 1, 1) for k in range(len(BEATS))
     ]
-    assert {row["link"] for row in actual} == {headers.LINK_NAMES[link]} and {row["kind"] for row in actual} == {"data"}
+    assert {row["link"] for row in actual} == {headers.LINK_NAMES[link]}
+    assert {row["kind"] for row in actual} == {"data"}
     assert {row["signal"] for row in actual} == ({-60} if link == 127 else {None})
     assert {row["rate"] for row in actual} == ({6e6} if link == 127 else {None})
-    assert actual[0]["messages"][0]["type"] == "HELLO" and actual[0]["source"] == "10.0.0.1"
+    assert actual[0]["messages"][0]["type"] == "HELLO"
+    assert actual[0]["source"] == "10.0.0.1"
     assert_accounted(data, actual)
 
 
@@ -123,14 +125,17 @@ def test_reading_resumes_after_a_wrong_record_length(tmp_path, victim, kept):
 )
 def test_another_file_type_gives_one_malformed_row(tmp_path, data, reason):
     actual = rows(written(tmp_path, data))
-    assert len(actual) == 1 and reason in actual[0]["malformed"]
+    assert len(actual) == 1
+    assert reason in actual[0]["malformed"]
 
 
 def test_trailing_zeros_and_unknown_link_types_are_malformed(tmp_path):
     actual = rows(written(tmp_path, build.pcap(frames()) + bytes(100_000)))
-    assert len(actual) < len(BEATS) + 5 and sum(row["size"] for row in actual if row["malformed"]) == 100_000
+    assert len(actual) < len(BEATS) + 5
+    assert sum(row["size"] for row in actual if row["malformed"]) == 100_000
     actual = rows(written(tmp_path, build.pcap(frames(), link=147)))
-    assert {row["malformed"].partition(":")[0] for row in actual} == {"link"} and len(actual) == len(BEATS)
+    assert {row["malformed"].partition(":")[0] for row in actual} == {"link"}
+    assert len(actual) == len(BEATS)
 
 
 @pytest.mark.extended
@@ -148,7 +153,8 @@ def test_splitting_ignores_a_capture_inside_packets(tmp_path):
     many = [build.ethernet(0, b"file" + inner) for _ in range(60)]
     path = written(tmp_path, build.pcap(many, step=0.001))
     assert len(pcap.split_file(path, path.stat().st_size, 200_000)) > 2
-    assert rows(path, 200_000) == rows(path) and len(rows(path)) == 60
+    assert rows(path, 200_000) == rows(path)
+    assert len(rows(path)) == 60
 
 
 @settings(
@@ -178,7 +184,8 @@ def test_damage_never_raises_and_every_byte_is_accounted_for(tmp_path, form, ord
             compressed[2 + offset % (len(compressed) - 2)] ^= 1 << bit
         rows(written(tmp_path, bytes(compressed)))
     if not flips:
-        assert len(actual) - len(BEATS) <= 1 and all(row["malformed"] is None for row in actual[:-1])
+        assert len(actual) - len(BEATS) <= 1
+        assert all(row["malformed"] is None for row in actual[:-1])
 
 
 @pytest.mark.parametrize("compress", [bytes, gzip.compress])

@@ -47,7 +47,8 @@ def rows(blocks):
 )
 def test_packets_that_a_capture_missed_are_listed(blocks):
     missed, kept = rows(blocks)
-    assert "missed 9 packets" in missed["malformed"] and kept["malformed"] is None
+    assert "missed 9 packets" in missed["malformed"]
+    assert kept["malformed"] is None
 
 
 def test_fcs_length_and_error_flags_are_honored():

@@ -84,10 +84,13 @@ def test_latencies_are_withheld_or_accurate(tmp_path):
         clock["node"]: clock["error"]
         for clock in json.loads((tmp_path / "run" / "manifest.json").read_text())["clocks"]
     }
-    assert errors[1] == 0.0 and 0.015 < errors[0] < 0.025 and 0.015 < errors[2] < 0.025
+    assert errors[1] == 0.0
+    assert 0.015 < errors[0] < 0.025
+    assert 0.015 < errors[2] < 0.025
     result = analyse_run(tmp_path / "run")
     pairs = outcomes(tmp_path / "run")
-    assert len(pairs) > 100 and pairs.in_time.all()
+    assert len(pairs) > 100
+    assert pairs.in_time.all()
     keys = zip(pairs.source, pairs.node, pairs.event, strict=True)
     true = pd.Series(
         [delay(source, node, int(event.split(".")[2]) + 9) for source, node, event in keys], index=pairs.index
@@ -97,16 +100,20 @@ def test_latencies_are_withheld_or_accurate(tmp_path):
         [errors[source] + errors[node] for source, node in zip(pairs.source, pairs.node, strict=True)]
     )
     # as bounded, and not by luck
-    assert ((measured - true).abs() <= pairs.clocks_apart + 1e-6).all() and (measured - true).abs().max() > 1e-4
+    assert ((measured - true).abs() <= pairs.clocks_apart + 1e-6).all()
+    assert (measured - true).abs().max() > 1e-4
     withheld = pairs.latency.isna()
-    assert (withheld == (pairs.clocks_apart > measured)).all() and 10 < withheld.sum() < len(pairs) / 2
+    assert (withheld == (pairs.clocks_apart > measured)).all()
+    assert 10 < withheld.sum() < len(pairs) / 2
     assert set(zip(pairs[withheld].source, pairs[withheld].node, strict=True)) >= {(0, 2), (2, 0)}
     numbers = result.numbers
-    assert numbers["latency_withheld"] == withheld.sum() and numbers["delivered"] == len(pairs)
+    assert numbers["latency_withheld"] == withheld.sum()
+    assert numbers["delivered"] == len(pairs)
     assert numbers["latency_median"] == pytest.approx(measured[~withheld].median(), abs=1e-9)
     [note] = [note for note in result.notes if "withheld" in note]
     assert note.startswith(f"the one-way delays of {withheld.sum()} of {len(pairs)} deliveries in time are withheld")
-    assert "two clocks may differ by up to" in note and "the other, slower deliveries" in note
+    assert "two clocks may differ by up to" in note
+    assert "the other, slower deliveries" in note
     assert note.partition(" (")[0] in render(result)
 
 
@@ -122,16 +129,15 @@ def test_an_unbounded_clock_error_withholds_all_latencies_of_its_node(tmp_path, 
     notes = analyse_run(tmp_path / "run").notes
     pairs = outcomes(tmp_path / "run")
     of_two = (pairs.source == 2) | (pairs.node == 2)
-    assert pairs.latency[of_two].isna().all() and pairs.latency[~of_two].notna().any() and pairs.in_time.all()
+    assert pairs.latency[of_two].isna().all()
+    assert pairs.latency[~of_two].notna().any()
+    assert pairs.in_time.all()
     assert any("the clocks of nodes 2 have no bound" in note for note in notes)
 
 
 def test_no_latency_is_withheld_if_the_nodes_share_a_clock():
     rules = MeasurementConfig((0.0, 1.0), 0.0, 1.0, True, False, True)
-    assert rules.max_clock_offset(0, 1) is None and rules._replace(clocks={0: 0.1, 1: 0.2}).max_clock_offset(
-        0, 1
-    ) == pytest.approx(0.3)
-    assert (
-        math.isinf(rules._replace(clocks={0: 0.1}).max_clock_offset(0, 1))
-        and rules._replace(clocks={0: 0.1}).max_clock_offset(0, 0) is None
-    )
+    assert rules.max_clock_offset(0, 1) is None
+    assert rules._replace(clocks={0: 0.1, 1: 0.2}).max_clock_offset(0, 1) == pytest.approx(0.3)
+    assert math.isinf(rules._replace(clocks={0: 0.1}).max_clock_offset(0, 1))
+    assert rules._replace(clocks={0: 0.1}).max_clock_offset(0, 0) is None

@@ -71,12 +71,14 @@ def test_loss_causes(outcomes):
 
 @pytest.mark.extended
 def test_the_output_has_no_tree_section(flooded):
-    assert math.isnan(flooded.numbers["tree_share"]) and math.isnan(flooded.numbers["normalized_cost"])
+    assert math.isnan(flooded.numbers["tree_share"])
+    assert math.isnan(flooded.numbers["normalized_cost"])
     summary = Summary.of_run(flooded)
     assert not [row for row in summary.rows() if row[0] == "Tree" or row[1].startswith("normalized cost")]
     assert "beyond the bound" in summary.table()
     report = render(flooded)
-    assert "<h2>The tree</h2>" not in report and "<h2>Overhead</h2>" in report
+    assert "<h2>The tree</h2>" not in report
+    assert "<h2>Overhead</h2>" in report
 
 
 def test_duplicates_are_unknown(flooded):

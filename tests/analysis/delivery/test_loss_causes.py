@@ -70,7 +70,9 @@ def outcomes(tmp_path_factory):
 )
 def test_cause_and_hop(outcomes, number, node, reason, detail, hop):
     row = outcomes.loc[(f"0.1.{number}", node)]
-    assert row["reason"] == reason and detail in row["detail"] and (row["near"], row["far"]) == hop
+    assert row["reason"] == reason
+    assert detail in row["detail"]
+    assert (row["near"], row["far"]) == hop
 
 
 def chain(hosts: int = 3) -> tuple[Log, list[str]]:
@@ -231,11 +233,14 @@ def test_a_fault_at_the_time_of_sending_is_not_a_radio_loss(tmp_path, detour, br
 
 def test_a_slow_client_is_an_overflow_without_a_hop(outcomes):
     row = outcomes.loc[("0.1.6", 3)]
-    assert row["reason"] == "overflow" and "read too slowly" in row["detail"] and pd.isna(row["near"])
+    assert row["reason"] == "overflow"
+    assert "read too slowly" in row["detail"]
+    assert pd.isna(row["near"])
 
 
 def test_delivered_pairs_have_no_cause(outcomes):
-    assert outcomes["in_time"].sum() == 4 and outcomes[outcomes["in_time"]]["reason"].isna().all()
+    assert outcomes["in_time"].sum() == 4
+    assert outcomes[outcomes["in_time"]]["reason"].isna().all()
 
 
 @pytest.mark.extended

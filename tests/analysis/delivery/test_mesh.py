@@ -37,6 +37,7 @@ def test_loss_causes(tmp_path, positions, node, tables, reason):
 
 def test_the_map_shows_the_hops(tmp_path):
     result = analysed(tmp_path, CHAIN, DETERMINISTIC)
-    assert result.numbers["ratio"] == 1 and result.numbers["hops_mean"] == 2
+    assert result.numbers["ratio"] == 1
+    assert result.numbers["hops_mean"] == 2
     hops = trace_events(result)[0]["events"]["0.1.1"]["hops"]
     assert (hops[1::4], hops[2::4]) == ([0, 1], [1, 2])

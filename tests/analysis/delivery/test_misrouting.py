@@ -62,7 +62,8 @@ def test_events_buffered_for_a_detached_client_are_not_misrouted(tmp_path):
         }
     )
     result = analyse_run(runner.run(scenario, tmp_path / "run"))
-    assert result.misrouted == {"sent": 4, "misrouted": 1} and result.numbers["delivered"] == 0
+    assert result.misrouted == {"sent": 4, "misrouted": 1}
+    assert result.numbers["delivered"] == 0
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
     assert collector.metrics()["misrouted_share"] == 0.25

@@ -64,7 +64,8 @@ def test_exactly_the_real_violations_are_reported(required, histories):
         expected = by_definition(required, steps)
         result = check(required, sorted(steps, key=lambda step: step.client))  # the order in the hosts' files
         reported = {(entry.t, entry.event): entry.after for entry in result.violations.itertuples()}
-        assert reported.keys() == expected.keys() and not result.unchecked, f"seed {seed}"
+        assert reported.keys() == expected.keys(), f"seed {seed}"
+        assert not result.unchecked, f"seed {seed}"
         assert all(after in expected[key] for key, after in reported.items()), f"seed {seed}"
         total += len(reported)
     assert total > 2 * histories / 3
@@ -109,7 +110,9 @@ def answer_before_question(tmp_path, order):
 def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     result, table, page = answer_before_question(tmp_path, "causal")
     reported = "event 0.1.1 at client app of host 2, t = 5.000 s, came after 1.1.1"
-    assert "order (node.order) VIOLATED" in table and reported in table and reported in page
+    assert "order (node.order) VIOLATED" in table
+    assert reported in table
+    assert reported in page
     rows = result.tables.read("misordered").to_pandas()
     assert rows.to_numpy().tolist() == [[5.0, 2, "app", "0.1.1", "1.1.1", "causal", False]]
 
@@ -118,13 +121,16 @@ def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
 def test_a_causal_violation_still_satisfies_fifo_order(tmp_path):
     result, table, page = answer_before_question(tmp_path, "fifo")
     assert (result.numbers["order_checked"], result.numbers["misordered"]) == (5, 0)
-    assert "order (node.order) holds" in table and "FIFO-publisher order, and it holds" in page
+    assert "order (node.order) holds" in table
+    assert "FIFO-publisher order, and it holds" in page
 
 
 @pytest.mark.extended
 def test_no_verdict_without_a_check(tmp_path):
     result, table, page = answer_before_question(tmp_path, "none")
-    assert math.isnan(result.numbers["misordered"]) and "order (node.order)" not in table and 'id="order"' not in page
+    assert math.isnan(result.numbers["misordered"])
+    assert "order (node.order)" not in table
+    assert 'id="order"' not in page
 
 
 def test_check_warns_about_the_limits_of_the_order_guarantee(tmp_path):

@@ -101,7 +101,8 @@ def test_counts_and_latency(result):
     assert (n["expected"], n["delivered"]) == (18, 2)  # 4 and 5 seven times each, 6 with events 1, 2, 3, 7
     assert n["latency_median"] == pytest.approx(0.5)
     assert n["hops_mean"] == 4.5
-    assert n["local_expected"] == 7 and n["local_ratio"] == 1.0
+    assert n["local_expected"] == 7
+    assert n["local_ratio"] == 1.0
     # 5 can be reached only by what is published in the 10 s before its contact ends: events 3 and 4 (not: 52 > 50)
     assert n["bound"] == pytest.approx(12 / 18)
     assert n["ratio_to_bound"] == pytest.approx(2 / 12)
@@ -140,9 +141,12 @@ def test_every_loss_has_a_reason(outcomes, result):
 
 def test_safety(result):
     violations = {v.name: v for v in result.violations}
-    assert violations["twice"].deliveries == 1 and "0.1.4" in violations["twice"].examples[0]
-    assert violations["unpublished"].deliveries == 1 and "9.9.9" in violations["unpublished"].examples[0]
-    assert violations["unsubscribed"].deliveries == 1 and "spy" in violations["unsubscribed"].examples[0]
+    assert violations["twice"].deliveries == 1
+    assert "0.1.4" in violations["twice"].examples[0]
+    assert violations["unpublished"].deliveries == 1
+    assert "9.9.9" in violations["unpublished"].examples[0]
+    assert violations["unsubscribed"].deliveries == 1
+    assert "spy" in violations["unsubscribed"].examples[0]
     assert result.numbers["duplicates"] == 1
 
 

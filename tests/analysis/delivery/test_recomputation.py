@@ -316,7 +316,8 @@ def test_every_outcome_equals_the_recomputation(analysed):
                 in_time,
                 len(got),
             )
-            assert row["source_down"] == (not oracle.up(source, t, until)) and row["connected"] == (bound == t)
+            assert row["source_down"] == (not oracle.up(source, t, until))
+            assert row["connected"] == (bound == t)
             for column, expected in (
                 ("delivered", got[0] if got else None),
                 ("bound", bound),
@@ -335,4 +336,6 @@ def test_every_outcome_equals_the_recomputation(analysed):
                 assert row["reason"] == expected, (event, node, client, row["detail"])
                 reasons[expected] += 1
     assert seen == set(pairs.index)
-    assert len(seen) > 500 and len(reasons) >= 4 and pairs["node_down"].any(), dict(reasons)
+    assert len(seen) > 500, dict(reasons)
+    assert len(reasons) >= 4, dict(reasons)
+    assert pairs["node_down"].any(), dict(reasons)

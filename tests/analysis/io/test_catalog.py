@@ -35,7 +35,8 @@ def test_a_repeated_run_counts_once_and_warns_if_its_results_differ(tmp_path, se
         tables = Warehouse(tmp_path / name).partition("s1")
         tables.commit(summary=summary, scenario={}, setting="", version="1", commit="", path=name)
     results = load(tmp_path / "*")
-    assert [run.metrics["ratio"] for run in results.runs] == [second_ratio] and len(results.warnings) == warnings
+    assert [run.metrics["ratio"] for run in results.runs] == [second_ratio]
+    assert len(results.warnings) == warnings
 
 
 def test_a_folder_yields_the_studies_that_kept_their_runs(tmp_path):

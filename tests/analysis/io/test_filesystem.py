@@ -27,10 +27,13 @@ def test_write_and_read(folder):
     content = gzip.compress(b"line\n")
     write_atomic(path, content)
     assert as_path(str(path)) == pickle.loads(pickle.dumps(path)) == path
-    assert path.is_file() and path.parent.is_dir() and path.stat().st_size == len(content)
+    assert path.is_file()
+    assert path.parent.is_dir()
+    assert path.stat().st_size == len(content)
     with path.open("rb") as file, local_copy(path) as copy:
         file.seek(3)
-        assert file.read() == content[3:] and copy.read_bytes() == path.read_bytes() == content
+        assert file.read() == content[3:]
+        assert copy.read_bytes() == path.read_bytes() == content
 
 
 def test_list_and_delete(folder):
@@ -49,7 +52,8 @@ def test_a_missing_file(folder):
             action()
     path.unlink(missing_ok=True)
     remove_tree(path)
-    assert not path.exists() and not list(path.glob("*"))
+    assert not path.exists()
+    assert not list(path.glob("*"))
 
 
 def test_uris():

@@ -31,7 +31,8 @@ def test_splits_and_blocks_do_not_change_the_result(tmp_path, monkeypatch, parti
     assert (ingest.malformed, ingest.torn, ingest.misplaced) == ({"0.jsonl": 3}, 1, {"0.jsonl": 1})
     rows = tables.read("traffic").to_pylist()
     positions = [tuple(row["line"].values()) for row in rows]
-    assert [row["t"] for row in rows] == list(range(20)) and positions == sorted(set(positions))
+    assert [row["t"] for row in rows] == list(range(20))
+    assert positions == sorted(set(positions))
 
 
 def test_an_endless_line_is_truncated(tmp_path, monkeypatch):
@@ -40,7 +41,8 @@ def test_an_endless_line_is_truncated(tmp_path, monkeypatch):
     (tmp_path / "0.jsonl").write_bytes(b"first\n" + bytes(10_000) + b"\nlast\n")
     [partition] = splits.partition_files([tmp_path / "0.jsonl"])
     first, zeros, last = (line for block in splits.read_blocks(partition) for line in block.text)
-    assert (first, last) == (b"first", b"last") and len(zeros) <= 64 + 128
+    assert (first, last) == (b"first", b"last")
+    assert len(zeros) <= 64 + 128
 
 
 @pytest.mark.extended_after(1)

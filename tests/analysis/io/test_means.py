@@ -26,11 +26,13 @@ def test_the_json_file_has_every_metric_by_seed(tmp_path, summary):
     means.write({"": summary}, tmp_path / "m.json")
     document = json.loads((tmp_path / "m.json").read_text())
     rows = {row["key"]: row for row in document["metrics"]}
-    assert document["seeds"] == [3, 8] and {m.key for m in METRICS} == rows.keys()
+    assert document["seeds"] == [3, 8]
+    assert {m.key for m in METRICS} == rows.keys()
     ratio = rows["ratio"]
     assert (ratio["mean"], ratio["n"], ratio["values"]) == (pytest.approx(0.9), 2, {"3": 0.8, "8": 1.0})
     # the t quantile for 1 degree of freedom (12.706) times the standard error (0.1), clipped to [0, 1]
-    assert ratio["half_width"] == pytest.approx(1.2706, rel=1e-4) and (ratio["low"], ratio["high"]) == (0, 1)
+    assert ratio["half_width"] == pytest.approx(1.2706, rel=1e-4)
+    assert (ratio["low"], ratio["high"]) == (0, 1)
     assert (ratio["better"], rows["bytes_per_delivery"]["better"], rows["expected"]["better"]) == (
         "higher",
         "lower",

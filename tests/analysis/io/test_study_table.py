@@ -12,11 +12,13 @@ def test_a_table_round_trips_and_documents_its_columns(tmp_path):
     written = write_grid(tmp_path)
     content = (tmp_path / "runs.parquet").read_bytes()
     table = study_table.read(tmp_path)
-    assert table.keys == written.keys and [row[:3] for row in table.rows] == [row[:3] for row in written.rows]
+    assert table.keys == written.keys
+    assert [row[:3] for row in table.rows] == [row[:3] for row in written.rows]
     study_table.write(tmp_path, table)
     assert (tmp_path / "runs.parquet").read_bytes() == content
     rows, columns = pd.read_csv(tmp_path / "runs.csv"), pd.read_csv(tmp_path / "columns.csv", index_col="column")
-    assert list(rows) == list(columns.index) and columns.unit["latency_median"] == "s"
+    assert list(rows) == list(columns.index)
+    assert columns.unit["latency_median"] == "s"
     assert list(rows.ratio) == pytest.approx([row.numbers["ratio"] for row in written.rows])
 
 

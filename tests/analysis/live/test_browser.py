@@ -46,7 +46,8 @@ def viewing(browser, content):
             yield
             events = [json.loads(entry["message"])["message"] for entry in browser.get_log("performance")]
             requests = [e["params"]["request"]["url"] for e in events if e["method"] == "Network.requestWillBeSent"]
-            assert requests and all(request.startswith((url, "data:")) for request in requests)
+            assert requests
+            assert all(request.startswith((url, "data:")) for request in requests)
             assert browser.get_log("browser") == []
         finally:
             server.shutdown()

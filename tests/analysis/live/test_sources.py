@@ -35,12 +35,16 @@ def test_a_run_is_followed_through_partial_lines_a_crash_and_a_restart(tmp_path)
 
     line = line_of(record(3, 1, "delivered", client="a", event="0.1.1"))
     data = append("nodes/1.jsonl", line[:-5])
-    assert links(data, "radio") == links(data, "tree") == [(0, 1)] and data["hosts"][1]["delivered"] == 0
+    assert links(data, "radio") == links(data, "tree") == [(0, 1)]
+    assert data["hosts"][1]["delivered"] == 0
     assert append("nodes/1.jsonl", line[-5:])["hosts"][1]["delivered"] == 1
     data = append("world.jsonl", line_of(record(4, -1, "host_down", host=1, cause="crash")))
-    assert not data["hosts"][1]["up"] and not data["tree"]
+    assert not data["hosts"][1]["up"]
+    assert not data["tree"]
     data = append("nodes/1.jsonl", line_of(record(5, 1, "node_started", epoch=2)))
-    assert data["hosts"][1]["up"] and not data["tree"] and data["status"].startswith("5 of 30 s")
+    assert data["hosts"][1]["up"]
+    assert not data["tree"]
+    assert data["status"].startswith("5 of 30 s")
     assert follow_run(tmp_path / "run").data()["hosts"] == data["hosts"]  # for a viewer who comes late
 
 
@@ -48,16 +52,20 @@ def test_a_device_that_stops_answering_keeps_its_place_and_the_links_that_others
     reports = [device(3, [7], north=0), device(7, [3], parent=3, north=80), device(9, [])]
     live = LiveMap("walk", FleetView(lambda: reports).snapshot, False)
     before = live.data()
-    assert math.dist(*before["waypoints"][:2]) == pytest.approx(800, abs=2) and "position: roam-9" in before["caption"]
-    assert links(before, "tree") == [(0, 1)] and before["hosts"][1]["parent"] == 0
+    assert math.dist(*before["waypoints"][:2]) == pytest.approx(800, abs=2)
+    assert "position: roam-9" in before["caption"]
+    assert links(before, "tree") == [(0, 1)]
+    assert before["hosts"][1]["parent"] == 0
     reports[1] = DeviceReport(7, "roam-7", None, "no route to host")
     after = live.data()
-    assert after["waypoints"] == before["waypoints"] and links(after, "radio") == [(0, 1)]
+    assert after["waypoints"] == before["waypoints"]
+    assert links(after, "radio") == [(0, 1)]
     assert after["hosts"][1]["state"] == "heard by its neighbors; no route to host"
 
 
 def test_the_layout_stretches_a_chain_and_keeps_hosts_apart():
     chain = stress_layout(5, [(0, 3), (1, 3), (1, 4), (2, 4)])
-    assert math.dist(chain[0], chain[2]) > 3.5 and stress_layout(1, []).tolist() == [[0, 0]]
+    assert math.dist(chain[0], chain[2]) > 3.5
+    assert stress_layout(1, []).tolist() == [[0, 0]]
     for edges in ([], list(combinations(range(5), 2))):
         assert min(math.dist(a, b) for a, b in combinations(stress_layout(5, edges, chain), 2)) > 0.5

@@ -107,7 +107,8 @@ def test_delivery_and_bound_match_a_plain_python_recount(analysed):
                 counts["expected"] += 1
                 counts["delivered"] += got.get((event["event"], node), 1e9) <= p + deadline
                 counts["reachable"] += arrival[node] < float("inf")
-    assert counts["node_down"] > 0 and 0 < counts["delivered"] < counts["reachable"] < counts["expected"]
+    assert counts["node_down"] > 0
+    assert 0 < counts["delivered"] < counts["reachable"] < counts["expected"]
     assert (result.numbers["expected"], result.numbers["delivered"]) == (counts["expected"], counts["delivered"])
     assert result.numbers["bound"] == pytest.approx(counts["reachable"] / counts["expected"])
     assert (result.numbers["node_down"], result.numbers["local_expected"]) == (counts["node_down"], counts["local"])
@@ -118,14 +119,16 @@ def test_the_model_is_safe_and_its_losses_have_reasons(analysed):
     assert Summary.of_run(result).correct
     lost = {k: v for k, v in result.numbers.items() if k.startswith("lost_") and v}
     assert sum(lost.values()) == result.numbers["expected"] - result.numbers["delivered"]
-    assert lost["lost_overflow"] > 0 and lost["lost_partitioned"] > 0
+    assert lost["lost_overflow"] > 0
+    assert lost["lost_partitioned"] > 0
 
 
 def test_overhead_is_the_sum_of_the_traffic_records(analysed):
     _, records, result = analysed
     sent = sum(s["bytes"] for r in records["traffic"] for s in r["sent"])
     remote = sum(r["node"] != int(r["event"].split(".")[0]) for r in records["delivered"])
-    assert result.numbers["bytes"] == sent and result.numbers["deliveries"] == remote
+    assert result.numbers["bytes"] == sent
+    assert result.numbers["deliveries"] == remote
     assert result.numbers["bytes_per_delivery"] == pytest.approx(sent / remote)
     for family in FAMILIES:
         rows = [row for r in records["traffic"] for row in r["sent"] if message_families()[row["type"]] == family]

@@ -46,11 +46,9 @@ def test_metrics():
 def test_a_run_without_recovery_has_no_facts():
     assert recovery.recovery_facts(frame([]), SENT[:1]) is None
     metrics = registry.compute_metrics(recovery.recovery_facts(frame([]), SENT))
-    assert (
-        metrics["recovered_events"] == 0
-        and metrics["recovery_share"] == 0.4
-        and math.isnan(metrics["recovered_rounds"])
-    )
+    assert metrics["recovered_events"] == 0
+    assert metrics["recovery_share"] == 0.4
+    assert math.isnan(metrics["recovered_rounds"])
 
 
 def test_recovered_events_are_grouped_by_supplier():
@@ -100,10 +98,12 @@ def test_recovered_events_count_as_timely_or_late_deliveries(tmp_path):
     path = log.write(tmp_path / "run")
     result = analyse_run(path)
     assert (result.numbers["expected"], result.numbers["delivered"], result.numbers["lost_late"]) == (4, 2, 1)
-    assert result.numbers["recovered_events"] == 2 and result.numbers["recovered_in_time"] == 1
+    assert result.numbers["recovered_events"] == 2
+    assert result.numbers["recovered_in_time"] == 1
     assert result.numbers["recovery_share"] == pytest.approx(0.1)
     pairs = pd.read_parquet(path / "tables" / "outcomes").set_index("event")
-    assert pairs.loc["0.1.4", "reason"] == "radio" and "once" in pairs.loc["0.1.4", "detail"]
+    assert pairs.loc["0.1.4", "reason"] == "radio"
+    assert "once" in pairs.loc["0.1.4", "detail"]
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
     assert "2 events were recovered" in render(result)
     assert "<tr><td>h" in render(result).partition("events given")[2].partition("</table>")[0]

@@ -19,8 +19,12 @@ def test_metrics_are_well_formed():
     assert max(Counter(metric.key for metric in METRICS).values()) == 1
     assert max(Counter((metric.section, metric.label) for metric in METRICS).values()) == 1
     for metric in METRICS:
-        assert metric.key.isidentifier() and metric.label and metric.form in FORMS and metric.description
-        assert not metric.description.endswith(".") and metric.shown in ("always", "known", "some", "never")
+        assert metric.key.isidentifier()
+        assert metric.label
+        assert metric.form in FORMS
+        assert metric.description
+        assert not metric.description.endswith(".")
+        assert metric.shown in ("always", "known", "some", "never")
     sections = list(dict.fromkeys(metric.section for metric in METRICS))
     assert [metric.section for metric in METRICS] == sorted((metric.section for metric in METRICS), key=sections.index)
 
@@ -41,7 +45,8 @@ def test_metrics_by_hand():
         200,
         5,
     )
-    assert "twice" not in metrics and "repairs" not in metrics
+    assert "twice" not in metrics
+    assert "repairs" not in metrics
     shape = compute_metrics(facts.Shape(np.array([4, 6, 0]), np.array([4, 3, 0])))
     assert shape == {"tree_share": 0.7, "whole_share": pytest.approx(2 / 3)}
 
@@ -63,7 +68,9 @@ def test_a_ratio_with_a_zero_denominator_is_nan():
     )
     assert metrics["expected"] == 0
     unknown = compute_metrics(facts.Delivered(4, 2, math.nan, 0, None, math.nan, 0), unknown=(facts.Roaming,))
-    assert unknown["ratio"] == 0.5 and math.isnan(unknown["bound"]) and math.isnan(unknown["roam_moves"])
+    assert unknown["ratio"] == 0.5
+    assert math.isnan(unknown["bound"])
+    assert math.isnan(unknown["roam_moves"])
 
 
 def test_each_loss_cause_has_a_metric():
@@ -73,13 +80,16 @@ def test_each_loss_cause_has_a_metric():
 
 
 def test_metric_names_are_meaningful_without_their_heading():
-    assert BY_KEY["latency_median"].name == "median latency" and BY_KEY["ratio"].name == "delivery ratio"
-    assert BY_KEY["lost_stale_route"].name == "lost, stale route" and BY_KEY["hops_mean"].name == "hops, mean"
+    assert BY_KEY["latency_median"].name == "median latency"
+    assert BY_KEY["ratio"].name == "delivery ratio"
+    assert BY_KEY["lost_stale_route"].name == "lost, stale route"
+    assert BY_KEY["hops_mean"].name == "hops, mean"
 
 
 @pytest.mark.parametrize("form", FORMS)
 def test_every_number_format_works_for_one_run_and_for_several(form):
-    assert format_estimate(Estimate(0.5, 0.0, 1), form) and "±" in format_estimate(Estimate(0.5, 0.25, 3), form)
+    assert format_estimate(Estimate(0.5, 0.0, 1), form)
+    assert "±" in format_estimate(Estimate(0.5, 0.25, 3), form)
     assert format_estimate(Estimate(math.nan, 0.0, 0), form) == "-"
     zeros = dict.fromkeys(BY_KEY, 0.0)
     assert {row[1] for row in Summary("", [zeros]).rows()} == {

@@ -83,9 +83,11 @@ def test_streaming_metrics_equal_those_of_the_analysis(tmp_path, monkeypatch, ta
     for key in sorted(compared):
         assert numbers[key] == pytest.approx(analysed[key], rel=1e-9, nan_ok=True), key
     if tables is CHURN:
-        assert numbers["expected"] > 500 and numbers["delivered"] < numbers["expected"]
+        assert numbers["expected"] > 500
+        assert numbers["delivered"] < numbers["expected"]
     if tables is ROAM:
-        assert analysed["roam_moves"] > 10 and 0 < numbers["misrouted_share"] < 0.5
+        assert analysed["roam_moves"] > 10
+        assert 0 < numbers["misrouted_share"] < 0.5
 
 
 def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
@@ -103,7 +105,8 @@ def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)
     numbers = collector.metrics()
-    assert numbers["delivered"] == 1 and numbers["latency_unavoidable_p95"] == pytest.approx(3)
+    assert numbers["delivered"] == 1
+    assert numbers["latency_unavoidable_p95"] == pytest.approx(3)
     assert 0 < numbers["latency_added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
 
 

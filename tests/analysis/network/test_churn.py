@@ -55,7 +55,8 @@ def recount(directory, scenario) -> dict[str, float]:
     breaks = sum(not is_down(down, host, time) for time in departures for host in range(HOSTS))
     uptime = HOSTS * (END - START) - sum(max(0, min(until, END) - max(since, START)) for _, since, until in periods)
     first_start = {host: until for host, since, until in periods if since == 0}
-    assert first_start and len(departures) > 4
+    assert first_start
+    assert len(departures) > 4
     arrivals = {(r["event"], r["node"]): r["t"] for r in reversed(runs.of_kind(directory, "delivered"))}
     everyone = []
     stayed_up = []

@@ -164,12 +164,16 @@ def test_outage_facts():
     )
     result = outage_facts(outages)
     assert (result.counted, result.censored, result.apart, result.returned) == (5, 2, 1, 1)
-    assert result.median == 4.0 and math.isnan(result.p95) and result.worst == 5.0
-    assert result.prompt == pytest.approx(2 / 5) and result.noticed == 0.75
+    assert result.median == 4.0
+    assert math.isnan(result.p95)
+    assert result.worst == 5.0
+    assert result.prompt == pytest.approx(2 / 5)
+    assert result.noticed == 0.75
     nothing = outage_facts(outages[:0])
-    assert (
-        nothing.counted == 0 and math.isnan(nothing.median) and math.isnan(nothing.prompt) and math.isnan(nothing.worst)
-    )
+    assert nothing.counted == 0
+    assert math.isnan(nothing.median)
+    assert math.isnan(nothing.prompt)
+    assert math.isnan(nothing.worst)
 
 
 @pytest.mark.parametrize("last, prompt", [("parted", math.nan), ("ended", math.nan), ("joined", 1.0)])
@@ -181,4 +185,5 @@ def test_the_prompt_share_is_undefined_after_early_censoring(last, prompt):
 def test_an_end_that_goes_down_has_not_noticed_the_loss():
     radio = [(0, 1, 0.0, 20.0), (0, 2, 0.0, END), (1, 2, 0.0, 20.1)]
     result = outages_of([("a", 0, 1, 1.0, 20.1)], radio, [(0, 0.0, END), (1, 0.0, 20.1), (2, 0.0, END)])
-    assert only(result)[0] == "parted" and math.isnan(only(result)[3])
+    assert only(result)[0] == "parted"
+    assert math.isnan(only(result)[3])

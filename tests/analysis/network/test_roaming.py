@@ -133,7 +133,8 @@ def moved(
 )
 def test_loss_causes(result, event, node, reason, detail):
     pairs = result.tables.read("outcomes").to_pandas().set_index(["event", "node"])
-    assert pairs.loc[event, node]["reason"] == reason and detail in pairs.loc[event, node]["detail"]
+    assert pairs.loc[event, node]["reason"] == reason
+    assert detail in pairs.loc[event, node]["detail"]
 
 
 def test_devices_count_as_subscribers(result):
@@ -145,7 +146,8 @@ def test_each_move_has_a_row(result):
     rows = result.moves.to_dict("records")
     assert [(row["broker"], row["at"], row["moved"]) for row in rows] == [(0, 5.0, False), (2, 22.0, True)]
     last = rows[1]
-    assert last["speed"] == pytest.approx(2.0, abs=0.01) and last["first"] == pytest.approx(0.6)
+    assert last["speed"] == pytest.approx(2.0, abs=0.01)
+    assert last["first"] == pytest.approx(0.6)
     assert (
         last["detached_seconds"],
         last["admission_delay"],
@@ -165,14 +167,17 @@ def test_each_move_has_a_row(result):
 def test_roaming_metrics(result):
     numbers = result.numbers
     assert (numbers["roam_attachments"], numbers["roam_moves"], numbers["roam_waited"]) == (2, 1, 1)
-    assert numbers["roam_control"] == 3.0 and numbers["roam_dropped"] == 2
+    assert numbers["roam_control"] == 3.0
+    assert numbers["roam_dropped"] == 2
     table = Summary("title", [numbers]).table()
-    assert "Roaming" in table and "first event, median" in table
+    assert "Roaming" in table
+    assert "first event, median" in table
     assert roaming.by_speed(result.moves)[0]["speed"] == "1.5 to 3"
 
 
 def test_devices_are_not_part_of_the_tree(result):
-    assert result.numbers["tree_share"] > 0.97 and result.shape["hosts"].max() == 3
+    assert result.numbers["tree_share"] > 0.97
+    assert result.shape["hosts"].max() == 3
 
 
 def test_messages_to_a_broker_with_a_session_are_not_misrouted(result):
@@ -183,7 +188,9 @@ def test_messages_to_a_broker_with_a_session_are_not_misrouted(result):
 @pytest.mark.extended
 def test_the_report_has_a_section_of_moves_by_speed(result):
     page = render(result)
-    assert "Roaming clients" in page and "<td>1.5 to 3</td><td>1</td>" in page and "250 ms" in page
+    assert "Roaming clients" in page
+    assert "<td>1.5 to 3</td><td>1</td>" in page
+    assert "250 ms" in page
 
 
 @pytest.mark.extended
@@ -191,9 +198,8 @@ def test_a_run_without_devices_has_no_roaming_section(tmp_path):
     log = Log(2, 60.0)
     log.up(0, 1)
     quiet = analyse_run(log.write(tmp_path / "run"))
-    assert quiet.moves is None and all(
-        math.isnan(value) for key, value in quiet.numbers.items() if key.startswith("roam_")
-    )
+    assert quiet.moves is None
+    assert all(math.isnan(value) for key, value in quiet.numbers.items() if key.startswith("roam_"))
     assert "Roaming" not in Summary.of_run(quiet).table()
     assert "Roaming clients" not in render(quiet)
 
@@ -235,4 +241,5 @@ def test_time_to_first_event_after_a_move_ignores_own_events(tmp_path):
 
 
 def test_a_denial_is_a_control_message():
-    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 14
+    assert "DENIED" in roaming.CONTROL
+    assert len(roaming.CONTROL) == 14

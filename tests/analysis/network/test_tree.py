@@ -51,7 +51,9 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
             "exchange_queue_time": 0.5,
         }
     )
-    assert result.links.lost == {"exchanged": 1, "silent": 1} and result.links.broken == 1 and result.outages.empty
+    assert result.links.lost == {"exchanged": 1, "silent": 1}
+    assert result.links.broken == 1
+    assert result.outages.empty
     assert result.numbers["ordering_abandoned"] == 1
 
 
@@ -72,7 +74,9 @@ def test_check_continues_after_an_invalid_file_and_warns_about_a_short_timer(tmp
     (tmp_path / "b.toml").write_text(base + 'optimize = "ci"\nexchange_wait = 0.001\n')
     (tmp_path / "c.toml").write_text(base + 'keys = "walk.keys"\n')
     done = here("check", "a.toml", "b.toml", "c.toml", cwd=tmp_path)
-    assert done.returncode == 2 and "a.toml: node.order" in done.stderr and 'secret = "emulated"' in done.stderr
+    assert done.returncode == 2
+    assert "a.toml: node.order" in done.stderr
+    assert 'secret = "emulated"' in done.stderr
     assert all(said in done.stdout + done.stderr for said in ("b.toml: OK", "exchange_wait: 0.001"))
 
 

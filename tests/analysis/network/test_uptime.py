@@ -19,10 +19,8 @@ def test_a_truncated_node_log_gets_a_warning(tmp_path):
     content = (path / "nodes" / "1.jsonl").read_bytes()
     (path / "nodes" / "1.jsonl").write_bytes(content[: len(content) // 2])
     [warning] = [note for note in analyse_run(path).notes if "end early" in note]
-    assert (
-        warning.startswith("records of hosts that kept running end early (1): host 1's records end at ")
-        and "s of 40.0 s;" in warning
-    )
+    assert warning.startswith("records of hosts that kept running end early (1): host 1's records end at ")
+    assert "s of 40.0 s;" in warning
 
 
 @pytest.mark.extended
@@ -57,8 +55,10 @@ def test_a_killed_run_expects_nothing_after_a_hosts_last_record(tmp_path):
     log = served(Log(2, 90.0, deadline=5.0), 20)
     log.manifest = {"outcome": "running", "ended": 0.0}
     result = analyse_run(write(log, tmp_path / "run"))
-    assert result.numbers["expected"] == 14 and result.numbers["ratio"] == 1.0  # until 19.005 - 5 s
-    assert result.numbers["node_down"] == 21 and any("host 1's records end at 19.0 s" in note for note in result.notes)
+    assert result.numbers["expected"] == 14
+    assert result.numbers["ratio"] == 1.0  # until 19.005 - 5 s
+    assert result.numbers["node_down"] == 21
+    assert any("host 1's records end at 19.0 s" in note for note in result.notes)
 
 
 @pytest.mark.extended
@@ -103,7 +103,8 @@ def test_hosts_and_notes_of_the_collection_are_kept(tmp_path):
     }
     result = analyse_run(write(log, tmp_path / "run"))
     assert "node 2, life 100 is left out: x" in str(result.notes)
-    assert list(result.run.hosts) == [0, 1, 5] and result.run.missing_hosts == (5,)
+    assert list(result.run.hosts) == [0, 1, 5]
+    assert result.run.missing_hosts == (5,)
 
 
 @pytest.mark.extended
@@ -121,7 +122,9 @@ def test_clocks_without_an_error_bound_are_named_separately(tmp_path):
     log.manifest["clocks"][2] |= {"method": "one way", "error": 1.0}
     log.manifest["clocks"][3] |= {"method": "wall clock", "error": None}
     notes = str(analyse_run(write(log, tmp_path / "run")).notes)
-    assert "agree to 2.0 ms" in notes and "2 were aligned by one-way" in notes and "3 could not be aligned" in notes
+    assert "agree to 2.0 ms" in notes
+    assert "2 were aligned by one-way" in notes
+    assert "3 could not be aligned" in notes
 
 
 @pytest.mark.extended

@@ -81,8 +81,10 @@ def test_clock_errors_add_up():
     accuracy, unaligned = check_clocks(
         [{"node": node, "method": "neighbors", "error": errors[node]} for node in errors]
     )
-    assert accuracy.level == "info" and "agree to 5.0 ms" in accuracy.message
-    assert unaligned.level == "warning" and "nodes 3 could not be aligned" in unaligned.message
+    assert accuracy.level == "info"
+    assert "agree to 5.0 ms" in accuracy.message
+    assert unaligned.level == "warning"
+    assert "nodes 3 could not be aligned" in unaligned.message
 
 
 @pytest.mark.extended

@@ -69,7 +69,8 @@ WARNINGS = [
 
 def test_each_incident_has_one_warning(result):
     for warning, (code, text) in zip(result.diagnostics, WARNINGS, strict=True):
-        assert (warning.code, warning.level) == (code, "warning") and text in str(warning)
+        assert (warning.code, warning.level) == (code, "warning")
+        assert text in str(warning)
         assert warning.format() in Summary.of_run(result).table(brief=True)
     assert list(map(Diagnostic.from_dict, result.tables.read("warnings").to_pylist())) == result.diagnostics
 

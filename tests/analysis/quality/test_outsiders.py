@@ -51,7 +51,8 @@ def test_a_host_without_a_node_carries_no_event(tmp_path):
 @pytest.mark.extended
 def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(tmp_path):
     summary = Summary.of_run(analyse_run(without(1, chain(3), tmp_path / "run", interface="eth1")))
-    assert summary["misrouted_share"] == 0 and math.isnan(summary["tree_share"])
+    assert summary["misrouted_share"] == 0
+    assert math.isnan(summary["tree_share"])
     assert any("brokers without records (h1)" in note for note in summary.notes)
 
 
@@ -80,5 +81,6 @@ def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(tmp_pat
     if empty:
         (run / "nodes" / "3.jsonl").touch()
     summary = Summary.of_run(analyse_run(run))
-    assert summary["misrouted_share"] == 0 and summary["tree_share"] == 1
+    assert summary["misrouted_share"] == 0
+    assert summary["tree_share"] == 1
     assert any("towards nodes without records (h3)" in note for note in summary.notes)

@@ -91,7 +91,9 @@ def test_the_page_says_what_was_run(browser):
     assert scenario.text == "The scenario"  # closed
     scenario.find_element(By.TAG_NAME, "summary").click()
     rows = [row.text for row in scenario.find_elements(By.TAG_NAME, "tr")]
-    assert "area [400.0, 400.0]" in rows and "[radio]" in rows and "seed 4" in rows
+    assert "area [400.0, 400.0]" in rows
+    assert "[radio]" in rows
+    assert "seed 4" in rows
     scenario.find_element(By.TAG_NAME, "summary").click()
 
 
@@ -103,7 +105,8 @@ def test_the_page_makes_no_network_request(browser):
         message = json.loads(entry["message"])["message"]
         if message["method"] == "Network.requestWillBeSent" and message["params"]["documentURL"] == page:
             requests.append(message["params"]["request"]["url"])
-    assert page in requests and all(url.startswith(("file:", "data:")) for url in requests)
+    assert page in requests
+    assert all(url.startswith(("file:", "data:")) for url in requests)
 
 
 def test_the_slider_moves_time_and_the_drawing(browser):
@@ -132,7 +135,8 @@ def test_play_advances_time_and_pause_stops_it(browser):
     button.click()
     stopped = clock(browser)
     time.sleep(0.3)
-    assert clock(browser) == stopped and button.text == "Play"
+    assert clock(browser) == stopped
+    assert button.text == "Play"
 
 
 def test_a_dead_host_is_not_counted(browser):
@@ -166,10 +170,8 @@ def test_the_numbers_on_the_page_match_the_tables(browser, outcomes, lost):
     counted = outcomes[~outcomes["local"] & ~outcomes["node_down"]]
     assert f"{counted['in_time'].sum()} of {len(counted)} expected" in browser.find_element(By.CLASS_NAME, "cards").text
     names = [lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)]
-    assert (
-        len(lost) > 10
-        and {name.replace(" ", "_"): int(n) for name, n in names} == lost["reason"].value_counts().to_dict()
-    )
+    assert len(lost) > 10
+    assert {name.replace(" ", "_"): int(n) for name, n in names} == lost["reason"].value_counts().to_dict()
     charts = {
         figure.get_dom_attribute("data-name"): pd.read_csv(
             io.StringIO(json.loads(figure.find_element(By.TAG_NAME, "script").get_attribute("textContent")))
@@ -204,13 +206,13 @@ def test_a_mark_on_the_time_line_shows_where_an_event_ended(browser, lost):
     details = card(browser)
     published = float(details["published"].split()[0])
     near = lost[(lost["published"] - published).abs() < 0.001]
-    assert (
-        len(near)
-        and set(near["reason"].str.replace("_", " ")) >= {details["reason"]}
-        and abs(published - loss["published"]) < 1.0
-    )
-    assert details["event"] in set(near["event"]) and details["evidence"] in set(near["detail"])
-    assert clock(browser) == pytest.approx(published, abs=0.05) and picture(browser) != before
+    assert len(near)
+    assert set(near["reason"].str.replace("_", " ")) >= {details["reason"]}
+    assert abs(published - loss["published"]) < 1.0
+    assert details["event"] in set(near["event"])
+    assert details["evidence"] in set(near["detail"])
+    assert clock(browser) == pytest.approx(published, abs=0.05)
+    assert picture(browser) != before
 
 
 def test_losses_can_be_selected_with_the_keyboard(browser, lost):
@@ -249,12 +251,11 @@ def test_an_event_is_replayed_in_slow_motion(browser, lost):
     while browser.find_element(By.ID, "play").text == "Pause" and time.monotonic() < until:
         time.sleep(0.1)
     # the displayed time is rounded
-    assert browser.find_element(By.ID, "play").text == "Play" and start - 0.1 < clock(browser) < start + 10
+    assert browser.find_element(By.ID, "play").text == "Play"
+    assert start - 0.1 < clock(browser) < start + 10
     browser.find_element(By.XPATH, "//div[@id='loss']//button[text()='Close']").click()
-    assert (
-        "Choose a mark" in browser.find_element(By.ID, "loss").text
-        and browser.execute_script("return player.speed") == 10
-    )
+    assert "Choose a mark" in browser.find_element(By.ID, "loss").text
+    assert browser.execute_script("return player.speed") == 10
 
 
 def test_a_chart_is_saved_as_a_standalone_svg(browser, downloads):
@@ -265,7 +266,8 @@ def test_a_chart_is_saved_as_a_standalone_svg(browser, downloads):
     while not (file.is_file() and file.stat().st_size) and time.monotonic() < until:
         time.sleep(0.1)
     text = file.read_text()
-    assert "var(--" not in text and "#1f6fb2" in text  # colors without the page
+    assert "var(--" not in text
+    assert "#1f6fb2" in text  # colors without the page
     assert ElementTree.fromstring(text.encode()).tag == "{http://www.w3.org/2000/svg}svg"
 
 

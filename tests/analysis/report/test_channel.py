@@ -31,7 +31,8 @@ def read_series(tmp_path, *kinds: str):
 def test_wide_bins_average_the_load_and_keep_the_peaks(tmp_path, monkeypatch):
     monkeypatch.setattr(channel, "MAX_BINS", 2)
     series, width = read_series(tmp_path, *RECORDS)
-    assert width == 2 and series.round(2).to_dict("list") == {
+    assert width == 2
+    assert series.round(2).to_dict("list") == {
         "airtime": [0.2, 1.5],
         "load_mean": [0.1, 0.6],
         "load_max": [0.3, 1.2],

@@ -23,7 +23,8 @@ def return_axes(monkeypatch):
 def test_hops_have_integer_ticks(counts):
     chart = charts.hops(pd.DataFrame(counts.items(), columns=["hops", "expected"]))
     ticks = re.findall(r">([\d.]+)</text>", chart.svg)
-    assert ticks and all(map(str.isdigit, ticks))
+    assert ticks
+    assert all(map(str.isdigit, ticks))
 
 
 def test_lines_cover_only_bins_with_events(return_axes):
@@ -47,7 +48,8 @@ def test_lines_cover_only_bins_with_events(return_axes):
 def test_labels_fit_within_the_fixed_margins(return_axes, draw):
     figure = draw().figure
     content = figure.get_tightbbox()
-    assert (content.min >= 0).all() and (content.max <= figure.get_size_inches()).all()
+    assert (content.min >= 0).all()
+    assert (content.max <= figure.get_size_inches()).all()
 
 
 def test_a_spike_is_clipped_in_the_drawing_but_not_in_the_data():

@@ -74,7 +74,8 @@ def test_the_runs_of_a_scenario_share_one_report(seeds):
         runs[1][2],
     ]
     assert numbers["Delivery: expected"][1:] == [str(len(counted(folder / name))) for name in ("seed-1", "seed-2")]
-    assert "Safety holds in every run" in page and "Not valid" not in page
+    assert "Safety holds in every run" in page
+    assert "Not valid" not in page
 
 
 def test_the_charts_match_the_tables(seeds):
@@ -109,14 +110,16 @@ def test_several_settings_are_compared_in_one_report(seeds):
     report.save(folder / "sides.html")
     page = (folder / "sides.html").read_text()
     runs = cells(page, 'id="runs"')
-    assert [row[0] for row in runs] == ["seed-1", "seed-2", "<other>-1", "<other>-2"] and "<other>" not in page
+    assert [row[0] for row in runs] == ["seed-1", "seed-2", "<other>-1", "<other>-2"]
+    assert "<other>" not in page
     assert [row[1] for row in runs] == [pair.left.label] * 2 + [pair.right.label] * 2
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
     assert (
         numbers["Delivery: delivery ratio"]
         == comparison_table.cells(pair)[1 + [row.metric.key for row in pair.rows].index("ratio")][2:]
     )
-    assert comparison_table.conclusions(pair)[0] in html.unescape(page) and "%3Cother%3E-1/report.html" in page
+    assert comparison_table.conclusions(pair)[0] in html.unescape(page)
+    assert "%3Cother%3E-1/report.html" in page
     assert drawn(page, "sides-ratio")["side"].nunique() == 2
 
 
@@ -126,7 +129,8 @@ def test_runs_without_tables_have_no_links_but_show_violations(seeds, tmp_path):
     runs[1].metrics["twice"] = 1
     combined.write_runs(summary, runs, tmp_path / "study.html")
     page = (tmp_path / "study.html").read_text()
-    assert "<a href" not in page and "Safety is violated in the runs marked below" in page
+    assert "<a href" not in page
+    assert "Safety is violated in the runs marked below" in page
     assert [row[0].endswith("safety violated") for row in cells(page, 'id="runs"')] == [False, True]
 
 

@@ -32,7 +32,8 @@ def hops(event: dict) -> list[tuple[int, ...]]:
 
 def test_losses_match_the_outcomes(result, lost):
     data, notes = trace_events(result)
-    assert 20 < len(lost) == data["lost"] and notes == []
+    assert 20 < len(lost) == data["lost"]
+    assert notes == []
     assert {reason["name"]: reason["count"] for reason in data["reasons"]} == Counter(row["reason"] for row in lost)
     fields = itemgetter("event", "node", "client", "reason", "detail", "near", "far")
     assert Counter(map(fields, data["losses"])) == Counter(map(fields, lost))
@@ -88,7 +89,8 @@ def test_a_hop_arrives_with_the_receivers_first_record(tmp_path):
     events = trace_events(analyse_run(log.write(tmp_path / "run")))[0]["events"]
     assert [(event["t"], event["source"]) for event in events.values()] == [(100_000, 0), (200_000, 0)]
     assert hops(events["0.1.1"]) == [(0, 0, 1, 40), (40, 1, 2, 105)]  # the other link's far end is unknown
-    assert events["0.1.1"]["deliveries"] == [105, 2] and hops(events["0.1.2"]) == [(0, 0, 1, -1)]
+    assert events["0.1.1"]["deliveries"] == [105, 2]
+    assert hops(events["0.1.2"]) == [(0, 0, 1, -1)]
 
 
 @pytest.mark.extended
@@ -117,10 +119,12 @@ def test_a_delivery_ends_only_the_hop_that_brought_the_event(tmp_path):
 def test_the_sample_is_bounded_and_spread_over_the_run(result, lost, monkeypatch):
     monkeypatch.setattr(event_traces, "MAX_LOSSES", 12)
     data, [note] = trace_events(result)
-    assert len(data["losses"]) == 12 and note.startswith(f"the timeline marks 12 of {len(lost)} losses")
+    assert len(data["losses"]) == 12
+    assert note.startswith(f"the timeline marks 12 of {len(lost)} losses")
     quartiles = np.quantile([row["published"] for row in lost], [0, 0.25, 0.5, 0.75, 1])
     assert np.histogram([loss["t"] * TICK for loss in data["losses"]], quartiles)[0].all()
     monkeypatch.setattr(event_traces, "MAX_HOPS", 60)
     data, notes = trace_events(result)
     assert 0 < sum(len(hops(event)) + len(event["deliveries"]) // 2 for event in data["events"].values()) <= 60
-    assert notes[-1].startswith(f"the map plays {len(data['events'])} of ") and data["lost"] == len(lost)
+    assert notes[-1].startswith(f"the map plays {len(data['events'])} of ")
+    assert data["lost"] == len(lost)

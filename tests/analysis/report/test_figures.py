@@ -37,7 +37,8 @@ def test_differences_are_paired_by_seed(against, baseline):
     chart = figures.summarize(RUNS.sample(frac=1, random_state=1), x="pace", by="reconcile", against=against)
     point = chart.points.set_index(["line", "x"]).loc["timed", 2]
     interval = stats.ttest_rel(ratios("timed", 2), ratios(*baseline)).confidence_interval()
-    assert [point.low, point.high] == pytest.approx(list(interval)) and len(chart.points) == 6
+    assert [point.low, point.high] == pytest.approx(list(interval))
+    assert len(chart.points) == 6
 
 
 def test_rows_with_one_seed_are_one_sample():
@@ -46,7 +47,8 @@ def test_rows_with_one_seed_are_one_sample():
 
 def test_a_measured_column_positions_the_points():
     chart = figures.summarize(RUNS.assign(host_churn=20 / RUNS["pace"] + RUNS["seed"]), x="pace", position="host_churn")
-    assert chart.points["x"].tolist() == [22, 12, 3] and chart.xlabel == "host churn (1/min)"
+    assert chart.points["x"].tolist() == [22, 12, 3]
+    assert chart.xlabel == "host churn (1/min)"
 
 
 def test_points_without_a_value_are_listed():
@@ -83,7 +85,8 @@ def test_labels_fit_and_do_not_overlap(options):
     figure.draw_without_rendering()
     [axes] = figure.axes
     content = figure.get_tightbbox()
-    assert (content.min >= 0).all() and (content.max <= figure.get_size_inches() + 0.01).all()
+    assert (content.min >= 0).all()
+    assert (content.max <= figure.get_size_inches() + 0.01).all()
     for labels in (axes.get_xticklabels(), axes.get_yticklabels()):
         assert not any(a.overlaps(b) for a, b in pairwise(label.get_window_extent() for label in labels))
     assert not any(legend.get_window_extent().overlaps(axes.bbox) for legend in figure.legends)
@@ -113,6 +116,10 @@ def test_saved_files_are_reproducible(tmp_path):
     chart = figures.summarize(RUNS.assign(pace=RUNS["pace"] + 2.0**20), x="pace", by="reconcile")
     first, second = ([path.read_bytes() for path in figures.save(chart, tmp_path / name, ["a, note"])] for name in "ab")
     svg, pdf, png, csv = first
-    assert first == second and b"<svg" in svg and pdf.startswith(b"%PDF") and png.startswith(b"\x89PNG")
-    assert csv.startswith(b"line,pace,mean,low,high,runs,notes\npath,1048577,0.") and b'"a, note"' in csv
+    assert first == second
+    assert b"<svg" in svg
+    assert pdf.startswith(b"%PDF")
+    assert png.startswith(b"\x89PNG")
+    assert csv.startswith(b"line,pace,mean,low,high,runs,notes\npath,1048577,0.")
+    assert b'"a, note"' in csv
     assert figures.draw(chart)._repr_png_().startswith(b"\x89PNG")

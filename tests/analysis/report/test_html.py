@@ -29,21 +29,17 @@ def test_a_field_run_has_no_map_bound_or_partitions(tmp_path):
     }
     text = html.render(analyse_run(log.write(tmp_path / "run")))
     playback = playback_data(text)
-    assert '<p id="no-map">Host positions were not recorded, so there is no map.</p>' in text and 'id="map"' not in text
-    assert (
-        "there is no physical bound" in text
-        and "Ratio to the bound" not in text
-        and '<th scope="col">bound</th>' not in text
-    )
-    assert (
-        "one tree again" not in text.lower()
-        and "– of" not in text
-        and "partitions" not in playback["shape"]
-        and playback["shape"]["fragments"]
-    )
-    assert playback["losses"] and all(
-        loss["path"] is None or loss["path"][-1] == loss["node"] for loss in playback["losses"]
-    )
+    assert '<p id="no-map">Host positions were not recorded, so there is no map.</p>' in text
+    assert 'id="map"' not in text
+    assert "there is no physical bound" in text
+    assert "Ratio to the bound" not in text
+    assert '<th scope="col">bound</th>' not in text
+    assert "one tree again" not in text.lower()
+    assert "– of" not in text
+    assert "partitions" not in playback["shape"]
+    assert playback["shape"]["fragments"]
+    assert playback["losses"]
+    assert all(loss["path"] is None or loss["path"][-1] == loss["node"] for loss in playback["losses"])
 
 
 @pytest.mark.extended
@@ -51,7 +47,8 @@ def test_a_missing_trace_is_explained(tmp_path):
     log = network(3, 30.0, 4, deadline=5.0)
     log.movement = None
     text = html.render(analyse_run(log.write(tmp_path / "run")))
-    assert "The run directory has no trace.movements.gz, so there is no map" in text and 'id="map"' not in text
+    assert "The run directory has no trace.movements.gz, so there is no map" in text
+    assert 'id="map"' not in text
     (tmp_path / "run" / "trace.movements.gz").write_bytes(b"nonsense")
     assert "There is no map, because the movement cannot be read" in html.render(analyse_run(tmp_path / "run"))
 
@@ -61,12 +58,11 @@ def test_flooding_shows_no_tree(tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
     text = html.render(analyse_run(log.write(tmp_path / "run")))
-    assert (
-        playback_data(text)["treeless"]
-        and "fragments" not in playback_data(text)["shape"]
-        and 'id="count-fragments"' not in text
-    )
-    assert all(loss["path"] is None for loss in playback_data(text)["losses"]) and playback_data(text)["losses"]
+    assert playback_data(text)["treeless"]
+    assert "fragments" not in playback_data(text)["shape"]
+    assert 'id="count-fragments"' not in text
+    assert all(loss["path"] is None for loss in playback_data(text)["losses"])
+    assert playback_data(text)["losses"]
 
 
 @pytest.mark.extended
@@ -99,7 +95,8 @@ def test_the_colored_tree_has_no_elections(tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "colored", "strategy": "colored"}
     text = html.render(analyse_run(log.write(tmp_path / "run")))
-    assert "In 40 samples spread evenly over the run" in text and "– elections" not in text
+    assert "In 40 samples spread evenly over the run" in text
+    assert "– elections" not in text
     assert re.search(r"\d+ links opened\.", text)
 
 

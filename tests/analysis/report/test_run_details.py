@@ -44,8 +44,10 @@ def test_virtual_time_is_not_called_real_time(tmp_path):
 
 def test_provenance(tmp_path):
     facts = dict(run_details.provenance(make_run(tmp_path / "a")))
-    assert facts["version"] == "0.1.0, commit " + "a" * 40 and facts["packages"] == "numpy 2.4.6"
-    assert facts["movement"].startswith("model random_waypoint, drawn from the seed") and facts["seed"] == "1"
+    assert facts["version"] == "0.1.0, commit " + "a" * 40
+    assert facts["packages"] == "numpy 2.4.6"
+    assert facts["movement"].startswith("model random_waypoint, drawn from the seed")
+    assert facts["seed"] == "1"
 
 
 def test_the_scenario_table_hides_the_secret(tmp_path):
@@ -54,17 +56,17 @@ def test_the_scenario_table_hides_the_secret(tmp_path):
         tmp_path / "a", node={"secret": "open sesame", "tree": "maodv"}, workload={"subscribe": subscribe}
     )
     sections, omitted = run_details.scenario_sections(recorded)
-    assert sections["mobility"]["area"] == "[600.0, 600.0]" and sections["workload"]["subscribe[1].filter"] == "b = 2"
-    assert sections["node"] == {"secret": "(set; not shown)", "tree": "maodv"} and omitted == 0
+    assert sections["mobility"]["area"] == "[600.0, 600.0]"
+    assert sections["workload"]["subscribe[1].filter"] == "b = 2"
+    assert sections["node"] == {"secret": "(set; not shown)", "tree": "maodv"}
+    assert omitted == 0
 
 
 def test_a_long_scenario_is_truncated(tmp_path):
     publish = [{"hosts": "h0", "at": float(k)} for k in range(run_details.MAX_SCENARIO_KEYS)]
     sections, omitted = run_details.scenario_sections(make_run(tmp_path / "a", workload={"publish": publish}))
-    assert (
-        sum(len(rows) for rows in sections.values()) == run_details.MAX_SCENARIO_KEYS
-        and omitted > run_details.MAX_SCENARIO_KEYS
-    )
+    assert sum(len(rows) for rows in sections.values()) == run_details.MAX_SCENARIO_KEYS
+    assert omitted > run_details.MAX_SCENARIO_KEYS
 
 
 @pytest.mark.parametrize(
@@ -82,4 +84,5 @@ def test_every_reason_code_has_a_description(pattern, known):
         for code in ([match] if isinstance(match, str) else match)
         if code
     }
-    assert len(codes) > 10 and codes <= known.keys()
+    assert len(codes) > 10
+    assert codes <= known.keys()

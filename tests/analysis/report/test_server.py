@@ -61,8 +61,10 @@ def test_the_list_links_to_reports(get, folder):
     (make_run(folder / "damaged") / "scenario.toml").write_text("[")
     _, page = get("/")
     assert [get(link)[1] for link in re.findall('<a href="(.*?)"', page)] == ["nested", "<p>report</p>"]
-    assert "2026-11-30 01:30" in page and f"roamcast analyse {folder / 'fresh'}" in page
-    assert "damaged/scenario.toml" in page and "<b>" not in page
+    assert "2026-11-30 01:30" in page
+    assert f"roamcast analyse {folder / 'fresh'}" in page
+    assert "damaged/scenario.toml" in page
+    assert "<b>" not in page
     assert get("/good/report.html", "HEAD") == (200, "")
 
 
@@ -98,7 +100,8 @@ def test_the_state_of_a_run(tmp_path, change, state):
     (path / "report.html").touch()
     (path / "nodes" / "0.jsonl").write_text("")
     [entry] = server.list_runs(tmp_path)
-    assert "out of date" in entry.state and entry.ratio is None
+    assert "out of date" in entry.state
+    assert entry.ratio is None
 
 
 def test_errors(tmp_path, folder, capsys):

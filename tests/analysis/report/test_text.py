@@ -22,9 +22,11 @@ def test_one_run_shows_its_numbers():
     ).table()
     lines = table.splitlines()
     assert lines[0] == "park"
-    assert any("1,200" in line for line in lines) and any("50.0 %" in line for line in lines)
+    assert any("1,200" in line for line in lines)
+    assert any("50.0 %" in line for line in lines)
     assert any("12.3 ms" in line for line in lines)
-    assert any("Lost" in line and "radio" in line for line in lines) and "overflow" not in table
+    assert any("Lost" in line and "radio" in line for line in lines)
+    assert "overflow" not in table
     assert any("physical bound" in line and " - " in line for line in lines)
 
 
@@ -32,7 +34,8 @@ def test_several_runs_show_mean_and_interval():
     summary = Summary("park", [numbers(ratio=0.8), numbers(ratio=0.9), numbers(ratio=1.0)])
     mean, half, runs = summary.estimate("ratio")
     # t quantile of 2 degrees of freedom, 4.3027, times 0.1 / sqrt(3)
-    assert (mean, runs) == (pytest.approx(0.9), 3) and half == pytest.approx(4.30265 * 0.1 / math.sqrt(3), rel=1e-4)
+    assert (mean, runs) == (pytest.approx(0.9), 3)
+    assert half == pytest.approx(4.30265 * 0.1 / math.sqrt(3), rel=1e-4)
     assert format_estimate(summary.estimate("ratio"), "share") == "90.0 [65.2, 100.0] %"  # no share is above 1
     lines = Summary("park", summary.numbers, seeds=[4, 7, 12]).table().splitlines()
     assert [line for line in lines if " 7: delivery ratio 90.0 %" in line]
@@ -84,11 +87,13 @@ def test_churn_changes_the_rows_of_the_brief_table_but_not_their_number():
         {row[1] for row in Summary("park", [{m.key: 1.0 for m in METRICS} | {"host_churn": rate}]).brief_rows()}
         for rate in (0.0, 0.5)
     )
-    assert churning - calm == {"ratio, all subscribers", "host churn", "link churn"} and len(churning) == len(calm)
+    assert churning - calm == {"ratio, all subscribers", "host churn", "link churn"}
+    assert len(churning) == len(calm)
 
 
 def test_virtual_time_is_a_note_that_only_the_full_table_shows():
     fidelity = virtual.annotate({"notes": ["wlan0 was removed"]})
     summary = Summary("park", [numbers()], list(check_fidelity(fidelity)))
     assert summary.warnings == ["wlan0 was removed [recording-problem]"]
-    assert "note: " in summary.table() and "note: " not in summary.table(brief=True)
+    assert "note: " in summary.table()
+    assert "note: " not in summary.table(brief=True)

@@ -38,12 +38,15 @@ def outcomes(warehouse) -> list[str]:
 
 def succeed(*arguments, cwd) -> str:
     result = roamcast(*arguments, cwd=cwd)
-    assert result.returncode == 0 and "Traceback" not in result.stderr, result.stderr
+    assert result.returncode == 0, result.stderr
+    assert "Traceback" not in result.stderr, result.stderr
     return result.stdout
 
 
 def assert_one_error(result, message):
-    assert result.returncode == 2 and result.stderr.count("\n") == 1 and message in result.stderr, result.stderr
+    assert result.returncode == 2, result.stderr
+    assert result.stderr.count("\n") == 1, result.stderr
+    assert message in result.stderr, result.stderr
 
 
 def run_program(text, folder, launcher=(sys.executable,)):
@@ -154,7 +157,8 @@ def test_runs_and_a_warehouse_on_s3(expected, bucket, remote, tmp_path):
     assert Warehouse(warehouse).read("warnings")["code"] == Warehouse(tmp_path / "expected").read("warnings")["code"]
     query = f"SELECT ({COUNT}) AS pairs, sum(bytes) AS bytes FROM airtime"
     row = json.loads(succeed("sql", warehouse, query, "--format", "json", "--remote", remote, cwd=tmp_path))
-    assert row["pairs"] == len(expected) and row["bytes"] > 0
+    assert row["pairs"] == len(expected)
+    assert row["bytes"] > 0
 
 
 def test_a_missing_bucket(expected, bucket, tmp_path):

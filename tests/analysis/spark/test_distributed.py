@@ -26,7 +26,9 @@ def test_both_drivers_write_the_same_tables(spark, tmp_path, name):
     log = path / "nodes" / "1.jsonl"
     log.write_bytes(log.read_bytes() * 2)  # a bad copy
     analyse_large_run(spark, read(path), tables, partition_bytes=400_000, bucket_records=600)
-    assert len(tables.files("outcomes")) > 1 and len(tables.files("traffic")) > 1 and not tables.staging.exists()
+    assert len(tables.files("outcomes")) > 1
+    assert len(tables.files("traffic")) > 1
+    assert not tables.staging.exists()
     reference.assert_reproduced(path, tables)
     expected = analyse_run(path).tables
     for table in TABLES.keys() - {"runs"}:  # its sums of floats depend on the order
@@ -37,7 +39,8 @@ def test_a_run_without_events_is_committed(spark, tmp_path):
     run = read(Log(2, 20.0).write(tmp_path / "run"))
     tables = RunTables(tmp_path / "warehouse", "empty")
     analyse_large_run(spark, run, tables)
-    assert tables.is_current(run) and tables.marker()["summary"]["numbers"]["expected"] == 0
+    assert tables.is_current(run)
+    assert tables.marker()["summary"]["numbers"]["expected"] == 0
 
 
 CLUSTER_DRIVER = """
@@ -62,5 +65,6 @@ def test_a_cluster_recovers_from_a_killed_executor(tmp_path):
     command = [sys.executable, "-c", CLUSTER_DRIVER, path, tables.root]
     environment = ENVIRONMENT | {"PYTHONPATH": f"{ROOT / 'src'}:{ROOT}", "JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
     subprocess.run(command, env=environment, cwd=tmp_path, check=True, timeout=600)
-    assert (tables.root / "crashed").exists() and tables.marker()
+    assert (tables.root / "crashed").exists()
+    assert tables.marker()
     reference.assert_reproduced(path, tables)

@@ -48,4 +48,5 @@ pid = get_session().sparkContext._gateway.proc.pid
 run_all(lambda params: os.kill(pid, 9), [dict()] * 3, print)
 """
     result = subprocess.run([sys.executable, "-c", program], env=VARIABLES, capture_output=True, text=True, timeout=600)
-    assert "AnalysisError: Spark no longer answers" in result.stderr and "py4j" not in result.stderr, result.stderr
+    assert "AnalysisError: Spark no longer answers" in result.stderr, result.stderr
+    assert "py4j" not in result.stderr, result.stderr

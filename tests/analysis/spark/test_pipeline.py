@@ -57,7 +57,8 @@ def test_only_new_runs_are_analysed(spark, tmp_path):
     assert written == {path: path.stat().st_mtime_ns for path in written}
     statuses = analyse_runs(lambda: pytest.fail("Spark is not needed"), [*runs, tmp_path / "absent"], warehouse)
     assert states(statuses) == ["unchanged", "unchanged", "failed"]
-    assert statuses[0].summary["numbers"]["ratio"] == 0.5 and "absent" in statuses[2].error
+    assert statuses[0].summary["numbers"]["ratio"] == 0.5
+    assert "absent" in statuses[2].error
 
 
 @pytest.mark.extended

@@ -73,7 +73,8 @@ def test_cancel_spares_other_jobs(spark):
         while not (ours.done() and theirs.done()):
             cancel(spark, "ours")
             time.sleep(0.2)
-    assert "cancelled" in str(ours.exception()) and len(theirs.result()) == 1
+    assert "cancelled" in str(ours.exception())
+    assert len(theirs.result()) == 1
 
 
 @pytest.mark.parametrize("kind", [ConnectionRefusedError, Py4JNetworkError, Py4JError])

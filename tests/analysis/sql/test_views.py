@@ -105,7 +105,8 @@ def test_charts_over_bins_have_intervals_over_seeds(results):
 def test_loss_causes_equal_the_metrics_and_include_zeros(results):
     causes = results.to_pandas("loss_causes")
     metrics = results.metrics().set_index("run_id")
-    assert len(causes) == 3 * causes.reason.nunique() and causes.lost.min() == 0
+    assert len(causes) == 3 * causes.reason.nunique()
+    assert causes.lost.min() == 0
     assert all(row.lost == metrics.loc[row.run_id, f"lost_{row.reason}"] for row in causes.itertuples())
     assert causes.groupby("run_id").share.sum().to_dict() == pytest.approx((1 - metrics.ratio).to_dict())
 
@@ -117,7 +118,8 @@ def test_queries_keep_their_own_runs_and_leave_the_callers_views_alone(results, 
     results.spark.range(7).createTempView("runs")
     try:
         assert [row.seed for row in results.sql(query).collect()] == [3, 2, 1]
-        assert results.spark.table("runs").count() == 7 and single.collect() == [(2,)]
+        assert results.spark.table("runs").count() == 7
+        assert single.collect() == [(2,)]
     finally:
         results.spark.catalog.dropTempView("runs")
 
@@ -147,4 +149,5 @@ def test_the_command_prints_a_table_csv_or_json(results, folder):
 )
 def test_a_bad_query_gives_a_one_line_error(results, folder, query, message):
     result = here("sql", ".", query, cwd=folder)
-    assert (result.returncode, result.stdout, result.stderr.count("\n")) == (2, "", 1) and message in result.stderr
+    assert (result.returncode, result.stdout, result.stderr.count("\n")) == (2, "", 1)
+    assert message in result.stderr

@@ -28,4 +28,5 @@ def test_two_filters_against_one(cover, first, second, same):
 def test_an_overlap_across_attributes_gets_a_probe():
     filters = {text: parse(text).as_record() for text in ("x > 1", "y = 2", "x < 0")}
     probes = probe_sets(filters, [("x > 1", "y = 2"), ("x > 1", "x < 0")])
-    assert probes["x > 1"] & probes["y = 2"] and not probes["x > 1"] & probes["x < 0"]
+    assert probes["x > 1"] & probes["y = 2"]
+    assert not probes["x > 1"] & probes["x < 0"]

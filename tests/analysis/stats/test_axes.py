@@ -23,7 +23,8 @@ def test_the_numeric_key_is_the_axis_and_labels_name_the_lines(results):
 
 def test_lines_can_be_grouped_by_any_key(results):
     points = results.chart(by="uptime").points
-    assert set(points.line) == {"uptime=20", "uptime=30", "uptime=60"} and set(points.x) == {"old", "new"}
+    assert set(points.line) == {"uptime=20", "uptime=30", "uptime=60"}
+    assert set(points.x) == {"old", "new"}
 
 
 def test_runs_without_churn_are_drawn_at_zero_churn():
@@ -57,7 +58,8 @@ def test_the_command_writes_into_the_studys_folder(results, tmp_path):
 )
 def test_bad_options_write_nothing(results, tmp_path, options, message):
     result = here("plot", ".", *options, cwd=tmp_path)
-    assert result.returncode == 2 and result.stderr.startswith(f"roamcast: {message}")
+    assert result.returncode == 2
+    assert result.stderr.startswith(f"roamcast: {message}")
     assert not list(tmp_path.glob("figure*"))
 
 

@@ -30,7 +30,8 @@ def labels(report):
 def test_equal_seeds_are_paired():
     report = compare([0.8, 0.9, 1.0], [0.81, 0.92, 1.03])
     ratio = rows(report).loc["ratio"]
-    assert labels(report) == [("timed", "path")] and "paired t" in str(report)
+    assert labels(report) == [("timed", "path")]
+    assert "paired t" in str(report)
     assert (ratio.left, ratio.left_half) == pytest.approx((0.9, 4.30265 * 0.1 / math.sqrt(3)), rel=1e-5)
     assert (ratio["difference"], ratio.p_holm) == pytest.approx((0.02, 1 - math.sqrt(12 / 14)))
     assert "lost_late" not in rows(report).index
@@ -38,7 +39,9 @@ def test_equal_seeds_are_paired():
 
 def test_different_seeds_use_the_welch_test():
     text = str(compare([0.8, 0.9, 1.0], [0.5, 0.6, 0.7], first_seed=2))
-    assert "Welch" in text and "seeds 1, 2, 3 | 2, 3, 4" in text and "the seeds 2, 3: compare only these" in text
+    assert "Welch" in text
+    assert "seeds 1, 2, 3 | 2, 3, 4" in text
+    assert "the seeds 2, 3: compare only these" in text
 
 
 def test_verdicts():
@@ -48,7 +51,8 @@ def test_verdicts():
     ]
     report = compare(left, right)  # t = 0, none, 56.6 and 2.83 (p = 0.047)
     assert list(rows(report).verdict[[*left[0], "bound"]]) == ["noise", "constant", "differs", "unclear", "equal"]
-    assert "Significant: merges." in str(report) and "for 3 tests" in str(report)
+    assert "Significant: merges." in str(report)
+    assert "for 3 tests" in str(report)
 
 
 @pytest.mark.filterwarnings("error::RuntimeWarning")
@@ -69,7 +73,8 @@ def test_the_table_shows_missing_and_small_values(left, right, text):
 def test_runs_with_churn_are_compared_with_runs_without():
     results = Results(samples([1, 0.9]) + samples([0.8, 0.6], {"churn.uptime": 60.0, "churn.downtime": 10.0}))
     for report in (results.compare(), results.compare("churn_uptime")):
-        assert labels(report) == [("no churn", "uptime=60")] and not report.diagnostics
+        assert labels(report) == [("no churn", "uptime=60")]
+        assert not report.diagnostics
         assert "differ in churn.uptime unset | 60, churn.downtime unset | 10" in str(report)
 
 
@@ -78,7 +83,8 @@ def test_comparing_by_a_key_holds_the_others_fixed_and_applies_holm_to_all(tmp_p
     report = load(tmp_path).compare("reconcile")
     assert labels(report) == [(f"old: uptime={uptime}", f"new: uptime={uptime}") for uptime in (20, 30, 60)]
     ratio = rows(report).loc["ratio"]
-    assert list(ratio.p_holm) == holm(list(ratio.p)) and list(ratio["difference"]) == pytest.approx([0.02] * 3)
+    assert list(ratio.p_holm) == holm(list(ratio.p))
+    assert list(ratio["difference"]) == pytest.approx([0.02] * 3)
     assert len(load(tmp_path).compare().comparisons) == 5
 
 
@@ -96,7 +102,9 @@ def test_equal_settings_need_explicit_sides():
     with pytest.raises(AnalysisError, match="`other=`"):
         before.compare()
     report = before.compare(other=after)
-    assert labels(report) == [("left", "right")] and not report.valid and "90 ms late" in str(report)
+    assert labels(report) == [("left", "right")]
+    assert not report.valid
+    assert "90 ms late" in str(report)
     with pytest.raises(AnalysisError, match="node.reconcile: found timed and path on one side"):
         before.compare(other=Results(after.runs + samples([1], PATH)))
 
@@ -107,7 +115,8 @@ def test_failed_runs_of_a_study_leave_the_other_seeds_paired(tmp_path):
     study_table.write(tmp_path, table)
     report = load(tmp_path).where(uptime=60).compare()
     ratio = rows(report).loc["ratio"]
-    assert ratio.runs == 2 and ratio["difference"] == pytest.approx(ratio.right - ratio.left) == pytest.approx(0.015)
+    assert ratio.runs == 2
+    assert ratio["difference"] == pytest.approx(ratio.right - ratio.left) == pytest.approx(0.015)
     assert "new: uptime=60, seed 3: died" in str(report)
 
 
@@ -117,7 +126,8 @@ def test_the_command_writes_json_and_csv(tmp_path):
         assert here("compare", ".", "--where", "churn.uptime=60", "--out", name, cwd=tmp_path).returncode == 0
     document = json.loads((tmp_path / "x.json").read_text())
     table = pd.read_csv(tmp_path / "x.csv")
-    assert document["test"] == "paired t" and document["settings"] == {"node.reconcile": ["timed", "path"]}
+    assert document["test"] == "paired t"
+    assert document["settings"] == {"node.reconcile": ["timed", "path"]}
     assert list(table.p) == pytest.approx([row["p"] for row in document["numbers"]])
     for name in ("x.txt", "runs.csv"):
         result = here("compare", ".", "--out", name, cwd=tmp_path)

@@ -65,8 +65,11 @@ def test_warnings_of_many_runs_are_condensed():
         for n in range(100)
     ]
     first, second, *_, more, versions = warnings = Results(runs).warnings
-    assert len(warnings) == 6 and first == shared and second.key == "park, seed 0"
-    assert "97 more" in more.message and "different versions" in versions.message
+    assert len(warnings) == 6
+    assert first == shared
+    assert second.key == "park, seed 0"
+    assert "97 more" in more.message
+    assert "different versions" in versions.message
 
 
 def test_where_takes_lists_and_numpy_values():

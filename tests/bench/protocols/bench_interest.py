@@ -149,7 +149,7 @@ def main() -> None:
     which.add_argument("--seeds", type=int, default=SEEDS)
     parser.add_argument("rows", nargs="*", metavar="ROW", help=", ".join(ROWS))
     args = parser.parse_args()
-    if args.seeds < 2 or set(args.rows) - ROWS.keys() or args.write and args.rows:
+    if args.seeds < 2 or set(args.rows) - ROWS.keys() or (args.write and args.rows):
         parser.error(f"give at least 2 seeds, and rows among {', '.join(ROWS)}; --write measures all rows")
     text = f"{measured.stamp(load=False)}\n{table(args.rows or list(ROWS), range(1, args.seeds + 1))}\n"
     print(text)

@@ -54,7 +54,7 @@ def emulate(folder: Path, system: str, seeds: range, max_attempts: int) -> None:
     samples = {(sample.condition, sample.seed): sample for sample in load(folder, system)}
     for attempt, seed, scenario in product(range(1, max_attempts + 1), seeds, SCENARIOS):
         previous = samples.get((scenario, seed))
-        if previous is None or previous.invalid and previous.attempts < attempt:
+        if previous is None or (previous.invalid and previous.attempts < attempt):
             sample = samples[scenario, seed] = _run(folder, system, scenario, seed)._replace(attempts=attempt)
             _save(folder, system, list(samples.values()))
             print(f"{system}, {scenario}, seed {seed}: {sample.invalid or 'valid'}", file=sys.stderr, flush=True)

@@ -37,7 +37,8 @@ def test_the_class_archive_is_replaced_in_the_background(tmp_path):
     os.mkfifo(tmp_path / "pipe")
     archive.write_text("of another Java")
     java.archive_classes(tmp_path)
-    assert (tmp_path / "pipe").read_text() == f"{tmp_path / 'java'} {archive}\n" and not archive.exists()
+    assert (tmp_path / "pipe").read_text() == f"{tmp_path / 'java'} {archive}\n"
+    assert not archive.exists()
 
 
 def test_without_java_a_hint_is_given(no_java, tmp_path):

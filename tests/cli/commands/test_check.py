@@ -28,7 +28,8 @@ def test_set_applies_to_every_scenario_and_warnings_name_the_file(tmp_path):
     result = here(
         "check", "a.toml", "b.toml", "--set", "hosts.count=9", "--set", "node.gossip_interval=2", cwd=tmp_path
     )
-    assert result.returncode == 0 and result.stdout.count("OK: 9 hosts") == 2
+    assert result.returncode == 0
+    assert result.stdout.count("OK: 9 hosts") == 2
     assert re.findall(r"warning: (\S+): node.gossip_interval", result.stderr) == ["a.toml", "b.toml"]
 
 
@@ -77,7 +78,8 @@ def check(tmp_path, capsys, monkeypatch):
 )
 def test_stabilization_output_and_exit_code(check, more, code, said):
     found, text = check(more)
-    assert found == code and said in text
+    assert found == code
+    assert said in text
     assert not code or len(text.splitlines()) == 1
 
 
@@ -93,7 +95,8 @@ def test_stabilization_output_and_exit_code(check, more, code, said):
 )
 def test_stabilization_output_for_the_wrapped_strategy(check, more, code, said):
     found, text = check(more, "wrapped")
-    assert found == code and said in text
+    assert found == code
+    assert said in text
 
 
 @pytest.mark.parametrize(("strategy", "unused"), [("hierarchical", False), ("event", True)])

@@ -80,12 +80,16 @@ def test_choices_files_and_folders_are_offered(offered):
         "self-stabilizing",
         "overlay",
     }
-    assert "--json" in offered("reproduce", "overlay", "-") and "--figure" in offered("reproduce", "mobile", "-")
-    assert offered("run", "p") == {"park.toml"} and offered("analyse", "") == {"runs"}
+    assert "--json" in offered("reproduce", "overlay", "-")
+    assert "--figure" in offered("reproduce", "mobile", "-")
+    assert offered("run", "p") == {"park.toml"}
+    assert offered("analyse", "") == {"runs"}
     assert offered("analyse", "--out", "p") == {"park.toml"}
-    assert offered("trace", "inspect", "p") == {"park.toml"} and offered("trace", "plot", "--out", "") == {"runs"}
+    assert offered("trace", "inspect", "p") == {"park.toml"}
+    assert offered("trace", "plot", "--out", "") == {"runs"}
     assert offered("trace", "convert", "--time-zero", "") == {"first", "file"}
 
 
 def test_scripts_are_generated_for_other_shells():
-    assert printed("zsh").startswith("#compdef roamcast\n") and "complete roamcast" in printed("tcsh")
+    assert printed("zsh").startswith("#compdef roamcast\n")
+    assert "complete roamcast" in printed("tcsh")

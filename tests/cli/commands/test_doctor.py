@@ -44,8 +44,10 @@ def install(path: Path, text: str = "") -> None:
 
 def test_the_overview_covers_every_world(tmp_path):
     done = here("doctor", cwd=tmp_path)
-    assert set(doctor.WORLDS) == set(worlds.WORLDS) and done.returncode == 0
-    assert done.stdout.startswith("sim: ready\n") and all(f"\n{name}" in done.stdout for name in doctor.WORLDS[1:])
+    assert set(doctor.WORLDS) == set(worlds.WORLDS)
+    assert done.returncode == 0
+    assert done.stdout.startswith("sim: ready\n")
+    assert all(f"\n{name}" in done.stdout for name in doctor.WORLDS[1:])
 
 
 def test_an_old_java_is_reported(tmp_path, monkeypatch):
@@ -63,7 +65,8 @@ def test_doctor_run_and_build_list_the_same_problems(tmp_path):
     problems = [line.removeprefix("  - ") for line in done.stdout.splitlines() if line.startswith("  - ")]
     run = here("run", runs.LIBRARY / "chain-5.toml", "--world=mininet", "--virtual-time", "--no-analysis", cwd=tmp_path)
     build = here("guest", "build", cwd=tmp_path)
-    assert run.returncode == build.returncode == 2 and not (tmp_path / "runs").exists()
+    assert run.returncode == build.returncode == 2
+    assert not (tmp_path / "runs").exists()
     assert all(problem in run.stderr for problem in problems)
     assert all(problem in build.stderr for problem in problems if "build the guest once" not in problem)
 
@@ -81,7 +84,9 @@ def test_missing_modules_and_an_old_mininet_are_listed_together(tmp_path):
     install(tmp_path / "lib/mn_wifi/net.py", "import bitstring, FlightRadar24")
     install(tmp_path / "lib/mininet/util.py")
     output = here(*DOCTOR, cwd=tmp_path).stdout
-    assert "bitstring" in output and "'FlightRadarAPI<1.6'" in output and "newer than 2.3.0" in output
+    assert "bitstring" in output
+    assert "'FlightRadarAPI<1.6'" in output
+    assert "newer than 2.3.0" in output
 
 
 def test_any_other_import_error_is_quoted(tmp_path):

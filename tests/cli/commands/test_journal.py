@@ -14,9 +14,8 @@ PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 @pytest.mark.parametrize("until", ["nan", "-1", "-inf"])
 def test_an_invalid_until_time_is_refused(tmp_path, until):
     done = here("journal", "x.journal", f"--until={until}", cwd=tmp_path)
-    assert (done.returncode, done.stderr.count("\n")) == (2, 1) and re.search(
-        r"--until.*(a number|invalid float)", done.stderr
-    )
+    assert (done.returncode, done.stderr.count("\n")) == (2, 1)
+    assert re.search(r"--until.*(a number|invalid float)", done.stderr)
 
 
 @pytest.mark.extended
@@ -26,12 +25,16 @@ def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
     )
     assert here("run", "walk.toml", "--journal", "--no-analysis", "--out", "run", cwd=tmp_path).returncode == 0
     again = here("journal", "run/journals/3.journal", "--check", "run/nodes/3.jsonl", cwd=tmp_path)
-    assert again.returncode == 0 and re.fullmatch(r"\d{2,} records, all the same\n", again.stdout)
+    assert again.returncode == 0
+    assert re.fullmatch(r"\d{2,} records, all the same\n", again.stdout)
     none = here("journal", "run/journals/4.journal", "--until", "5", "--check", "run/nodes/4.jsonl", cwd=tmp_path)
-    assert none.returncode == 2 and "nothing to compare" in none.stderr and none.stdout == ""
+    assert none.returncode == 2
+    assert "nothing to compare" in none.stderr
+    assert none.stdout == ""
     shown = here("capture", "dissect", "run/captures/3.pcap", cwd=tmp_path)
     lines = shown.stdout.splitlines()
-    assert shown.returncode == 0 and len(lines) > 100
+    assert shown.returncode == 0
+    assert len(lines) > 100
     assert re.fullmatch(r"00:00:0\d\.\d{6} 10\.0\.0\.\d+ > 10\.255\.255\.255 Roamcast \d+\.1 #1 HELLO", lines[0])
     assert any("DATA(EVENT)" in line for line in lines)
 

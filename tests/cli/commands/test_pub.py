@@ -41,7 +41,8 @@ def test_strings_numbers_and_booleans():
 def test_a_malformed_attribute_gives_a_short_error(words, message):
     with pytest.raises(UserError) as caught:
         parse_attributes(words)
-    assert message in str(caught.value) and len(str(caught.value)) < 300
+    assert message in str(caught.value)
+    assert len(str(caught.value)) < 300
 
 
 def test_lines_may_have_a_byte_order_mark_crlf_quotes_or_json():

@@ -26,4 +26,5 @@ def test_up_succeeds_for_a_node_without_a_network(tmp_path):
 @pytest.mark.parametrize("option", ["--wait=5", "--country=DE"])
 def test_down_takes_no_network_options(tmp_path, option):
     result = here("radio", "down", "wlan0", option, "--dry-run", cwd=tmp_path)
-    assert result.returncode == 2 and "only `radio up` takes" in result.stderr
+    assert result.returncode == 2
+    assert "only `radio up` takes" in result.stderr

@@ -22,7 +22,8 @@ def test_command_line_choices_match_the_simulator():
     assert set(MEMORIES) == set(report.MEMORIES)
     for option, known in (("--replacement", REPLACEMENTS), ("--memory", MEMORIES)):
         (choices,) = (action.choices for action in parser._actions if option in action.option_strings)
-        assert list(choices) == sorted(known, key=choices.index) and len(choices) == len(known)
+        assert list(choices) == sorted(known, key=choices.index)
+        assert len(choices) == len(known)
 
 
 @pytest.mark.extended
@@ -31,7 +32,8 @@ def test_overlay_prints_the_costs_of_one_run(tmp_path):
         "reproduce", "overlay", "protocol=informed", "dispatchers=12", "available=12", "patterns=2", cwd=tmp_path
     )
     assert done.returncode == 0
-    assert re.search(r"^INFORMED_ACTIVATE +\d", done.stdout, re.M) and "tables at the end: right" in done.stdout
+    assert re.search(r"^INFORMED_ACTIVATE +\d", done.stdout, re.M)
+    assert "tables at the end: right" in done.stdout
     assert here("reproduce", "overlay", "protocol=inform", cwd=tmp_path).returncode == 2
 
 
@@ -50,7 +52,9 @@ def test_overlay_prints_the_costs_of_one_run(tmp_path):
 )
 def test_options_that_do_not_apply_are_refused(tmp_path, paper, option, value):
     done = here("reproduce", paper, option, value, cwd=tmp_path)
-    assert done.returncode == 2 and option.lstrip("-") in done.stderr and not list(tmp_path.iterdir())
+    assert done.returncode == 2
+    assert option.lstrip("-") in done.stderr
+    assert not list(tmp_path.iterdir())
 
 
 @pytest.mark.parametrize(
@@ -62,7 +66,8 @@ def test_options_that_do_not_apply_are_refused(tmp_path, paper, option, value):
 )
 def test_single_run_options_are_used_or_refused(tmp_path, given, said):
     done = here("reproduce", "overlay", *given, cwd=tmp_path)
-    assert done.returncode == 2 and done.stderr.startswith(f"roamcast: {said}"), done.stderr
+    assert done.returncode == 2, done.stderr
+    assert done.stderr.startswith(f"roamcast: {said}"), done.stderr
 
 
 @pytest.mark.extended
@@ -71,12 +76,15 @@ def test_a_message_storm_gives_a_one_line_error(tmp_path, monkeypatch, capsys):
 
     monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MAX_ACTIONS", 200)
     assert main(["reproduce", "overlay", "dispatchers=20", "available=20"]) == 2
-    assert "more than 200 actions" in (said := capsys.readouterr().err) and "use a shorter duration" in said
+    assert "more than 200 actions" in (said := capsys.readouterr().err)
+    assert "use a shorter duration" in said
 
 
 @pytest.mark.extended
 def test_per_reconfiguration_metrics_are_omitted_without_reconfigurations(tmp_path):
     small = ("dispatchers=12", "available=12", "patterns=2", "publish=1")
     calm = here("reproduce", "overlay", *small, "rate=0", cwd=tmp_path).stdout
-    assert "from 3 s on" in calm and "reconfiguration " not in calm and "involved" not in calm
+    assert "from 3 s on" in calm
+    assert "reconfiguration " not in calm
+    assert "involved" not in calm
     assert "per reconfiguration" in here("reproduce", "overlay", *small, cwd=tmp_path).stdout

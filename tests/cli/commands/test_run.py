@@ -51,15 +51,18 @@ def test_bad_input_gives_one_line_with_file_key_and_hint_and_starts_nothing(tmp_
     (tmp_path / "two.movements").write_text("0.0 1.0 1.0 50.0 1.0 2.0\n0.0 5.0 5.0 50.0 5.0 6.0\n")
     (tmp_path / "bad.toml").write_text(text)
     shown = here("run", "bad.toml", cwd=tmp_path)
-    assert shown.returncode == 2 and shown.stdout == ""
+    assert shown.returncode == 2
+    assert shown.stdout == ""
     assert re.fullmatch(r"roamcast: bad\.toml: [^\n]+\n", shown.stderr), shown.stderr
-    assert key in shown.stderr and cure in shown.stderr
+    assert key in shown.stderr
+    assert cure in shown.stderr
     assert sorted(file.name for file in tmp_path.iterdir()) == ["bad.toml", "two.movements"]
 
 
 def test_a_missing_scenario_is_reported(tmp_path):
     shown = here("run", "nowhere.toml", cwd=tmp_path)
-    assert shown.returncode == 2 and shown.stderr.startswith("roamcast: nowhere.toml: no such file")
+    assert shown.returncode == 2
+    assert shown.stderr.startswith("roamcast: nowhere.toml: no such file")
     assert list(tmp_path.iterdir()) == []
 
 
@@ -74,7 +77,8 @@ def test_a_run_prints_its_directory_and_progress(tmp_path):
     assert re.search(r"^\d+ of 120 s, [\d,]+ delivered, \d+ s left$", shown.stderr, re.MULTILINE)
     assert "seed = 5" in (directory / "scenario.toml").read_text()
     again = here("run", "walk.toml", "--no-analysis", "--out", directory, cwd=tmp_path)
-    assert again.returncode == 2 and "exists already" in again.stderr
+    assert again.returncode == 2
+    assert "exists already" in again.stderr
 
 
 @pytest.mark.extended_after(1)
@@ -85,19 +89,23 @@ def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):
     world = tmp_path / "run" / "world.jsonl"
     deadline = time.monotonic() + 600
     while not (world.exists() and world.stat().st_size > 10_000):
-        assert process.poll() is None and time.monotonic() < deadline
+        assert process.poll() is None
+        assert time.monotonic() < deadline
         time.sleep(0.05)
     process.send_signal(number)
     out, err = process.communicate(timeout=600)
-    assert process.returncode == 130 and "Interrupted: the run stopped after" in out
+    assert process.returncode == 130
+    assert "Interrupted: the run stopped after" in out
     assert "Traceback" not in err
     found = json.loads((tmp_path / "run" / "manifest.json").read_text())
-    assert found["outcome"] == "interrupted" and 10 < found["ended"] < 36000
+    assert found["outcome"] == "interrupted"
+    assert 10 < found["ended"] < 36000
     last = [record["t"] for record in records.read(world)][-1]
     assert found["ended"] - 2 < last <= found["ended"]
     for host in range(12):
         text = (tmp_path / "run" / "nodes" / f"{host}.jsonl").read_bytes()
-        assert text.endswith(b"\n") and len(list(pcap.read(tmp_path / "run" / "captures" / f"{host}.pcap"))) > 5
+        assert text.endswith(b"\n")
+        assert len(list(pcap.read(tmp_path / "run" / "captures" / f"{host}.pcap"))) > 5
 
 
 @pytest.fixture
@@ -116,14 +124,17 @@ def small_disk(tmp_path):
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_disk):
     (tmp_path / "walk.toml").write_text(PARK)
     shown = roamcast("run", "walk.toml", "--out", small_disk / "run", cwd=tmp_path)
-    assert shown.returncode == 1 and "Traceback" not in shown.stderr
+    assert shown.returncode == 1
+    assert "Traceback" not in shown.stderr
     assert "The disk is full" in shown.stdout
     assert f"free some space, then: roamcast analyse {small_disk / 'run'}" in shown.stdout
     found = json.loads((small_disk / "run" / "manifest.json").read_text())
-    assert found["outcome"] == "disk_full" and 0 < found["ended"] < 120
+    assert found["outcome"] == "disk_full"
+    assert 0 < found["ended"] < 120
     assert shutil.disk_usage(small_disk).free < 100_000
     times = [record["t"] for record in records.read(small_disk / "run" / "world.jsonl")]
-    assert times == sorted(times) and times
+    assert times == sorted(times)
+    assert times
     for file in (small_disk / "run" / "captures").iterdir():
         if file.stat().st_size >= 24:
             list(pcap.read(file))
@@ -144,7 +155,8 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
         cwd=tmp_path,
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (60_000, 60_000)),
     )
-    assert shown.returncode == 1 and "The disk is full" in shown.stdout, shown.stderr
+    assert shown.returncode == 1, shown.stderr
+    assert "The disk is full" in shown.stdout, shown.stderr
     assert json.loads((tmp_path / "run" / "manifest.json").read_text())["outcome"] == "disk_full"
 
 
@@ -163,10 +175,12 @@ def test_a_disk_too_full_for_the_run_directory_leaves_nothing_behind(tmp_path, l
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)),
     )
     if limit == 1_000:
-        assert shown.returncode == 2 and "cannot be created: manifest.json: File too large" in shown.stderr
+        assert shown.returncode == 2
+        assert "cannot be created: manifest.json: File too large" in shown.stderr
         assert list((tmp_path / "runs").iterdir()) == []
     else:
-        assert shown.returncode == 1 and "The disk is full" in shown.stdout, shown.stderr
+        assert shown.returncode == 1, shown.stderr
+        assert "The disk is full" in shown.stdout, shown.stderr
     assert "Traceback" not in shown.stderr
 
 
@@ -184,7 +198,9 @@ def test_a_runs_name_is_never_a_path(name, folder):
     from roamcast.emulation import rundir
 
     path = rundir.default_path(name, 1)
-    assert path.parts[0] == "runs" and len(path.parts) == 2 and path.name.rsplit("-s1-", 1)[0] == folder
+    assert path.parts[0] == "runs"
+    assert len(path.parts) == 2
+    assert path.name.rsplit("-s1-", 1)[0] == folder
 
 
 CHAIN = ROOT / "topologies" / "chain-5.toml"
@@ -195,9 +211,11 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
         here("run", CHAIN, "--measure", *more, cwd=tmp_path) for more in ([], ["--full"], ["--json"])
     )
     numbers = json.loads(as_json.stdout)["numbers"]
-    assert numbers["delivered"] > 0 and re.search(rf"delivered in time +{numbers['delivered']}\n", brief.stdout)
+    assert numbers["delivered"] > 0
+    assert re.search(rf"delivered in time +{numbers['delivered']}\n", brief.stdout)
     assert len(brief.stdout.splitlines()) <= 14
-    assert "radio busy" in full.stdout and "radio busy" not in brief.stdout
+    assert "radio busy" in full.stdout
+    assert "radio busy" not in brief.stdout
     assert not list(tmp_path.iterdir())
 
 
@@ -207,8 +225,10 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
 def test_the_output_fits_a_screen_and_has_each_warning_once(tmp_path, options):
     result = here("run", CHAIN, "--set", "node.gossip_interval=2", "-q", *options, cwd=tmp_path)
     [warning] = result.stderr.splitlines()
-    assert warning.startswith("warning: node.gossip_interval") and "gossip" not in result.stdout
-    assert "delivery ratio" in result.stdout and len(result.stdout.splitlines()) <= 18
+    assert warning.startswith("warning: node.gossip_interval")
+    assert "gossip" not in result.stdout
+    assert "delivery ratio" in result.stdout
+    assert len(result.stdout.splitlines()) <= 18
 
 
 @pytest.mark.parametrize("command", ["check", "run --measure", "run --no-analysis"])

@@ -47,7 +47,8 @@ def test_inspect_agrees_with_bonnmotion():
 
 def test_inspect_summarizes_the_cleaning(trace):
     text = trace("inspect", "late.csv", "--range", 10).stdout
-    assert "hosts down outside their records (1); time counted from 2023-11-14" in text and "warning" not in text
+    assert "hosts down outside their records (1); time counted from 2023-11-14" in text
+    assert "warning" not in text
     assert row(text, "partitions") == ["1.25", "1", "1", "1", "2", "2"]
     assert row(text, "inter-contact time (s)") == ["-"] * 6
     assert "40 s, ending at 1700000040 s" in trace("inspect", "late.csv", "--time-zero", "file").stdout
@@ -61,8 +62,10 @@ def test_a_host_that_vanishes_has_not_stopped(trace, tmp_path):
 def test_the_suggested_scenario_is_valid(trace, tmp_path):
     printed = trace("inspect", "late.csv", "--origin", -33.9, 18.4, "--range", 12.5).stdout
     table = printed[printed.index("[run]\n") :]
-    assert "duration = 40\n" in table and tomllib.loads(table)["radio"] == {"range": 12.5}
-    assert "latitude -33.9, longitude 18.4" in printed and tomllib.loads(table)["mobility"]["origin"] == [-33.9, 18.4]
+    assert "duration = 40\n" in table
+    assert tomllib.loads(table)["radio"] == {"range": 12.5}
+    assert "latitude -33.9, longitude 18.4" in printed
+    assert tomllib.loads(table)["mobility"]["origin"] == [-33.9, 18.4]
     (tmp_path / "x.toml").write_text(table)
     assert here("check", "x.toml", cwd=tmp_path).returncode == 0
 
@@ -106,13 +109,17 @@ def test_a_contact_trace_in_unix_time_has_statistics():
     movement = mobility.Movement.of_contacts("abc", links, 1e9 + 40)
     network = statistics.network(movement, np.inf, *statistics.period(movement))
     text = "\n".join(facts(movement, "x", None, network, None) + distributions(3, None, network))
-    assert row(text, "partitions")[0] == "2.5" and row(text, "inter-contact time (s)")[0] == "20"
-    assert "1 of 3 meet" in text and "area" not in text and "speed" not in text
+    assert row(text, "partitions")[0] == "2.5"
+    assert row(text, "inter-contact time (s)")[0] == "20"
+    assert "1 of 3 meet" in text
+    assert "area" not in text
+    assert "speed" not in text
 
 
 def test_contacts_are_csv_and_the_summary_goes_to_stderr(trace):
     done = trace("contacts", "late.csv", "--range", 10)
-    assert done.stdout == "host1,host2,start,end\nann,bob,15.0,25.0\n" and "Trace: " in done.stderr
+    assert done.stdout == "host1,host2,start,end\nann,bob,15.0,25.0\n"
+    assert "Trace: " in done.stderr
 
 
 def test_positions_become_a_contact_trace_with_the_same_statistics(trace):
@@ -142,7 +149,8 @@ def test_convert_never_changes_its_input_or_its_side_file(trace, tmp_path, targe
         shutil.copy(original, tmp_path / name)
     (tmp_path / "link").symlink_to(tmp_path)
     done = trace("convert", "x.movements.gz", target)
-    assert done.returncode == 2 and "would change the input" in done.stderr
+    assert done.returncode == 2
+    assert "would change the input" in done.stderr
     assert all((tmp_path / name).read_bytes() == original.read_bytes() for name, original in originals.items())
 
 
@@ -163,7 +171,8 @@ def test_convert_never_changes_its_input_or_its_side_file(trace, tmp_path, targe
 )
 def test_bad_input_gives_a_one_line_error_and_writes_nothing(trace, tmp_path, words, sentence):
     done = trace(*words)
-    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1) and sentence in done.stderr
+    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1)
+    assert sentence in done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["late.csv"]
 
 

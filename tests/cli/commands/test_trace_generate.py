@@ -24,14 +24,17 @@ def test_the_trace_is_the_movement_of_a_scenario_with_that_seed(tmp_path, model)
     }
     written = mobility.read(tmp_path / "t.movements.gz")
     expected = topologies.build(tables).movement()
-    assert written.duration == 40 and not written.warnings
+    assert written.duration == 40
+    assert not written.warnings
     for one, other in zip(written.trajectories, expected.trajectories, strict=True):
-        assert one.times.tolist() == other.times.tolist() and one.points.tolist() == other.points.tolist()
+        assert one.times.tolist() == other.times.tolist()
+        assert one.points.tolist() == other.points.tolist()
 
 
 def test_other_formats_are_written_with_notes_and_losses(tmp_path):
     done = generate(tmp_path, "random_direction t.txt --to ns2 --set ignore=0 --origin -33 151")
-    assert "warning: mobility.ignore: 0 s" in done.stdout and "loss: the origin is not stored" in done.stdout
+    assert "warning: mobility.ignore: 0 s" in done.stdout
+    assert "loss: the origin is not stored" in done.stdout
     assert mobility.format_of(tmp_path / "t.txt") == "ns2"
 
 
@@ -49,11 +52,14 @@ def test_other_formats_are_written_with_notes_and_losses(tmp_path):
 )
 def test_bad_input_gives_a_one_line_error_and_writes_nothing(tmp_path, words, expected):
     done = generate(tmp_path, f"rpgm t.movements {words}")
-    assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1
+    assert done.returncode == 2
+    assert expected in done.stderr
+    assert done.stderr.count("\n") == 1
     assert not list(tmp_path.iterdir())
 
 
 def test_contacts_take_no_origin(tmp_path):
     options = "--hosts 2 --duration 9 --set area=[90,90] --to contacts --range 50 --origin 50 8"
     result = here("trace", "generate", "static_random", "out", *options.split(), cwd=tmp_path)
-    assert result.returncode == 2 and "--origin: found together with --range" in result.stderr
+    assert result.returncode == 2
+    assert "--origin: found together with --range" in result.stderr

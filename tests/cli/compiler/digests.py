@@ -75,7 +75,8 @@ def digest(name: str, overrides: dict, folder: Path) -> str:
 
     run = runner.run(topologies.load(ROOT / f"topologies/{name}.toml", overrides), folder)
     manifest = json.loads((run / "manifest.json").read_text())
-    assert manifest["compiled"] == compiled.is_active() and manifest["workload"]["delivered"] > 0
+    assert manifest["compiled"] == compiled.is_active()
+    assert manifest["workload"]["delivered"] > 0
     files = sorted(path for path in run.rglob("*") if path.is_file() and path.name != "manifest.json")
     return hashlib.sha256(b"".join(map(Path.read_bytes, files))).hexdigest()
 

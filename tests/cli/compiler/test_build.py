@@ -80,10 +80,12 @@ def copy(built, tmp_path) -> Path:
 
 
 def test_records_and_captures_equal_those_of_plain_python(built, tmp_path):
-    assert is_compiled(built) and not is_compiled(built, **PLAIN)
+    assert is_compiled(built)
+    assert not is_compiled(built, **PLAIN)
     native = python(built, "-m", "tests.cli.compiler.digests", tmp_path / "native").splitlines()
     plain = python(built, "-m", "tests.cli.compiler.digests", tmp_path / "plain", **PLAIN).splitlines()
-    assert len(plain) > 40 and native == plain
+    assert len(plain) > 40
+    assert native == plain
 
 
 def test_malformed_input_is_rejected_before_an_annotation_is_enforced(built, tmp_path):
@@ -135,4 +137,6 @@ def test_ctrl_c_ends_a_run(built, tmp_path):
             time.sleep(0.05)
         process.send_signal(signal.SIGINT)
     manifest = json.loads((run / "manifest.json").read_text())
-    assert process.returncode == 130 and manifest["compiled"] and 0 < manifest["ended"] < 10000
+    assert process.returncode == 130
+    assert manifest["compiled"]
+    assert 0 < manifest["ended"] < 10000

@@ -94,7 +94,8 @@ def tshark(files, *arguments: str) -> str:
         timeout=600,
         check=True,
     )
-    assert "Lua" not in run.stderr and "lua" not in run.stderr, run.stderr
+    assert "Lua" not in run.stderr, run.stderr
+    assert "lua" not in run.stderr, run.stderr
     return run.stdout
 
 
@@ -119,7 +120,9 @@ def test_scapy_reads_a_capture(capture, mac):
     assert layer.tag == datagram[-8:] if mac else layer.tag is None
     assert packet.summary() == "Ether / IP / UDP / Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
     shown = packet.show(dump=True)
-    assert "interval  = 1000 ms" in shown and "###[ EVENT ]###" in shown and "published = 12.5 s" in shown
+    assert "interval  = 1000 ms" in shown
+    assert "###[ EVENT ]###" in shown
+    assert "published = 12.5 s" in shown
     assert '[kind = "temp" and x in [1, 0x00, true] and z exists, *]' in shown
     assert 'kind = "te\\"mp", on = true, n = -1, f = 1.5, b = 0x01' in shown
 
@@ -135,9 +138,8 @@ def test_dissect_prints_one_line_per_frame(capture):
     assert (
         printed[0] == "01:00:00.000000 10.0.0.1 > 10.255.255.255 Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
     )
-    assert printed[1].startswith("01:00:00.125000 Ether / IP / UDP ") and printed[2].startswith(
-        "01:00:00.250000 Ether / ARP "
-    )
+    assert printed[1].startswith("01:00:00.125000 Ether / IP / UDP ")
+    assert printed[2].startswith("01:00:00.250000 Ether / ARP ")
     ours.write_text("a text")
     with pytest.raises(ValueError, match=r"air\.pcap: not a capture; give a pcap file"):
         list(dissect_lines(ours))
@@ -186,7 +188,8 @@ def test_the_scapy_example_in_the_docs_works(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     exec(example, {})
     shown = capsys.readouterr().out
-    assert "sender    = 2" in shown and "sender    = 1" not in shown
+    assert "sender    = 2" in shown
+    assert "sender    = 1" not in shown
     assert shown.endswith("['HELLO', 'DATA', 'ACK', 'DATA']\n")
 
 
@@ -194,7 +197,8 @@ def test_scapy_reads_every_message_of_the_schema():
     for table, datagram in zip(schema.messages().values(), every_message(), strict=True):
         [message] = dissect.Roamcast(datagram).messages
         message = message if table.scope == "hop" else message.message
-        assert message.name == table.name and type(message) is dissect.ROAMCAST[table.code]
+        assert message.name == table.name
+        assert type(message) is dissect.ROAMCAST[table.code]
         shown = message.show(dump=True)
         assert all(field.name in shown for field in table.fields)
 
@@ -304,7 +308,8 @@ def test_tshark_reads_every_message_of_the_schema(capture):
     assert len(packets) == len(datagrams)
     for table, packet in zip(schema.messages().values(), packets, strict=True):
         text = json.dumps(packet["_source"]["layers"])
-        assert f'"roamcast.type": "{table.name}"' in text and "malformed" not in text.lower()
+        assert f'"roamcast.type": "{table.name}"' in text
+        assert "malformed" not in text.lower()
         for field in table.fields:
             if field.type.kind not in ("message", "optional"):
                 assert f'"roamcast.{table.name.lower()}.{field.name}"' in text
@@ -358,7 +363,8 @@ def evil_datagram() -> bytes:
 
 def test_scapy_escapes_terminal_control_characters(capture):
     shown = rdpcap(str(capture(evil_datagram())[0]))[0][dissect.Roamcast].show(dump=True)
-    assert all(c.isprintable() or c == "\n" for c in shown) and r"\u001b[31m\u009b2J\u202e" in shown
+    assert all(c.isprintable() or c == "\n" for c in shown)
+    assert r"\u001b[31m\u009b2J\u202e" in shown
 
 
 @pytest.mark.extended
@@ -368,7 +374,8 @@ def test_scapy_escapes_terminal_control_characters(capture):
 )
 def test_tshark_escapes_terminal_control_characters(capture, how):
     shown = tshark(capture(evil_datagram()), *how)
-    assert all(c.isprintable() or c in "\n\t" for c in shown) and (SHOWN in shown or not how)
+    assert all(c.isprintable() or c in "\n\t" for c in shown)
+    assert SHOWN in shown or not how
 
 
 # ---- encapsulation ---------------------------------------------------------------------------------
@@ -411,4 +418,5 @@ def test_tshark_finds_events_inside_a_handoff_and_keeps_large_integers_exact(cap
     attach = wire.Attach(1, 1, bytes(16), ((1, 2, 2**53 + 1),), ())
     files = capture(wire.encode(ME, 1, [handed, attach, wire.Data((), wire.Owned((), SUB))]))
     shown = tshark(files, "-Y", "roamcast.event.sequence == 9", "-O", "roamcast")
-    assert "(1, 2, 9007199254740993)" in shown and "DATA(HANDED), ATTACH, DATA(OWNED(SUB))" in shown
+    assert "(1, 2, 9007199254740993)" in shown
+    assert "DATA(HANDED), ATTACH, DATA(OWNED(SUB))" in shown

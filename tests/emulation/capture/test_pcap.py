@@ -42,9 +42,11 @@ def test_scapy_reads_what_each_radio_saw(captured):
         [b"to all", b"odd"],
     ]
     broadcast, unicast = seen[2]
-    assert broadcast[Ether].dst == "ff:ff:ff:ff:ff:ff" and broadcast[IP].dst == "10.255.255.255"
+    assert broadcast[Ether].dst == "ff:ff:ff:ff:ff:ff"
+    assert broadcast[IP].dst == "10.255.255.255"
     assert (unicast[IP].src, unicast[IP].dst) == (str(addresses.ipv4(1)), "10.0.0.3")
-    assert unicast[Ether].src == "02:00:00:00:00:01" and unicast[UDP].dport == PORT
+    assert unicast[Ether].src == "02:00:00:00:00:01"
+    assert unicast[UDP].dport == PORT
 
 
 def test_times_are_virtual_and_exact(captured):
@@ -107,7 +109,8 @@ def test_complete_packets_of_a_truncated_file_are_read(captured):
         found = list(pcap.read(path))
         assert found == packets[: len(found)]
         lengths.append(len(found))
-    assert lengths == sorted(lengths) and lengths[-1] == 2
+    assert lengths == sorted(lengths)
+    assert lengths[-1] == 2
     path.write_bytes(b"no capture, but long enough for a header")
     with pytest.raises(ValueError, match="pcap"):
         list(pcap.read(path))
@@ -126,15 +129,14 @@ def test_a_capture_at_its_size_limit_ends_with_a_complete_frame_and_is_reported(
         runs[most] = runner.run(scenario, tmp_path / f"run-{most}")
     whole, cut = (list(read(runs[most] / "captures" / "1.pcap")) for most in (None, 3000))
     size = (runs[3000] / "captures" / "1.pcap").stat().st_size
-    assert len(cut) < len(whole) and cut == whole[: len(cut)] and 3000 - len(whole[len(cut)][1]) - 16 < size <= 3000
+    assert len(cut) < len(whole)
+    assert cut == whole[: len(cut)]
+    assert 3000 - len(whole[len(cut)][1]) - 16 < size <= 3000
     manifest = json.loads((runs[3000] / "manifest.json").read_text())
-    assert manifest["captures_cut"] == 3 and any(
-        "0.pcap, 1.pcap, 2.pcap; frames and records are not compared" in note for note in manifest["notes"]
-    )
-    assert (
-        "captures_cut" not in json.loads((runs[None] / "manifest.json").read_text())
-        and not (runs[3000] / "captures.cut").exists()
-    )
+    assert manifest["captures_cut"] == 3
+    assert any("0.pcap, 1.pcap, 2.pcap; frames and records are not compared" in note for note in manifest["notes"])
+    assert "captures_cut" not in json.loads((runs[None] / "manifest.json").read_text())
+    assert not (runs[3000] / "captures.cut").exists()
     for host in range(3):
         assert (runs[3000] / "nodes" / f"{host}.jsonl").read_bytes() == (
             runs[None] / "nodes" / f"{host}.jsonl"

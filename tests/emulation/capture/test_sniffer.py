@@ -49,11 +49,14 @@ def test_every_frame_is_captured_once_in_order_and_in_full(tmp_path):
             if number % 500 == 0:
                 sniffer.take()
         sniffer.close()
-        assert sniffer.dropped == 0 and sniffer.frames >= 3000
+        assert sniffer.dropped == 0
+        assert sniffer.frames >= 3000
         found = [(at, data) for at, data in pcap.read(tmp_path / "all.pcap") if data[12:14] == b"\x88\xb5"]
         assert [data for _, data in found] == [frame(number, 46 + number % 1400) for number in range(3000)]
         stamps = [at for at, _ in found]
-        assert stamps == sorted(stamps) and before <= stamps[0] and stamps[-1] <= time.time_ns()
+        assert stamps == sorted(stamps)
+        assert before <= stamps[0]
+        assert stamps[-1] <= time.time_ns()
 
     assert in_new_namespace(job) == ""
 
@@ -67,7 +70,8 @@ def test_ring_overflow_is_counted(tmp_path):
             os.write(tap, frame(number, 1400))
         sniffer.close()
         kept = seen(tmp_path / "some.pcap")
-        assert kept == list(range(len(kept))) and most // 3 < len(kept) < most  # the first ones
+        assert kept == list(range(len(kept)))
+        assert most // 3 < len(kept) < most  # the first ones
         assert most - len(kept) <= sniffer.dropped <= most - len(kept) + 20  # the kernel sends a few frames of its own
 
     assert in_new_namespace(job) == ""
@@ -159,7 +163,8 @@ def test_the_capture_command(tmp_path):
     def job() -> None:  # on this machine's own loopback, the Spark of another test can fill the ring
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
         done = command("lo", "--out", out, "--seconds", "0.2")
-        assert done.returncode == 0 and "frames of lo; 0 dropped by the kernel" in done.stdout, done
+        assert done.returncode == 0, done
+        assert "frames of lo; 0 dropped by the kernel" in done.stdout, done
 
     assert in_new_namespace(job) == ""
     list(pcap.read(tmp_path / "lo.pcap"))
@@ -169,4 +174,6 @@ def test_the_capture_command(tmp_path):
         (("lo", "--out", str(tmp_path / "no/such/folder")), "choose another with --out"),
     ):
         done = command(*words)
-        assert done.returncode == 2 and done.stderr.startswith("roamcast: ") and sign in done.stderr
+        assert done.returncode == 2
+        assert done.stderr.startswith("roamcast: ")
+        assert sign in done.stderr

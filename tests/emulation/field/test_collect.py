@@ -50,7 +50,9 @@ def test_unusable_input_is_refused_in_one_line(tmp_path, make, says):
     (tmp_path / "in").mkdir()
     make(tmp_path / "in")
     done = here("fleet", "collect", "--no-analysis", tmp_path / "in", "--out", tmp_path / "run", cwd=tmp_path)
-    assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
+    assert done.returncode == 2, done.stderr
+    assert says in done.stderr, done.stderr
+    assert done.stderr.count("\n") == 1, done.stderr
     assert not (tmp_path / "run").exists()
     with pytest.raises(CollectError, match="such"):
         collect([tmp_path / "gone.jsonl"], tmp_path / "run", NodeConfig())
@@ -68,9 +70,11 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
     assert "node 0: 5 lines left out: not a valid record" in done.stdout
     assert "node 0: 1 line left out: truncated" in done.stdout
     manifest = json.loads((tmp_path / "run" / "manifest.json").read_text())
-    assert manifest["world"] == "field" and manifest["started"] == "2023-11-14T22:13:18+00:00"
+    assert manifest["world"] == "field"
+    assert manifest["started"] == "2023-11-14T22:13:18+00:00"
     assert manifest["clocks"] == [{"node": 0, "epoch": 5, "method": "reference", "error": 0.0}]
-    assert manifest["nodes"] == [0] and manifest["excluded"] == []
+    assert manifest["nodes"] == [0]
+    assert manifest["excluded"] == []
     assert manifest["notes"] == [
         line.strip()
         for line in done.stdout.splitlines()
@@ -117,7 +121,8 @@ def test_an_invalid_record_is_left_out_and_changes_no_time(tmp_path, spoiled):
     bad.insert(40, spoiled(sound[40]))
     collect([write(tmp_path / "sound", n0=sound, n1=node_records(1, 0))], tmp_path / "a", NodeConfig())
     result = collect([write(tmp_path / "bad", n0=bad, n1=node_records(1, 0))], tmp_path / "b", NodeConfig())
-    assert written(tmp_path / "b") == written(tmp_path / "a") and result.skipped_lines == 1
+    assert written(tmp_path / "b") == written(tmp_path / "a")
+    assert result.skipped_lines == 1
     assert sum("left out" in note for note in result.notes) == 1
 
 
@@ -131,7 +136,8 @@ def test_the_timestamp_of_a_forged_event_does_not_affect_alignment(tmp_path, eve
     result = collect([write(tmp_path / "bad", n0=bad, n1=node_records(1, 0))], tmp_path / "b", NodeConfig())
     kept = written(tmp_path / "b")
     forged = kept[0].pop(43)
-    assert result.skipped_lines == 0 and (forged["event"], forged["t"]) == (event, kept[0][42]["t"])
+    assert result.skipped_lines == 0
+    assert (forged["event"], forged["t"]) == (event, kept[0][42]["t"])
     assert kept == written(tmp_path / "a")
 
 
@@ -143,7 +149,8 @@ def test_every_number_that_a_program_may_publish_is_kept(tmp_path):
     ]
     result = collect([write(tmp_path / "in", n0=incarnation, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
     recorded = [r["attributes"][0]["value"]["n"] for r in written(tmp_path / "run")[0] if r["kind"] == "published"]
-    assert result.skipped_lines == 0 and set(recorded) == set(values)
+    assert result.skipped_lines == 0
+    assert set(recorded) == set(values)
 
 
 @pytest.mark.extended
@@ -164,7 +171,8 @@ def test_an_unparsable_line_is_left_out_and_changes_no_time(tmp_path, raw):
     for place in (0, 1, 40, len(sound)):
         cards = write(tmp_path / f"bad-{place}", n0=[*sound[:place], raw, *sound[place:]], n1=node_records(1, 0))
         result = collect([cards], tmp_path / f"b-{place}", NodeConfig())
-        assert written(tmp_path / f"b-{place}") == written(tmp_path / "a") and result.skipped_lines == 1
+        assert written(tmp_path / f"b-{place}") == written(tmp_path / "a")
+        assert result.skipped_lines == 1
 
 
 @pytest.mark.extended_after(6)
@@ -174,7 +182,8 @@ def test_one_wrong_timestamp_does_not_lengthen_an_incarnation(tmp_path, place, t
     incarnation = node_records(0, 1)
     incarnation[place] |= {"t": t}
     result = collect([write(tmp_path / "in", n0=incarnation, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
-    assert result.duration == pytest.approx(75.0, abs=0.5) and result.skipped_lines in (
+    assert result.duration == pytest.approx(75.0, abs=0.5)
+    assert result.skipped_lines in (
         1,
         2,
     )  # 2 if the start record that it contradicts is skipped too
@@ -186,7 +195,8 @@ def test_records_after_hours_of_a_full_disk_stay_valid(tmp_path):
     incarnation += [record(9000, 0, "records_lost", records=700), record(8999.5, 0, "clock", unix_time=WALK + 8999.5)]
     incarnation += [record(9001 + k, 0, "clock", unix_time=WALK + 9001 + k) for k in range(12)]
     result = collect([write(tmp_path / "in", n0=incarnation)], tmp_path / "run", NodeConfig())
-    assert result.duration == 9012.0 and result.notes == ["node 0: 700 of its records could not be written"]
+    assert result.duration == 9012.0
+    assert result.notes == ["node 0: 700 of its records could not be written"]
 
 
 def interleaved(apart: float) -> list[dict]:
@@ -203,7 +213,8 @@ def interleaved(apart: float) -> list[dict]:
 def test_interleaved_incarnations_in_one_file_are_reported_and_excluded(tmp_path, apart):
     cards = write(tmp_path / "in", n0=node_records(0, 1), n1=node_records(1, 0), n2=interleaved(apart))
     result = collect([cards], tmp_path / "run", NodeConfig())
-    assert result.nodes == [0, 1] and result.excluded.keys() == {(2, 100), (2, 101)}
+    assert result.nodes == [0, 1]
+    assert result.excluded.keys() == {(2, 100), (2, 101)}
     assert "node 2, epoch 100 is left out: two processes wrote its log at the same time" in result.notes
     with pytest.raises(CollectError, match="two processes wrote its log"):
         collect([write(tmp_path / "alone", n2=interleaved(apart))], tmp_path / "none", NodeConfig())
@@ -264,9 +275,9 @@ def test_a_full_disk_leaves_no_directory(tmp_path):
         text=True,
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (longest, longest)),
     )
-    assert done.returncode == 2 and "the disk is full (0.jsonl" in done.stderr and done.stderr.count("\n") == 1, (
-        done.stderr
-    )
+    assert done.returncode == 2, done.stderr
+    assert "the disk is full (0.jsonl" in done.stderr, done.stderr
+    assert done.stderr.count("\n") == 1, done.stderr
     assert not (tmp_path / "run").exists()
 
 
@@ -312,9 +323,11 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
     periods = ["2023-11-14 22:13:20 to 22:18:35 UTC", "2023-11-15 22:13:20 to 22:14:35 UTC"]
     for number, epoch, lasts in ((None, 100, 315.0), (1, 100, 315.0), (2, 200, 75.0)):
         result = collect([cards], tmp_path / f"run-{number}", NodeConfig(), number)
-        assert {name[1] for name in result.clocks} == {epoch} and result.duration == pytest.approx(lasts, abs=0.1)
+        assert {name[1] for name in result.clocks} == {epoch}
+        assert result.duration == pytest.approx(lasts, abs=0.1)
         assert result.notes[0].startswith(f"this is walk {number or 1} of 2; `roamcast fleet collect --walk` selects")
-        assert result.period == periods[number == 2] and periods[number != 2] in result.notes[0]
+        assert result.period == periods[number == 2]
+        assert periods[number != 2] in result.notes[0]
         assert result.notes == json.loads((tmp_path / f"run-{number}" / "manifest.json").read_text())["notes"]
     for number in (0, 3, -1):
         with pytest.raises(
@@ -322,7 +335,8 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
         ):
             collect([cards], tmp_path / "none", NodeConfig(), number)
     done = here("fleet", "collect", "--no-analysis", cards, "--out", tmp_path / "run", "--walk", "2", cwd=tmp_path)
-    assert done.returncode == 0 and "75.0 s; 2023-11-15 22:13:20 to 22:14:35 UTC" in done.stdout.splitlines()[0]
+    assert done.returncode == 0
+    assert "75.0 s; 2023-11-15 22:13:20 to 22:14:35 UTC" in done.stdout.splitlines()[0]
 
 
 @pytest.mark.extended
@@ -332,7 +346,8 @@ def test_undated_walks_come_last_and_can_be_selected(tmp_path):
     result = collect([cards], tmp_path / "a", NodeConfig())
     assert result.duration == pytest.approx(75.0, abs=0.1) or "walk 2" in result.notes[0]
     result = collect([cards], tmp_path / "b", NodeConfig(), 2)
-    assert "this is walk 2" in result.notes[0] and result.duration > 300
+    assert "this is walk 2" in result.notes[0]
+    assert result.duration > 300
     assert result.period == "315 s at an unknown time (no wall clock can be trusted)"
 
 

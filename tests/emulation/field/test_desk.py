@@ -70,7 +70,8 @@ def test_collect_reports_the_skew_and_clips_to_the_scenario_duration(tmp_path, c
     logs = write(tmp_path / "logs", n0=log(0, 10.0), n1=log(1, start))
     out = tmp_path / "desk"
     assert main(["fleet", "collect", "--no-analysis", str(logs), "--out", str(out)]) == code
-    assert message in capsys.readouterr().out and bool(read(out).invalid_because) == bool(code)
+    assert message in capsys.readouterr().out
+    assert bool(read(out).invalid_because) == bool(code)
     records = written(out)[0]
     assert records[-1] == record(40, 0, "node_stopped", epoch=100)
     assert next(r["t"] for r in records if r.get("event") == "0.100.30") == pytest.approx(20, abs=0.1)
@@ -92,4 +93,5 @@ def test_drift_counts_although_the_nodes_started_together():
     clocks = {(node, 1): Clock((0.0, 3600.0), (0.0, 0.15 * node), DATAGRAMS, 0.001) for node in (0, 1)}
     loaded = {name: {"start": 0.0, "duration": 3600.0, "scenario_host": name[0]} for name in clocks}
     result = desk.evaluate(loaded, clocks, dict.fromkeys(clocks, Observations(0.0, 3600.0)))
-    assert result.skew == pytest.approx(0.15) and result.invalid_because
+    assert result.skew == pytest.approx(0.15)
+    assert result.invalid_because

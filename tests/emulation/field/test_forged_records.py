@@ -33,7 +33,8 @@ def test_a_recording_of_another_walk_does_not_join_the_two(tmp_path, replayed):
     two = with_records(two, record(30, 2, "datagram_sent", counter=32))
     cards = write(tmp_path / "in", n0=with_records(node_records(0, 1), replayed), n1=one + node_records(1, 0), n2=two)
     result = collect([cards], tmp_path / "run")
-    assert set(result.clocks) == {(0, 100), (1, 100)} and set(result.excluded) == {(1, 7), (2, 7)}
+    assert set(result.clocks) == {(0, 100), (1, 100)}
+    assert set(result.excluded) == {(1, 7), (2, 7)}
 
 
 def test_forged_datagrams_that_outnumber_the_true_samples_move_no_clock_and_widen_its_bound(tmp_path):
@@ -44,7 +45,8 @@ def test_forged_datagrams_that_outnumber_the_true_samples_move_no_clock_and_wide
     )
     result = collect([cards], tmp_path / "run")
     assert result.clocks[1, 100].offset(30) == pytest.approx(result.clocks[0, 100].offset(30), abs=0.01)
-    assert result.clocks[1, 100].error > 20 and any("contradictory timestamps" in note for note in result.notes)
+    assert result.clocks[1, 100].error > 20
+    assert any("contradictory timestamps" in note for note in result.notes)
 
 
 def with_delivery(t: float, event: str, published: float) -> list[dict]:
@@ -68,4 +70,5 @@ def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing)
     notes(tmp_path, n0=with_delivery(63.5, event, 63.0), n1=node_records(1, 0)[:-1])
     result = analyse_run(runs.read(tmp_path / "run"))
     output = "\n".join(result.notes)
-    assert result.numbers["unrecorded"] == missing and f"{missing} publications are not on record" in output
+    assert result.numbers["unrecorded"] == missing
+    assert f"{missing} publications are not on record" in output

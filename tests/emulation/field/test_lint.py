@@ -145,7 +145,8 @@ def test_missing_segments_before_the_current_file_are_reported(tmp_path, segment
         (tmp_path / "segment" / "0.jsonl").rename(cards / f"0.jsonl.{number}")
     result = collect([cards], tmp_path / "run", NodeConfig()).notes
     [note] = result
-    assert note.startswith(f"node 0: segments of 0.jsonl are missing (.{len(there) + 1}") and f".{segment - 1})" in note
+    assert note.startswith(f"node 0: segments of 0.jsonl are missing (.{len(there) + 1}")
+    assert f".{segment - 1})" in note
 
 
 @pytest.mark.parametrize(

@@ -60,7 +60,8 @@ def test_checksums_of_intact_logs_match(tmp_path, budget, crash):
     path = tmp_path / "0.jsonl"
     for epoch in (100, 101, 102):
         write_as_node(path, epoch, until=101, budget=budget, crash=crash)
-    assert bool(rotated_files(path)) == (budget is not None) and checksum_failures(path) == []
+    assert bool(rotated_files(path)) == (budget is not None)
+    assert checksum_failures(path) == []
     for segment in [*rotated_files(path), path]:
         segment.write_bytes(segment.read_bytes().replace(b"\n", b"\r\n"))
     assert checksum_failures(path) == []
@@ -171,7 +172,8 @@ def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[
 def test_collect_drops_and_counts_duplicated_lines(tmp_path, lines):
     result = collect([write(tmp_path / "in", n0=lines)], tmp_path / "run")
     copies = len(lines) - len(LIFE)
-    assert list(records.read(tmp_path / "run" / "nodes" / "0.jsonl")) == LIFE and result.skipped_lines == copies
+    assert list(records.read(tmp_path / "run" / "nodes" / "0.jsonl")) == LIFE
+    assert result.skipped_lines == copies
     assert any("left out: duplicate" in note for note in result.notes) == bool(copies)
 
 
@@ -181,18 +183,17 @@ def test_collect_drops_and_counts_duplicated_lines(tmp_path, lines):
 def test_the_analysis_drops_and_counts_duplicated_lines(tmp_path, monkeypatch, lines, tasks):
     result, tables = ingested(tmp_path, lines, tasks, monkeypatch)
     assert tables == {one["kind"]: [r["t"] for r in LIFE if r["kind"] == one["kind"]] for one in LIFE}
-    assert (
-        result.sums["datagrams"]["datagrams_sent"].sum() == 8
-        and not result.clock_jumps
-        and not result.double_deliveries
-    )
+    assert result.sums["datagrams"]["datagrams_sent"].sum() == 8
+    assert not result.clock_jumps
+    assert not result.double_deliveries
     assert result.duplicates == ({} if lines is LIFE else {"0.jsonl": len(lines) - len(LIFE)})
 
 
 @pytest.mark.parametrize("tasks", [1, 2])
 def test_a_duplicated_line_is_found_across_a_split_boundary(tmp_path, monkeypatch, tasks):
     result, tables = ingested(tmp_path, [LIFE[TRAFFIC]] * 2, tasks, monkeypatch)
-    assert result.duplicates == {"0.jsonl": 1} and tables == {"traffic": [1]}
+    assert result.duplicates == {"0.jsonl": 1}
+    assert tables == {"traffic": [1]}
 
 
 @pytest.mark.extended
@@ -201,7 +202,8 @@ def test_two_deliveries_in_one_instant_both_count_and_are_reported(tmp_path, mon
     result, tables = ingested(tmp_path / "in", lines, 1, monkeypatch)
     collect([tmp_path / "in" / "0.jsonl"], tmp_path / "run")
     output = "\n".join(map(str, check_lines(runs.read(tmp_path / "run"), result)))
-    assert tables["delivered"] == [4.2, 4.2] and "deliveries are recorded twice at one instant in 0.jsonl (1)" in output
+    assert tables["delivered"] == [4.2, 4.2]
+    assert "deliveries are recorded twice at one instant in 0.jsonl (1)" in output
     assert "as after a bad copy, were left out: 0.jsonl (1)" in output
 
 

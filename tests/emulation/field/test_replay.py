@@ -57,7 +57,8 @@ def test_publications_keep_their_attributes_sizes_and_options(tmp_path):
         {(host, round(e.time, 6)): (e.attributes, len(e.payload), e.options) for _, host, e in all_events(scenario)}
         for scenario in (walk, topologies.load(path / "scenario.toml"))
     )
-    assert len(planned) == 12 and replayed == planned
+    assert len(planned) == 12
+    assert replayed == planned
 
 
 @pytest.mark.extended
@@ -67,17 +68,21 @@ def test_a_walk_and_its_replays_agree_with_the_ground_truth(tmp_path):
     path = collect([walks.write_logs(scenario, tmp_path / "logs")], tmp_path / "walk", scenario=scenario).path
     truth = simulate(scenario, tmp_path / "truth")
     walk = analyse_run(path, report=True).numbers
-    assert truth["bound"] < 0.9 and walk["bound"] == pytest.approx(truth["bound"], abs=0.02)
+    assert truth["bound"] < 0.9
+    assert walk["bound"] == pytest.approx(truth["bound"], abs=0.02)
     assert walk["lost_partitioned"] == pytest.approx(truth["lost_partitioned"], rel=0.1)
     assert "bound from observed contacts" in (report := (path / "report.html").read_text())
-    assert "Recovered events" in report and "gossip rounds on average" not in report
+    assert "Recovered events" in report
+    assert "gossip rounds on average" not in report
 
     replay = topologies.load(path / "scenario.toml")
     assert {row.payload for row in replay.logged_publications()} == {40}
     replayed = simulate(replay, tmp_path / "replay")
-    assert replayed["expected"] == walk["expected"] and replayed["ratio"] == pytest.approx(walk["ratio"], abs=0.03)
+    assert replayed["expected"] == walk["expected"]
+    assert replayed["ratio"] == pytest.approx(walk["ratio"], abs=0.03)
     comparison = load([path, tmp_path / "replay"]).compare()
-    assert list(comparison.comparisons[0].settings) == ["run.world"] and "observed bound" in str(comparison)
+    assert list(comparison.comparisons[0].settings) == ["run.world"]
+    assert "observed bound" in str(comparison)
 
     flood = {"node.strategy": "flood", "node.tree": "none"}
     predicted = simulate(topologies.load(path / "scenario.toml", flood), tmp_path / "predicted")

@@ -20,7 +20,8 @@ def load(folder, old="", new=""):
 
 def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
     fleet = load(tmp_path, "id = 3,", 'id = 3, user = "ann", gpsd = "phone", radio.addresses = ["10.0.0.3/24"],')
-    assert bundle.prepare_keys(fleet, create=True) and not bundle.prepare_keys(fleet, create=True)
+    assert bundle.prepare_keys(fleet, create=True)
+    assert not bundle.prepare_keys(fleet, create=True)
     text = bundle.files(fleet, fleet.devices[3])[agent.NODE_FILE].decode()
     file = settings.parse(agent.NODE_FILE, tomllib.loads(text))
     assert (file.keys["node"], file.keys["gpsd"], file.config.encryption, file.config.secret) == (3, "phone", True, "")
@@ -54,7 +55,9 @@ def test_a_fleet_file_in_place_of_a_scenario(tmp_path):
 
 def test_a_repeated_host_is_left_out(tmp_path):
     fleet = load(tmp_path, "roam-7", "roam-6")
-    assert len(fleet.devices) == 6 and len(fleet.conflicts) == 1 and "the same host" in fleet.conflicts[0]
+    assert len(fleet.devices) == 6
+    assert len(fleet.conflicts) == 1
+    assert "the same host" in fleet.conflicts[0]
 
 
 def test_flooding_keeps_its_beacons(tmp_path):

@@ -41,7 +41,9 @@ def fleet(bed, verb, *options):
 def only_error(bed, verb) -> str:
     result = fleet(bed, verb)
     [line] = result.stderr.splitlines()
-    assert result.returncode == 1 and FAULTY in line and "roam-0.local" in result.stdout
+    assert result.returncode == 1
+    assert FAULTY in line
+    assert "roam-0.local" in result.stdout
     return line
 
 
@@ -82,7 +84,8 @@ def test_mixed_versions_and_a_device_that_joins_late(bed):
     assert f"up to date\n{FAULTY}: installed" in fleet(bed, "deploy").stdout
     assert f"already running\n{FAULTY}: joined" in fleet(bed, "start").stdout
     first, second = map(json.loads, fleet(bed, "status", "--json").stdout.splitlines())
-    assert first["run"] == second["run"] and second["node"]["node"] == 1
+    assert first["run"] == second["run"]
+    assert second["node"]["node"] == 1
 
 
 @pytest.mark.parametrize(("folder", "verbs"), [("/opt", "deploy"), ("/var/lib", "deploy start status")])
@@ -205,7 +208,8 @@ def test_a_signed_desk_replay_and_an_interrupted_collection(bed):
         assert fleet(bed, "stop").returncode == 0
     result = fleet(bed, "collect", "--no-analysis", "--out", "desk")
     print(result.stdout)
-    assert result.returncode == 0 and "kept in step" in result.stdout, result.stderr
+    assert result.returncode == 0, result.stderr
+    assert "kept in step" in result.stdout, result.stderr
     records = list(map(json.loads, (bed.folder / "desk/nodes/0.jsonl").read_text().splitlines()))
     assert sum(record["kind"] == "published" for record in records) == 12
     assert 4.9 < max(r["t"] for r in records if r["kind"] == "delivered" and r["event"].startswith("1.")) < 6.1

@@ -42,7 +42,8 @@ def test_from_fresh_devices_to_an_analysed_walk(tmp_path, monkeypatch, container
             text = text.replace(f'"{device.host}"', f'"{device.host}", mqtt = ["sensors/#"]')
         (tmp_path / "fleet.toml").write_text(text)
         laptop([*wheels, *container_platform])
-        assert laptop(deploy).count("installed") == 8 and "downloading" not in printed[-1]
+        assert laptop(deploy).count("installed") == 8
+        assert "downloading" not in printed[-1]
         assert laptop(start).count("started") == 8
         assert laptop(status).count("running") == 8
         walk(bed)
@@ -57,10 +58,12 @@ def test_from_fresh_devices_to_an_analysed_walk(tmp_path, monkeypatch, container
         result = here(*collect, cwd=tmp_path)  # shares this process's Spark
         printed.append(result.stdout + result.stderr)
         print(printed[-1])
-        assert result.returncode == 0 and "8 nodes" in result.stdout
+        assert result.returncode == 0
+        assert "8 nodes" in result.stdout
         assert result.stdout.count("of which 0 kB are new") == 7
         assert "on the map: 0, 1, 2, 3, 4, 5, 6, 7" in result.stdout
-        assert cards and all(path.read_bytes() == data for path, data in cards.items())
+        assert cards
+        assert all(path.read_bytes() == data for path, data in cards.items())
         assert (tmp_path / "runs/walk/report.html").is_file()
         assert_no_secret_leaks(bed, "".join(printed))
 
@@ -104,7 +107,9 @@ def walk(bed: testbed.Bed) -> None:
 
 
 def assert_no_secret_leaks(bed: testbed.Bed, printed: str) -> None:
-    assert len(bed.air) > 100_000 and b"heartbeat" not in bed.air and b"wide-open" not in bed.air
+    assert len(bed.air) > 100_000
+    assert b"heartbeat" not in bed.air
+    assert b"wide-open" not in bed.air
     file = (bed.folder / "fleet.keys").read_bytes()
     key = tomllib.loads(file.decode())["keys"]["0"]
     journals = "".join(device.shell("journalctl --all") for device in bed.devices)

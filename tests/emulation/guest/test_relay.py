@@ -22,7 +22,8 @@ def test_the_relay_carries_more_than_its_window_and_answers_after_a_half_close(t
     for thread in threads:
         thread.start()
     with server, server.makefile("rb") as request:
-        assert request.read() == CONTENT and len(CONTENT) > relay.CHUNK * relay.WINDOW
+        assert request.read() == CONTENT
+        assert len(CONTENT) > relay.CHUNK * relay.WINDOW
         server.sendall(b"done")
     with client, client.makefile("rb") as answer:
         assert answer.read() == b"done"

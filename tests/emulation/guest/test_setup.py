@@ -52,7 +52,8 @@ def refused(capsys):
 def test_a_build_without_a_compiler_names_the_packages(refused, monkeypatch):
     monkeypatch.setattr(cache.programs, "which", lambda program: None)
     output = refused("guest", "build")
-    assert "apt install gcc make" in output and not cache.root().exists()
+    assert "apt install gcc make" in output
+    assert not cache.root().exists()
 
 
 @x86
@@ -60,7 +61,8 @@ def test_a_build_without_a_compiler_names_the_packages(refused, monkeypatch):
 def test_a_build_without_space_or_network_leaves_nothing(refused, monkeypatch, space, fragment):
     monkeypatch.setattr(uml, "TOOLS", {})
     monkeypatch.setattr(uml, "DISK_SPACE", space)
-    assert fragment in refused("guest", "build") and not any(cache.root().glob("*"))
+    assert fragment in refused("guest", "build")
+    assert not any(cache.root().glob("*"))
 
 
 @pytest.mark.extended
@@ -81,7 +83,8 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
     fcntl.flock(other, fcntl.LOCK_EX)
     assert "wait for it to finish" in refused("guest", "build")
     os.close(other)
-    assert main(["guest", "build"]) == 0 and list(cache.root().iterdir()) == [cache.folder()]
+    assert main(["guest", "build"]) == 0
+    assert list(cache.root().iterdir()) == [cache.folder()]
 
 
 @pytest.mark.parametrize(
@@ -93,7 +96,8 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
     ],
 )
 def test_virtual_time_is_refused_where_it_cannot_work(refused, words, fragment):
-    assert fragment in refused("run", "s.toml", "--virtual-time", "--no-analysis", *words) and not Path("runs").exists()
+    assert fragment in refused("run", "s.toml", "--virtual-time", "--no-analysis", *words)
+    assert not Path("runs").exists()
 
 
 @x86
@@ -102,7 +106,8 @@ def test_a_cache_that_make_cannot_use_is_refused_before_the_download(refused, mo
     monkeypatch.setattr(uml, "TOOLS", {})
     Path(name).mkdir()
     Path("roamcast").symlink_to(name)
-    assert "spaces or colons" in refused("guest", "build") and not os.listdir(name)
+    assert "spaces or colons" in refused("guest", "build")
+    assert not os.listdir(name)
 
 
 @pytest.mark.parametrize("words", [RUN, COMMAND])
@@ -114,14 +119,17 @@ def test_a_damaged_guest_is_named_and_leaves_nothing(refused, words, kernel, fra
     cache.folder().mkdir(parents=True)
     (cache.folder() / "linux").symlink_to(kernel)
     output = refused(*words)
-    assert fragment in output and f"{cache.folder()} is damaged" in output and not Path("run").exists()
+    assert fragment in output
+    assert f"{cache.folder()} is damaged" in output
+    assert not Path("run").exists()
 
 
 @pytest.mark.parametrize("words", [RUN, COMMAND])
 def test_an_unusable_temporary_folder_is_refused(refused, monkeypatch, words):
     cache.folder().mkdir(parents=True)
     monkeypatch.setattr(machine, "TEMPORARY", "/proc")
-    assert "/proc: cannot write the guest's files" in refused(*words) and not Path("run").exists()
+    assert "/proc: cannot write the guest's files" in refused(*words)
+    assert not Path("run").exists()
 
 
 def test_a_deleted_working_directory_is_refused(refused):
@@ -172,4 +180,5 @@ def test_a_build_accepts_a_tarball_of_the_tested_series_only(refused, monkeypatc
             for name in ("Makefile", uml.ENTROPY[0]):
                 tarball.add("Makefile", f"linux-{version}/{name}")
     assert "no source tarball of Linux 6.1" in refused("guest", "build", "--source", "linux-6.12.1.tar.gz")
-    assert main(["guest", "build", "--source", "linux-6.1.200.tar.gz"]) == 0 and cache.is_built()
+    assert main(["guest", "build", "--source", "linux-6.1.200.tar.gz"]) == 0
+    assert cache.is_built()

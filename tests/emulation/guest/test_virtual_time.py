@@ -52,7 +52,8 @@ def recorded(folder: Path, world: str, *words: str, **options) -> dict[str, byte
     """Run SCENARIO, which must be valid; the files of its run directory, except the manifest."""
     (folder / "s.toml").write_text(SCENARIO.replace("log_distance", "unit_disk") if world == "mininet" else SCENARIO)
     done = roamcast(folder, *RUN, "--world", world, *words, **options)
-    assert done.returncode == 0 and "expected load" not in done.stderr, done.stderr
+    assert done.returncode == 0, done.stderr
+    assert "expected load" not in done.stderr, done.stderr
     assert manifest(folder)["workload"]["delivered"] > manifest(folder)["workload"]["published"] > 20
     files = [file for file in (folder / "run").rglob("*") if not file.is_dir() and file.name != "manifest.json"]
     return {str(file.relative_to(folder)): file.read_bytes() for file in files}
@@ -126,8 +127,10 @@ def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_host_stalls_are_harmless(t
         text = "".join(f"{number}\n" for number in range(300_000))
         script = "cat; echo $ROAMCAST_ADDRESS >&2; cat /proc/net/dev >&2; exit 7"
         done = roamcast(tmp_path, "exec", "run", 1, "--", "sh", "-c", script, input=text)
-        assert done.returncode == 7 and done.stdout == text
-        assert done.stderr.startswith("10.0.0.2\n") and "wlan0" in done.stderr
+        assert done.returncode == 7
+        assert done.stdout == text
+        assert done.stderr.startswith("10.0.0.2\n")
+        assert "wlan0" in done.stderr
         assert roamcast(tmp_path, "exec", "run", 1, "--", "no-such-program").returncode == 127
 
         words = [*CLI, "sub", "--run", "run", "--host", "0", "-C", "1", 'word = "hello"']
@@ -142,7 +145,8 @@ def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_host_stalls_are_harmless(t
             time.sleep(pause)
         caller.send_signal(signal.SIGINT)
         assert caller.wait(TIMEOUT) == 130
-    assert manifest(tmp_path)["outcome"] == "interrupted" and manifest(tmp_path)["fidelity"]["valid"]
+    assert manifest(tmp_path)["outcome"] == "interrupted"
+    assert manifest(tmp_path)["fidelity"]["valid"]
     assert not (tmp_path / "run/control").exists()
     assert roamcast(tmp_path, "exec", "run", 1, "--", "true").returncode == 2
 
@@ -153,7 +157,8 @@ def test_killing_the_caller_ends_the_guest_even_if_its_watchers_got_sigterm(tmp_
         signal_watchers(caller, signal.SIGTERM)
         caller.kill()
     until(lambda: not (tmp_path / "run/live.json").exists())
-    assert manifest(tmp_path)["outcome"] == "killed" and not (tmp_path / "run/control").exists()
+    assert manifest(tmp_path)["outcome"] == "killed"
+    assert not (tmp_path / "run/control").exists()
 
 
 @pytest.mark.wifi
@@ -176,14 +181,17 @@ def test_killing_the_guest_fails_the_run_and_keeps_its_records(tmp_path):
         os.killpg(kernel, signal.SIGKILL)
         assert caller.wait(TIMEOUT) == 1
     assert "the guest stopped unexpectedly (signal 9)" in manifest(tmp_path)["reason"]
-    assert manifest(tmp_path)["fidelity"]["valid"] is False and (tmp_path / "run/nodes/0.jsonl").stat().st_size
+    assert manifest(tmp_path)["fidelity"]["valid"] is False
+    assert (tmp_path / "run/nodes/0.jsonl").stat().st_size
 
 
 @pytest.mark.wifi
 def test_a_run_that_the_guest_refuses_leaves_nothing(tmp_path):
     (tmp_path / "s.toml").write_text(PAIR + '[hosts]\ncommand = ["no-such-program"]\n')
     done = roamcast(tmp_path, *RUN, "--world", "netns", "--allow-commands")
-    assert done.returncode == 2 and "there is no such program" in done.stderr and not (tmp_path / "run").exists()
+    assert done.returncode == 2
+    assert "there is no such program" in done.stderr
+    assert not (tmp_path / "run").exists()
 
 
 @pytest.mark.wifi
@@ -192,7 +200,8 @@ def test_a_command_has_no_route_out_and_changes_only_shared_folders(tmp_path):
     script = "touch kept ../lost; test -w /etc && echo writable; tail -n +2 /proc/net/route; sleep 100; exit 5"
     done = roamcast(tmp_path / "here", "guest", "run", "--", "sh", "-c", script)
     assert (done.returncode, done.stdout) == (5, "")
-    assert (tmp_path / "here/kept").exists() and not (tmp_path / "lost").exists()
+    assert (tmp_path / "here/kept").exists()
+    assert not (tmp_path / "lost").exists()
 
 
 @pytest.mark.wifi
@@ -220,7 +229,8 @@ def test_the_output_of_a_job_that_crashes_is_kept():
     with machine.create() as guest:
         guest.boot([], [CLI[0], "-S", "-c", "print('before'); 1 / 0"], machine.MEMORY, 0)
         until(lambda: guest.poll() or any(Mailbox(guest.scratch, "exit").received()))
-        assert "before" in guest.output() and guest.error_summary(1) == "ZeroDivisionError: division by zero"
+        assert "before" in guest.output()
+        assert guest.error_summary(1) == "ZeroDivisionError: division by zero"
 
 
 @pytest.mark.wifi
@@ -237,7 +247,8 @@ def test_a_program_that_never_waits_ends_the_guest(monkeypatch):
 def test_a_run_directory_that_would_vanish_with_the_guest_is_refused(tmp_path):
     (tmp_path / "s.toml").write_text(PAIR)
     done = roamcast(tmp_path, "guest", "run", "--", *CLI, "run", "s.toml", "--no-analysis", "--out", "/tmp/lost")
-    assert done.returncode == 2 and "/tmp/lost: would be lost when the guest ends" in done.stderr
+    assert done.returncode == 2
+    assert "/tmp/lost: would be lost when the guest ends" in done.stderr
 
 
 @pytest.mark.wifi
@@ -260,9 +271,12 @@ def test_a_disk_that_fills_up_under_the_run_and_the_guest_keeps_the_records(tmp_
         monkeypatch.setattr(machine, "TEMPORARY", str(tmp_path))
         monkeypatch.chdir(tmp_path)
         Path("s.toml").write_text(PAIR + "[workload]\nkinds = 1\nsubscriptions = 1\npublish_interval = 0.05\n")
-        assert main([*RUN, "--world", "netns"]) == 1 and "The disk is full" in capsys.readouterr().out
-        assert manifest(tmp_path)["outcome"] == "disk_full" and "valid" in manifest(tmp_path)["fidelity"]
-        assert Path("run/nodes/0.jsonl").stat().st_size and sorted(os.listdir()) == ["run", "s.toml"]
+        assert main([*RUN, "--world", "netns"]) == 1
+        assert "The disk is full" in capsys.readouterr().out
+        assert manifest(tmp_path)["outcome"] == "disk_full"
+        assert "valid" in manifest(tmp_path)["fidelity"]
+        assert Path("run/nodes/0.jsonl").stat().st_size
+        assert sorted(os.listdir()) == ["run", "s.toml"]
     finally:
         subprocess.run(["umount", "--lazy", tmp_path], check=True)
 
@@ -279,5 +293,6 @@ def test_host_commands_use_the_callers_search_paths(tmp_path, parent):
         variables = environment(PATH=f"{folder}:{os.environ['PATH']}")
         variables["PYTHONPATH"] += f":{folder}"
         done = roamcast(tmp_path, *RUN, "--world", "netns", "--allow-commands", env=variables)
-        assert done.returncode == 0 and not Path(folder, "written").exists(), done.stderr
+        assert done.returncode == 0, done.stderr
+        assert not Path(folder, "written").exists(), done.stderr
     assert (tmp_path / "run/programs/0.log").read_text().strip() == variables["PYTHONPATH"]

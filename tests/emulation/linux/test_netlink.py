@@ -10,7 +10,8 @@ from roamcast.emulation.linux import netlink
 def test_batches_are_split_at_message_boundaries():
     whole = netlink.permanent_neighbors(500)
     pieces = list(netlink._batches(whole))
-    assert len(pieces) > 1 and sum(map(len, pieces)) == len(whole)
+    assert len(pieces) > 1
+    assert sum(map(len, pieces)) == len(whole)
     for piece in pieces:
         at = 0
         flags = 0
@@ -18,4 +19,5 @@ def test_batches_are_split_at_message_boundaries():
             assert not flags & netlink.ACKNOWLEDGE
             length, _, flags = struct.unpack_from("=IHH", piece, at)
             at += length
-        assert at == len(piece) and flags & netlink.ACKNOWLEDGE
+        assert at == len(piece)
+        assert flags & netlink.ACKNOWLEDGE

@@ -72,8 +72,10 @@ def test_events_cross_a_relay_that_crashes(tmp_path, system, settings):
     assert {item.code for item in result.diagnostics if item.level == "warning"} <= {"congestion"}
     with safety():
         assert numbers["twice"] == 0
-    assert numbers["expected"] >= 8 and numbers["ratio"] == numbers["bound"] == 1
-    assert numbers["beyond_bound"] == 0 and math.isnan(numbers["hops_mean"])
+    assert numbers["expected"] >= 8
+    assert numbers["ratio"] == numbers["bound"] == 1
+    assert numbers["beyond_bound"] == 0
+    assert math.isnan(numbers["hops_mean"])
     assert numbers["latency_p99"] > 0.5  # the events of the outage
     assert numbers["airtime_share"] * 25 > numbers["deliveries"] * 4000 * 8 / result.run.scenario["radio"]["data_rate"]
     assert runs.manifest(out)["middleware"]["settings"].keys() > settings.keys()
@@ -87,13 +89,15 @@ def test_events_cross_a_relay_over_802_11(tmp_path, system):
     done = guest.roamcast(tmp_path, "run", runs.scenario_file(tmp_path, CHAIN), *options)
     assert done.returncode == 0, done.stderr
     numbers = analyse_run(tmp_path / "run").numbers
-    assert numbers["ratio"] == 1 and numbers["airtime_share"] > 0
+    assert numbers["ratio"] == 1
+    assert numbers["airtime_share"] > 0
 
 
 def test_a_slow_start_is_latency_in_a_valid_run(run_example):
     out = run_example("threading.Event().wait(3.5 if self.host.id == 0 else 0)", run__fidelity__stall=2)
     result = analyse_run(out)
-    assert not result.run.invalid_because and result.numbers["latency_p99"] > 1
+    assert not result.run.invalid_because
+    assert result.numbers["latency_p99"] > 1
     assert result.numbers["delivered"] == result.numbers["lost_unknown"] > 0  # one hop only
     assert (out / "parts/mine.py").exists()
 
@@ -104,11 +108,13 @@ def test_faults_reach_the_daemons(run_example):
     for host in range(3):
         lines = (out / f"programs/{host}/sh.log").read_text().split()
         times = [float(line) - runs.manifest(out)["epoch"] for line in lines]
-        assert not any(3 < time < 4.9 for time in times) and (times[-1] > 3) == (host == 2)
+        assert not any(3 < time < 4.9 for time in times)
+        assert (times[-1] > 3) == (host == 2)
 
 
 def test_a_failure_makes_the_run_invalid(run_example):
     out = run_example('self.host.spawn("false") if self.host.id else 1 / 0')
     assert len(runs.manifest(out)["fidelity"]["invalid_because"]) == 3
     log = (out / "hosts.log").read_text()
-    assert "ZeroDivisionError" in log and "host 1: false ended with exit code 1; see programs/1/false.log" in log
+    assert "ZeroDivisionError" in log
+    assert "host 1: false ended with exit code 1; see programs/1/false.log" in log

@@ -28,7 +28,8 @@ def test_a_broadcast_reaches_all_in_range_and_nobody_else():
         (0, 1, b"hello"),
         (2, 1, b"hello"),
     ]
-    assert air.medium.counts["broadcasts"] == 1 and air.medium.counts["receptions"] == 2
+    assert air.medium.counts["broadcasts"] == 1
+    assert air.medium.counts["receptions"] == 2
 
 
 def test_a_unicast_reaches_only_its_addressee():
@@ -63,21 +64,24 @@ def test_without_carrier_sense_every_host_has_the_channel_to_itself():
     air = Air(line(3), carrier_sense=False)
     air.at(1.0, 0, None)
     air.at(1.0, 2, None)
-    assert len(air.run().got) == 2 and air.medium.counts["collided"] == 0
+    assert len(air.run().got) == 2
+    assert air.medium.counts["collided"] == 0
 
 
 def test_hidden_terminals_collide_at_the_host_between_them():
     air = Air(line(3))
     air.at(1.0, 0, None, b"a" * 1000)
     air.at(1.0005, 2, None, b"b" * 1000)
-    assert air.run().got == [] and air.medium.counts["collided"] == 2
+    assert air.run().got == []
+    assert air.medium.counts["collided"] == 2
 
 
 def test_a_host_cannot_hear_while_it_sends():
     air = Air(line(2))
     air.at(1.0, 0, None)
     air.at(1.0 + ieee80211.SLOT / 3, 1, None)  # too soon to sense the other
-    assert air.run().got == [] and air.medium.counts["collided"] == 2
+    assert air.run().got == []
+    assert air.medium.counts["collided"] == 2
 
 
 def test_retries_deliver_a_unicast_despite_a_collision():
@@ -85,14 +89,16 @@ def test_retries_deliver_a_unicast_despite_a_collision():
     air.at(1.0, 0, 1, b"a" * 1000)
     air.at(1.0001, 2, 1, b"b" * 1000)
     assert sorted(got[2] for got in air.run().got) == [0, 2]
-    assert air.medium.counts["retries"] > 0 and air.medium.counts["gave_up"] == 0
+    assert air.medium.counts["retries"] > 0
+    assert air.medium.counts["gave_up"] == 0
 
 
 def test_an_unacknowledged_unicast_is_dropped_after_its_retries():
     air = Air(line(4), retries=5)
     air.at(1.0, 0, 3)
     assert air.run().got == []
-    assert air.medium.counts["unicasts"] == 1 and air.medium.counts["retries"] == 5
+    assert air.medium.counts["unicasts"] == 1
+    assert air.medium.counts["retries"] == 5
     assert air.medium.counts["gave_up"] == 1
 
 
@@ -101,7 +107,8 @@ def test_a_lost_acknowledgement_does_not_deliver_twice():
     for second in range(50):
         air.at(float(second), 0, 1)
     assert len(air.run(60.0).got) == 50
-    assert air.medium.counts["retries"] == 200 and air.medium.counts["gave_up"] == 50
+    assert air.medium.counts["retries"] == 200
+    assert air.medium.counts["gave_up"] == 50
 
 
 def test_links_are_lossy_in_one_direction():
@@ -216,7 +223,8 @@ def test_link_records_have_the_exact_contact_times():
         if time < 60.0:
             kind = "radio_up" if begins else "radio_down"
             expected |= {(time, kind, a, b), (time, kind, b, a)}
-    assert reported == expected and len(reported) > 50
+    assert reported == expected
+    assert len(reported) > 50
 
 
 def test_log_distance_falls_smoothly_with_distance():
@@ -225,7 +233,8 @@ def test_log_distance_falls_smoothly_with_distance():
     model = air.medium._propagation
     chances = [model.probability(0, host, 0.0) for host in range(1, 60)]
     assert all(near >= far for near, far in itertools.pairwise(chances))
-    assert chances[0] > 0.999 and chances[-1] < 0.01
+    assert chances[0] > 0.999
+    assert chances[-1] < 0.01
     assert max(near - far for near, far in itertools.pairwise(chances)) < 0.25
 
 
@@ -235,7 +244,8 @@ def test_shadowing_is_log_normal_symmetric_and_drifts():
     values = [model.shadowing(a, b, 100.0) for a in range(60) for b in range(a)]
     mean = sum(values) / len(values)
     deviation = math.sqrt(sum((v - mean) ** 2 for v in values) / len(values))
-    assert abs(mean) < 0.6 and deviation == pytest.approx(6.0, rel=0.1)
+    assert abs(mean) < 0.6
+    assert deviation == pytest.approx(6.0, rel=0.1)
     assert model.shadowing(3, 7, 100.0) == model.shadowing(7, 3, 100.0)
     steps = [model.shadowing(3, 7, t / 10) - model.shadowing(3, 7, (t + 1) / 10) for t in range(1000)]
     assert 0 < max(map(abs, steps)) < 1.5
@@ -279,7 +289,8 @@ def test_a_longer_range_makes_a_one_way_link_without_acknowledgements():
     air = Air(line(2, 200), overrides={0: 250}, done=finished.append)
     air.at(1, 0, 1)
     air.at(2, 1, None)
-    assert [row[1:3] for row in air.run().got] == [(1, 0)] and air.links() == {(0, 1)}
+    assert [row[1:3] for row in air.run().got] == [(1, 0)]
+    assert air.links() == {(0, 1)}
     assert (finished[0].acknowledged, finished[0].tries) == (False, 8)
     air.medium.host_down(1)
     assert air.links() == set()

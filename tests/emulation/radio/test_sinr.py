@@ -44,7 +44,8 @@ def test_a_transmitting_host_receives_nothing():
     air = Air(line(2, 10), **STEADY)
     air.at(1, 0, None)
     air.at(1, 1, None)
-    assert air.run().got == [] and air.medium.counts["collided"] == 2
+    assert air.run().got == []
+    assert air.medium.counts["collided"] == 2
 
 
 @pytest.mark.parametrize(

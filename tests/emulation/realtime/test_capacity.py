@@ -16,5 +16,9 @@ def test_the_forecast_grows_with_hosts_and_events():
     park = os.path.join(os.path.dirname(topologies.__file__), "park-30.toml")
     usual = expected(park)
     busy = expected(park, workload__publish_interval=0.01)
-    assert 0.05 < usual.processors < 0.5 and not usual.overloaded and "about 0.1 of" in str(usual)
-    assert busy.processors > 10 * usual.processors and busy.overloaded and "more than" in str(busy)
+    assert 0.05 < usual.processors < 0.5
+    assert not usual.overloaded
+    assert "about 0.1 of" in str(usual)
+    assert busy.processors > 10 * usual.processors
+    assert busy.overloaded
+    assert "more than" in str(busy)

@@ -74,10 +74,12 @@ def test_host_misbehavior_is_reported_per_host_and_not_as_lateness(tmp_path):
         tmp_path / "run",
     )
     fidelity = runs.manifest(ours)["fidelity"]
-    assert fidelity["invalid_because"] == [] and fidelity["tap_drops"] == 0
+    assert fidelity["invalid_because"] == []
+    assert fidelity["tap_drops"] == 0
     notes = fidelity["notes"]
     [down] = [note for note in notes if note.startswith("host 3's wlan0 ")]
-    assert " was down from " in down and down.endswith(" s to the end")
+    assert " was down from " in down
+    assert down.endswith(" s to the end")
     assert [note for note in notes if note.startswith("host 2's")][-1].startswith("host 2's wlan0: and ")
     assert [note.split(" from ")[0] for note in notes if note.startswith("host 4's")] == [
         f"host 4's wlan0 was without its address {address}"
@@ -100,8 +102,10 @@ def test_a_node_that_stalls_is_named(tmp_path, goes_on):
             time.sleep(2.0)
             os.kill(victim, signal.SIGCONT)
         _, stderr = process.communicate(timeout=TIMEOUT)
-    assert process.returncode == 3 and "host 4's node stalled for " in stderr
-    assert "host 4's node was stopped externally (SIGSTOP) from " in stderr and (goes_on or " s to the end" in stderr)
+    assert process.returncode == 3
+    assert "host 4's node stalled for " in stderr
+    assert "host 4's node was stopped externally (SIGSTOP) from " in stderr
+    assert goes_on or " s to the end" in stderr
     assert runs.manifest(out)["fidelity"]["latest_node"] == 4
 
 
@@ -129,8 +133,10 @@ def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
         time.sleep(3.0)  # its next task may be a second away, and only that can be late
         os.kill(first, signal.SIGCONT)
         _, stderr = process.communicate(timeout=TIMEOUT)
-    assert process.returncode == 3 and "supervisor, which carries out the faults, stalled for " in stderr
-    assert "host 0's command was stopped externally (SIGSTOP) from " in stderr and "host 1" not in stderr
+    assert process.returncode == 3
+    assert "supervisor, which carries out the faults, stalled for " in stderr
+    assert "host 0's command was stopped externally (SIGSTOP) from " in stderr
+    assert "host 1" not in stderr
 
 
 @pytest.mark.extended
@@ -139,7 +145,8 @@ def test_captures_end_at_their_cap_and_the_run_goes_on(tmp_path):
     with running(clique(tmp_path, {}, duration=4), out, "--capture-limit", "2000") as process:
         process.communicate(timeout=TIMEOUT)
     manifest = runs.manifest(out)
-    assert manifest["outcome"] == "complete" and manifest["captures_cut"] == 6
+    assert manifest["outcome"] == "complete"
+    assert manifest["captures_cut"] == 6
     assert any("run.capture_limit" in note for note in manifest["notes"])
     assert all(500 < (out / "captures" / f"{host}.pcap").stat().st_size <= 2000 for host in range(6))
     assert deliveries(out, 1, after=3)

@@ -34,7 +34,8 @@ def test_statistics_are_shared_by_forked_processes():
         os.kill(os.getpid(), 9)
     os.waitpid(child, 0)
     found = fidelity.lateness(processes)
-    assert found["worst"] == pytest.approx(0.5) and found["worst_from"] == pytest.approx(7.25)
+    assert found["worst"] == pytest.approx(0.5)
+    assert found["worst_from"] == pytest.approx(7.25)
     assert fidelity.lateness(fidelity.allocate_stats(1)) == {
         "samples": 0,
         "median": None,
@@ -48,9 +49,11 @@ def test_a_scheduled_freeze_does_not_count_as_lateness():
     (stats,) = fidelity.allocate_stats(1)
     stats.counters[fidelity.THAWED] = 30 * 10**9
     stats.late_at(30.5, 10.0)  # due at 20.5 s, while it was frozen
-    assert stats.worst == pytest.approx(0.5) and stats.worst_from == pytest.approx(30.0)
+    assert stats.worst == pytest.approx(0.5)
+    assert stats.worst_from == pytest.approx(30.0)
     stats.late_at(50.0, 2.0)
-    assert stats.worst == pytest.approx(2.0) and stats.worst_from == pytest.approx(48.0)
+    assert stats.worst == pytest.approx(2.0)
+    assert stats.worst_from == pytest.approx(48.0)
 
 
 def test_one_stalled_or_slow_process_is_reported_regardless_of_the_others():
@@ -123,5 +126,6 @@ def test_the_verdict_names_each_exceeded_limit():
         ({"records_lost": 1}, "1 records were lost"),
     ):
         because = fidelity.violations({**measured, **change}, Fidelity(), [])
-        assert len(because) == 1 and counters in because[0]
+        assert len(because) == 1
+        assert counters in because[0]
     assert fidelity.violations(measured, Fidelity(), ["host 3 was killed"]) == ["host 3 was killed"]

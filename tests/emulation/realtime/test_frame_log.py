@@ -27,20 +27,24 @@ def test_every_attempt_is_logged_and_every_frame_completes_once(tmp_path, radio)
     arrived = Counter()
     for row in tries:
         fates = [host for fate in ("delivered", "lost", "collided", "out_of_range") for host in row.get(fate, ())]
-        assert len(fates) == len(set(fates)) and row["from"] not in fates
+        assert len(fates) == len(set(fates))
+        assert row["from"] not in fates
         if row["to"] is not None:
-            assert fates == [row["to"]] and row.get("out_of_range", []) == [row["to"]] * (
-                abs(row["to"] - row["from"]) > 1
-            )
+            assert fates == [row["to"]]
+            assert row.get("out_of_range", []) == [row["to"]] * (abs(row["to"] - row["from"]) > 1)
         else:
-            assert "out_of_range" not in row and set(fates) <= {row["from"] - 1, row["from"] + 1}
+            assert "out_of_range" not in row
+            assert set(fates) <= {row["from"] - 1, row["from"] + 1}
         arrived.update((row["from"], to) for to in row["delivered"])
     got = Counter((sender, receiver) for _, receiver, sender, _ in air.got)
     # a retransmission after a lost acknowledgement is delivered only once
-    assert got <= arrived and (got < arrived if "retries" in radio else radio or got == arrived)
-    assert any(row["lost"] for row in tries) == bool(radio) and sum(row["collided"] != [] for row in tries) > 5
+    assert got <= arrived
+    assert got < arrived if "retries" in radio else radio or got == arrived
+    assert any(row["lost"] for row in tries) == bool(radio)
+    assert sum(row["collided"] != [] for row in tries) > 5
     payloads = Counter(frame.payload for frame in done)
-    assert set(payloads.values()) == {1} and len(done) > FRAMES / 2
+    assert set(payloads.values()) == {1}
+    assert len(done) > FRAMES / 2
     assert {frame.sender for frame in done} == set(range(5))
 
 
@@ -51,4 +55,5 @@ def test_switching_a_radio_off_completes_its_queued_frames():
         air.at(1.0, 0, None, bytes([k]) * 500)
     air.clock.call_at(1.00001, lambda: air.medium.host_down(0))
     air.run(2.0)
-    assert [frame.payload[0] for frame in done] == [0, 1, 2, 3] and not air.got
+    assert [frame.payload[0] for frame in done] == [0, 1, 2, 3]
+    assert not air.got

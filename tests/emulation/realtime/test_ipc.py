@@ -10,4 +10,6 @@ def test_messages_sent_before_closing_are_received():
     here.send({"unread": 1})
     there.send({"last": 2})
     there.close()
-    assert here.receive() == {"last": 2} and here.receive() is None and here.send({}) is False
+    assert here.receive() == {"last": 2}
+    assert here.receive() is None
+    assert here.send({}) is False

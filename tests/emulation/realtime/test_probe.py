@@ -24,7 +24,8 @@ def test_a_pair_exactly_at_the_range_is_not_checked():
     found = probe.reception(movement, radio, propagation_of(radio, movement, 1), off=set())
     assert np.isnan(found[0, 1])
     for heard in ([set(), set()], [{1}, {0}]):
-        assert probe.disagreement(heard, found) is None and probe.complete(heard, found)
+        assert probe.disagreement(heard, found) is None
+        assert probe.complete(heard, found)
 
 
 def test_expected_reception_falls_with_distance():

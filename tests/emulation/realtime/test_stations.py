@@ -16,14 +16,19 @@ def frame(to: bytes) -> bytes:
 def test_the_planned_address_holds_until_a_host_changes_it():
     stations = Stations(3, {})
     assert [stations.owner(frame(mac(host))) for host in range(4)] == [0, 1, 2, NOBODY]
-    assert stations.owner(frame(b"\xff" * 6)) is None and stations.owner(frame(OTHER)) == NOBODY
+    assert stations.owner(frame(b"\xff" * 6)) is None
+    assert stations.owner(frame(OTHER)) == NOBODY
     stations.set_mac(1, OTHER)
-    assert stations.owner(frame(OTHER)) == 1 and stations.mac(1) == OTHER and stations.mac(2) == mac(2)
-    assert stations.owner(frame(mac(1))) == NOBODY and stations.owner(frame(mac(2))) == 2
+    assert stations.owner(frame(OTHER)) == 1
+    assert stations.mac(1) == OTHER
+    assert stations.mac(2) == mac(2)
+    assert stations.owner(frame(mac(1))) == NOBODY
+    assert stations.owner(frame(mac(2))) == 2
     stations.set_mac(2, OTHER)  # which is host 1's
     assert stations.owner(frame(OTHER)) == 1
     stations.set_mac(1, mac(1))
-    assert stations.owner(frame(mac(1))) == 1 and stations.owner(frame(OTHER)) == NOBODY
+    assert stations.owner(frame(mac(1))) == 1
+    assert stations.owner(frame(OTHER)) == NOBODY
 
 
 def test_a_port_learns_the_most_recent_source_address():
@@ -34,7 +39,8 @@ def test_a_port_learns_the_most_recent_source_address():
     assert stations.owner(frame(OTHER)) == 2
     stations.heard(2, b"\xff" * 6)  # not a unicast address
     stations.heard(2, THIRD)
-    assert stations.owner(frame(THIRD)) == 2 and stations.owner(frame(OTHER)) == NOBODY
+    assert stations.owner(frame(THIRD)) == 2
+    assert stations.owner(frame(OTHER)) == NOBODY
     stations.went_down(2, 3.25)
     stations.went_down(2, 9.0)
     assert stations.manifest_entries() == {"2": {"interface": "eth7", "device": THIRD.hex(":"), "down_at": 3.25}}

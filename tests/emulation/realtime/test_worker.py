@@ -43,7 +43,8 @@ def inject_action(monkeypatch, action) -> None:
 @pytest.mark.parametrize("hosts, cores, workers", [(0, 2, 0), (8, 2, 8), (9, 1, 2), (9, 16, 9), (501, 4, 4)])
 def test_many_hosts_are_spread_evenly_over_the_cores(hosts, cores, workers):
     parts = worker.partition(range(hosts), cores)
-    assert len(parts) == workers and sorted(host for part in parts for host in part) == list(range(hosts))
+    assert len(parts) == workers
+    assert sorted(host for part in parts for host in part) == list(range(hosts))
     assert all(len(part) - hosts // workers in (0, 1) for part in parts)
 
 
@@ -67,7 +68,9 @@ def test_a_fault_affects_only_its_node(tmp_path, one_worker):
     scenario = clique(tmp_path, dict.fromkeys((0, 1), f"{sys.executable} {tmp_path}/greet.py"), more)
     out = runs.run(scenario, tmp_path / "run", run__journal=True)
     fidelity = runs.manifest(out)["fidelity"]
-    assert fidelity["workers"] == 1 and fidelity["invalid_because"] == [] and fidelity["nodes"]["worst"] < 1
+    assert fidelity["workers"] == 1
+    assert fidelity["invalid_because"] == []
+    assert fidelity["nodes"]["worst"] < 1
     assert sorted(r["node"] for r in runs.of_kind(out, "node_started")) == [0, 1, 2, 2, 3, 3, 4, 5]
     assert [r["node"] for r in runs.of_kind(out, "node_stopped")] == [3]
     assert [(out / "programs" / f"{host}.log").read_text() for host in (0, 1)] == ["0\n", "1\n"]
@@ -112,5 +115,6 @@ def test_programs_that_are_slow_to_start_delay_nobody(tmp_path):
     busy = "nice; for k in 1 2 3 4 5 6 7 8; do timeout 1 sh -c 'while :; do :; done' & done; wait"
     out = runs.run(clique(tmp_path, dict.fromkeys(range(6), busy), duration=3), tmp_path / "run")
     fidelity = runs.manifest(out)["fidelity"]
-    assert fidelity["invalid_because"] == [] and max(fidelity[part]["worst"] for part in ("supervisor", "nodes")) < 1
+    assert fidelity["invalid_because"] == []
+    assert max(fidelity[part]["worst"] for part in ("supervisor", "nodes")) < 1
     assert int((out / "programs" / "0.log").read_text()) >= 0

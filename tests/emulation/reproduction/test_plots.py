@@ -33,7 +33,19 @@ def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
         whole = figure.bbox
         for word in (axes.yaxis.label, axes.xaxis.label, axes.title, *figure.legends):
             box = word.get_window_extent()
-            assert whole.x0 <= box.x0 and whole.y0 <= box.y0 and box.x1 <= whole.x1 and box.y1 <= whole.y1, (
+            assert whole.x0 <= box.x0, (
+                panel.name,
+                word,
+            )
+            assert whole.y0 <= box.y0, (
+                panel.name,
+                word,
+            )
+            assert box.x1 <= whole.x1, (
+                panel.name,
+                word,
+            )
+            assert box.y1 <= whole.y1, (
                 panel.name,
                 word,
             )

@@ -88,7 +88,8 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
     bad = (TINY[0]._replace(series=(*TINY[0].series, Series("path", {"protocol": "path", "degree": 2}))), TINY[1])
     evaluation = dataclasses.replace(DYNAMIC_TOPOLOGY, panels=bad)
     found = reproduce(evaluation, tmp_path, (14,), seeds=1)
-    assert found.tables.runs == 4 and len(found.tables.missing) == 2
+    assert found.tables.runs == 4
+    assert len(found.tables.missing) == 2
     assert "degree: found 2; expected 3 or more" in found.tables.missing[0]
     assert math.isnan(found.tables.at("14a", "path", 3).mean)
     assert not math.isnan(found.tables.at("14a", "informed", 3).mean)
@@ -129,7 +130,8 @@ def test_a_result_of_another_version_of_the_code_is_a_missing_point_that_says_so
     for given in required_runs(SMALL_ONE, TINY, 1, SMALL_ONE.options):
         store.write(tmp_path / f"{store.key(given)}.json", {"parameters": given, "cpu": 0.0, "code": "old"})
     found = aggregate.build(SMALL_ONE, TINY, 1, SMALL_ONE.options, tmp_path)
-    assert found.missing and all("is from another version of the code and lacks" in line for line in found.missing)
+    assert found.missing
+    assert all("is from another version of the code and lacks" in line for line in found.missing)
     assert math.isnan(found.at("14a", "informed", 3).mean)
 
 

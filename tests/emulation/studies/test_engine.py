@@ -45,7 +45,8 @@ def test_a_run_that_kills_its_worker_fails_alone(at_once):
         given[at]["how"] = how
     results = {}
     engine.run_all(doomed, given, lambda one, result: results.update({one["at"]: result}), at_once)
-    assert [at for at, result in sorted(results.items()) if "failed" in result] == [1, 4, 6] and len(results) == 8
+    assert [at for at, result in sorted(results.items()) if "failed" in result] == [1, 4, 6]
+    assert len(results) == 8
     assert (
         results[1]["failed"]
         == results[4]["failed"]

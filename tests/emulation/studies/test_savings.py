@@ -78,7 +78,8 @@ def test_renewals_can_cost_more_than_filtering_saves():
 )
 def test_without_an_estimate_the_reason_is_given(changes, reason):
     line = describe(scenario(changes))
-    assert "not estimated" in line and reason in line
+    assert "not estimated" in line
+    assert reason in line
 
 
 def test_without_subscriptions_everything_is_saved():

@@ -60,7 +60,7 @@ def test_seeds_are_a_resumable_sweep_whose_runs_equal_single_runs(tmp_path):
 def test_invalid_run_options_give_a_one_line_error(tmp_path, options, said):
     (tmp_path / "base.toml").write_text(BASE)
     done = here("run", "base.toml", *options, cwd=tmp_path)
-    assert (
-        done.returncode == 2 and done.stderr.startswith(f"roamcast: {said}") and len(done.stderr.splitlines()) == 1
-    ), done.stderr
+    assert done.returncode == 2, done.stderr
+    assert done.stderr.startswith(f"roamcast: {said}"), done.stderr
+    assert len(done.stderr.splitlines()) == 1, done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["base.toml"]

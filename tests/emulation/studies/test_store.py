@@ -26,8 +26,11 @@ def test_output_symlinks_are_not_written_through_or_echoed(tmp_path, words):
         aside = output.rename(tmp_path / "aside")
         output.symlink_to(folder if aside.is_dir() else file)
         done = here(*words, "--out", "out", cwd=tmp_path)
-        assert done.returncode == 2 and "symbolic link" in done.stderr and "hush" not in done.stderr, output
-        assert file.read_text() == "root:hush" and not list(folder.iterdir())
+        assert done.returncode == 2, output
+        assert "symbolic link" in done.stderr, output
+        assert "hush" not in done.stderr, output
+        assert file.read_text() == "root:hush"
+        assert not list(folder.iterdir())
         output.unlink()
         aside.rename(output)
 

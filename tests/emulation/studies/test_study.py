@@ -44,7 +44,8 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
     out = tmp_path / "out"
     progress = []
     first = study.sweep(given, out, lambda *counts: progress.append(counts))
-    assert (first.done, first.reused, first.other_code) == (4, 0, 0) and progress == [(done, 4, 0) for done in range(5)]
+    assert (first.done, first.reused, first.other_code) == (4, 0, 0)
+    assert progress == [(done, 4, 0) for done in range(5)]
     original = contents(out)
     rows = study_table.read(out).rows
     assert [(row.values["node.reconcile"], row.seed) for row in rows] == [
@@ -57,7 +58,8 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
     # the numbers are those of a run with a run directory, analysed by Spark
     scenario = topologies.load(tmp_path / "base.toml", {"node.reconcile": "path", "run.seed": 2, "run.capture": False})
     summary = analyse(runner.run(scenario, tmp_path / "run")).summary()
-    assert len(summary) > 60 and {key: value for key, value in summary.items() if value == value} == {
+    assert len(summary) > 60
+    assert {key: value for key, value in summary.items() if value == value} == {
         key: value for key, value in rows[1].numbers.items() if value == value and key in summary
     }
     assert set(rows[1].numbers) == {metric.key for metric in METRICS}
@@ -70,11 +72,11 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
     old = store.read(files[2]) | {"code": "older"}
     store.write(files[2], old)
     again = study.sweep(given, out, jobs=1)
-    assert (again.done, again.reused, again.other_code) == (3, 1, 1) and contents(out) == original
+    assert (again.done, again.reused, again.other_code) == (3, 1, 1)
+    assert contents(out) == original
     assert files[3].stat().st_mtime_ns == times[files[3]]
-    assert (
-        study.sweep(write_study(tmp_path), tmp_path / "second").done == 4 and contents(tmp_path / "second") == original
-    )
+    assert study.sweep(write_study(tmp_path), tmp_path / "second").done == 4
+    assert contents(tmp_path / "second") == original
 
     more = study.sweep(write_study(tmp_path, STUDY.replace("1-2", "1-3")), out)
     assert (more.done, more.reused) == (2, 4)
@@ -148,26 +150,31 @@ def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n")  # of one host, where two were checked
     outcome = study.sweep(given, tmp_path / "out")
     assert [bool(row.failed) for row in outcome.table.rows] == [False, False, True, True]
-    assert "the trace has 1" in outcome.table.rows[2].failed and "ratio" not in outcome.table.rows[2].numbers
+    assert "the trace has 1" in outcome.table.rows[2].failed
+    assert "ratio" not in outcome.table.rows[2].numbers
     (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n0 1 1 20 2 2\n")
     again = study.sweep(given, tmp_path / "out")
-    assert (again.done, again.reused) == (2, 2) and not any(row.failed for row in again.table.rows)
+    assert (again.done, again.reused) == (2, 2)
+    assert not any(row.failed for row in again.table.rows)
 
 
 @pytest.mark.extended
 def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
     text = STUDY.replace("1-2", "1-12") + '[stop]\nmetric = "bytes_per_host_second"\nhalf_width = {}\nleast = 3\n'
     wide = study.sweep(write_study(tmp_path, text.format(1e9)), tmp_path / "out")
-    assert (wide.seeds, wide.done) == (3, 6) and 0 < wide.widest < 1e9
+    assert (wide.seeds, wide.done) == (3, 6)
+    assert 0 < wide.widest < 1e9
     narrow = study.sweep(write_study(tmp_path, text.format(wide.widest / 1.2)), tmp_path / "out")
-    assert 3 < narrow.seeds <= 12 and narrow.reused == 6 and narrow.done == 2 * narrow.seeds - 6
+    assert 3 < narrow.seeds <= 12
+    assert narrow.reused == 6
+    assert narrow.done == 2 * narrow.seeds - 6
     never = study.sweep(write_study(tmp_path, text.format(1e-9)), tmp_path / "out")
-    assert never.seeds == 12 and len(never.table.rows) == 24 and never.widest > 1e-9
-    assert (
-        study._next_seed_count(5, 1.1) == 7
-        and study._next_seed_count(5, 100) == study._next_seed_count(5, float("inf")) == 10
-        and study._next_seed_count(5, 1.0001) == 6
-    )
+    assert never.seeds == 12
+    assert len(never.table.rows) == 24
+    assert never.widest > 1e-9
+    assert study._next_seed_count(5, 1.1) == 7
+    assert study._next_seed_count(5, 100) == study._next_seed_count(5, float("inf")) == 10
+    assert study._next_seed_count(5, 1.0001) == 6
 
 
 @pytest.mark.parametrize(
@@ -190,10 +197,11 @@ def test_a_refused_study_leaves_nothing_behind(tmp_path, text, message):
     (tmp_path / "base.toml").write_text(BASE)
     (tmp_path / "mine.toml").write_text(text)
     done = here("sweep", "mine.toml", cwd=tmp_path)
-    assert done.returncode == 2 and done.stdout == "" and done.stderr.startswith(f"roamcast: mine.toml: {message}"), (
-        done.stderr
-    )
-    assert len(done.stderr.splitlines()) == 1 and sorted(path.name for path in tmp_path.iterdir()) == [
+    assert done.returncode == 2, done.stderr
+    assert done.stdout == "", done.stderr
+    assert done.stderr.startswith(f"roamcast: mine.toml: {message}"), done.stderr
+    assert len(done.stderr.splitlines()) == 1
+    assert sorted(path.name for path in tmp_path.iterdir()) == [
         "base.toml",
         "mine.toml",
     ]
@@ -225,8 +233,10 @@ def test_a_killed_sweep_keeps_its_finished_runs(tmp_path, number):
     assert 3 <= len(kept) < 10
     done = roamcast("sweep", "mine.toml", "-j", "2", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
-    assert f"{10 - len(kept)} runs done; {len(kept)} results reused" in done.stdout and "s left" in done.stderr
-    assert all(path.stat().st_mtime_ns == at for path, at in kept.items()) and len(list(folder.iterdir())) == 10
+    assert f"{10 - len(kept)} runs done; {len(kept)} results reused" in done.stdout
+    assert "s left" in done.stderr
+    assert all(path.stat().st_mtime_ns == at for path, at in kept.items())
+    assert len(list(folder.iterdir())) == 10
 
 
 @pytest.mark.parametrize("command", ["run", "check"])
@@ -261,7 +271,8 @@ def test_a_changed_log_or_model_invalidates_cached_runs(tmp_path, monkeypatch):
         keys.append(study._key(study._tables(topologies.load(tmp_path / "x.toml"))))
     plugins.load.cache_clear()
     study._digest.cache_clear()
-    assert len(set(keys)) == 3 and keys[2] == keys[3]
+    assert len(set(keys)) == 3
+    assert keys[2] == keys[3]
     (tmp_path / "more.py").write_text("METRICS = []\n")
     monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(tmp_path / "more.py"))
     assert study._key(study._tables(topologies.load(tmp_path / "x.toml"))) not in keys

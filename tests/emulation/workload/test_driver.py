@@ -30,13 +30,15 @@ def test_the_generator_keeps_its_interval_with_jitter():
     )
     events = [line for line in lines if isinstance(line[2], dict) and line[1] == 0]
     times = [line[0] for line in events]
-    assert len(events) == pytest.approx(45, abs=1) and 10.0 <= times[0] < 12.0
+    assert len(events) == pytest.approx(45, abs=1)
+    assert 10.0 <= times[0] < 12.0
     for number, time in enumerate(times):
         assert abs(time - times[0] - 2.0 * number) <= 0.2 + 1e-9
     assert {line[2]["kind"] for line in events} == {f"k{kind:02d}" for kind in range(5)}
     assert all(len(line[3]) == 3 for line in events)
     wanted = [line[2] for line in lines if line[1] == 0 and str(line[2]).startswith("+")]
-    assert len(set(wanted)) == 2 and all(text.startswith('+kind = "k0') for text in wanted)
+    assert len(set(wanted)) == 2
+    assert all(text.startswith('+kind = "k0') for text in wanted)
 
 
 def test_one_host_that_is_down_changes_nothing_for_the_others():

@@ -38,11 +38,9 @@ def test_the_generator_can_be_limited_in_hosts_and_time_and_add_attributes():
         hosts=3,
     )
     events = [line for line in some if isinstance(line[2], dict)]
-    assert (
-        {line[1] for line in events} == {1}
-        and max(line[0] for line in events) < 50
-        and {line[2]["value"] for line in events} == {1, 2, 3}
-    )
+    assert {line[1] for line in events} == {1}
+    assert max(line[0] for line in events) < 50
+    assert {line[2]["value"] for line in events} == {1, 2, 3}
     assert [(line[0], line[2]["kind"]) for line in events] == [
         (line[0], line[2]["kind"]) for line in plain if isinstance(line[2], dict) and line[1] == 1 and line[0] < 50
     ]
@@ -102,7 +100,8 @@ def test_every_documented_workload_example_runs(tmp_path):
         scenario = topologies.load(path)
         runner.check(scenario)
         assert sum(1 for _ in plan.all_events(scenario)) > 0 or "publish" not in example
-        assert tomllib.loads(scenario.to_toml())["workload"] and topologies.load(_again(path, scenario)) == scenario
+        assert tomllib.loads(scenario.to_toml())["workload"]
+        assert topologies.load(_again(path, scenario)) == scenario
 
 
 def _again(path: Path, scenario: topologies.Scenario) -> Path:

@@ -32,20 +32,20 @@ def near(count: float, mean: float) -> bool:
 @pytest.mark.extended
 def test_values_follow_their_distributions():
     whole = values({"uniform": [1, 6]})
-    assert (
-        all(type(value) is int for value in whole)
-        and all(near(count, 20_000 / 6) for count in Counter(whole).values())
-        and len(set(whole)) == 6
-    )
+    assert all(type(value) is int for value in whole)
+    assert all(near(count, 20_000 / 6) for count in Counter(whole).values())
+    assert len(set(whole)) == 6
     fractions = values({"uniform": [0.0, 2.0]})
-    assert 0 <= min(fractions) and max(fractions) < 2 and statistics.mean(fractions) == pytest.approx(1.0, abs=0.03)
+    assert 0 <= min(fractions)
+    assert max(fractions) < 2
+    assert statistics.mean(fractions) == pytest.approx(1.0, abs=0.03)
     normal = values({"normal": [20, 3]})
-    assert statistics.mean(normal) == pytest.approx(20, abs=0.1) and statistics.pstdev(normal) == pytest.approx(
-        3, rel=0.05
-    )
+    assert statistics.mean(normal) == pytest.approx(20, abs=0.1)
+    assert statistics.pstdev(normal) == pytest.approx(3, rel=0.05)
     assert statistics.mean(values({"exponential": 5.0})) == pytest.approx(5, rel=0.05)
     words = Counter(values({"choice": ["a", "b"], "weights": [3.0, 1.0]}))
-    assert near(words["b"], 5000) and near(words["a"], 15_000)
+    assert near(words["b"], 5000)
+    assert near(words["a"], 15_000)
 
 
 @pytest.mark.parametrize("exponent", [0.0, 1.0, 2.0])
@@ -59,7 +59,11 @@ def test_zipf_frequencies_follow_the_exponent(exponent):
 
 def test_a_random_walk_has_its_step_size_and_bounds_and_differs_per_host():
     walk = values({"walk": [20, 0.5], "within": [18, 23]})
-    assert walk[0] == 20 and 18 <= min(walk) and max(walk) <= 23 and max(walk) > 22.5 and min(walk) < 18.5
+    assert walk[0] == 20
+    assert 18 <= min(walk)
+    assert max(walk) <= 23
+    assert max(walk) > 22.5
+    assert min(walk) < 18.5
     steps = [later - earlier for earlier, later in pairwise(values({"walk": [0.0, 0.5]}))]
     assert statistics.pstdev(steps) == pytest.approx(0.5, rel=0.05)
     assert values({"walk": [20, 0.5]}, 50, host=1)[1:] != values({"walk": [20, 0.5]}, 50)[1:]
@@ -68,7 +72,9 @@ def test_a_random_walk_has_its_step_size_and_bounds_and_differs_per_host():
 def test_sizes_are_drawn_rounded_and_kept_in_bounds():
     row = Publish.model_validate({"event": {"a": 1}, "every": 1.0, "payload": {"normal": [100, 80]}})
     sizes = [len(event[2]) for event in table_events(row, 0, 0, 0, 1, 1, 5000.0)]
-    assert min(sizes) == 0 and 90 < statistics.mean(sizes) < 115 and max(sizes) > 250
+    assert min(sizes) == 0
+    assert 90 < statistics.mean(sizes) < 115
+    assert max(sizes) > 250
     assert (
         max(
             len(line[3]) for line in client_calls(table(publish=(Publish(event={"a": 1}, payload=7),))) if len(line) > 3

@@ -30,11 +30,14 @@ def near(count: float, mean: float) -> bool:
 
 def test_several_hosts_are_never_in_lockstep_unless_asked():
     phases = [times(hosts=20, host=host, every=10.0)[0] for host in range(20)]
-    assert len(set(phases)) == 20 and all(0 <= phase < 10 for phase in phases)
-    assert 2 < statistics.mean(phases) < 8 and max(phases) - min(phases) > 5
+    assert len(set(phases)) == 20
+    assert all(0 <= phase < 10 for phase in phases)
+    assert 2 < statistics.mean(phases) < 8
+    assert max(phases) - min(phases) > 5
     for host in range(3):
         found = times(hosts=20, host=host, every=10.0, end=100.0)
-        assert all(later - earlier == pytest.approx(10.0) for earlier, later in pairwise(found)) and len(found) == 10
+        assert all(later - earlier == pytest.approx(10.0) for earlier, later in pairwise(found))
+        assert len(found) == 10
     assert {times(hosts=20, host=host, every=10.0, spread=0.0)[0] for host in range(20)} == {0.0}
     assert times(every=10.0, at=3.0)[:2] == [3.0, 13.0]  # a single host starts exactly at `at`
 
@@ -42,13 +45,15 @@ def test_several_hosts_are_never_in_lockstep_unless_asked():
 def test_jitter_shifts_each_event_without_accumulating():
     found = times(every=10.0, jitter=0.2, end=10_000.0)
     off = [time - 10.0 * k for k, time in enumerate(found)]
-    assert max(map(abs, off)) <= 2.0 and statistics.pstdev(off) == pytest.approx(4.0 / math.sqrt(12), rel=0.1)
+    assert max(map(abs, off)) <= 2.0
+    assert statistics.pstdev(off) == pytest.approx(4.0 / math.sqrt(12), rel=0.1)
 
 
 def test_poisson_has_its_rate_and_memoryless_gaps():
     found = times(process="poisson", every=2.0)
     gaps = [later - earlier for earlier, later in pairwise(found)]
-    assert near(len(found), 5000) and near(sum(gap > 2.0 for gap in gaps), len(gaps) / math.e)
+    assert near(len(found), 5000)
+    assert near(sum(gap > 2.0 for gap in gaps), len(gaps) / math.e)
     assert statistics.pstdev(gaps) == pytest.approx(2.0, rel=0.1)
     assert times(process="poisson", every=2.0, seed=2) != found == times(process="poisson", every=2.0)
 
@@ -60,13 +65,15 @@ def test_bursts_have_their_size_and_gap():
         k + n * 0.75 for k in range(3) for n in range(3) if k + n * 0.75 < 3
     )
     drawn = times(every=10.0, burst={"choice": [1, 11], "weights": [1.0, 1.0]}, gap=0.0)
-    assert set(Counter(drawn).values()) == {1, 11} and len(drawn) == pytest.approx(6000, rel=0.05)
+    assert set(Counter(drawn).values()) == {1, 11}
+    assert len(drawn) == pytest.approx(6000, rel=0.05)
 
 
 @pytest.mark.extended
 def test_nothing_is_published_during_off_periods():
     found = times(every=1.0, on=10.0, off=20.0, end=300.0)
-    assert len(found) == 100 and all(time % 30.0 < 10.0 for time in found)
+    assert len(found) == 100
+    assert all(time % 30.0 < 10.0 for time in found)
     drawn = times(process="poisson", every=0.5, on={"exponential": 30.0}, off={"exponential": 60.0}, end=100_000.0)
     assert len(drawn) == pytest.approx(100_000 / 3 / 0.5, rel=0.1)
     assert max(later - earlier for earlier, later in pairwise(drawn)) > 100
@@ -108,7 +115,8 @@ def test_a_day_has_its_highest_rate_at_noon():
     depth = 0.6  # (1 - 0.25) / (1 + 0.25)
     day = 5000 * (1 + depth * 2 / math.pi)
     night = 5000 * (1 - depth * 2 / math.pi)
-    assert near(by_hour[1] + by_hour[2], 2 * day) and near(by_hour[0] + by_hour[3], 2 * night)
+    assert near(by_hour[1] + by_hour[2], 2 * day)
+    assert near(by_hour[0] + by_hour[3], 2 * night)
     shifted = Counter(int(time % 1000 // 500) for time in times(end=20_000.0, noon=250.0, **row))
     assert shifted[0] > 2 * shifted[1]
     # a periodic process has the same mean
@@ -150,7 +158,8 @@ def test_each_host_picks_its_own_filters_and_keeps_them():
     row = Subscribe.model_validate({"filters": [f"a = {k}" for k in range(50)], "pick": 3})
     lines = client_calls(table(subscribe=(row,)), hosts=5)
     picked = [frozenset(line[2] for line in lines if line[1] == host and line[2].startswith("+")) for host in range(5)]
-    assert all(len(one) == 3 for one in picked) and len(set(picked)) == 5
+    assert all(len(one) == 3 for one in picked)
+    assert len(set(picked)) == 5
 
 
 @pytest.mark.parametrize(("every", "on", "off"), [(0.7, 0.9, 0.1), (1.0, 0.3, 0.7), (0.2, 0.3, 0.7)])
@@ -158,7 +167,8 @@ def test_times_do_not_drift_over_many_short_spans(every, on, off):
     row = {"at": 0.1, "every": every, "on": on, "off": off, "until": 590, "burst": 3, "event": {"a": 1}, "hosts": [0]}
     tables = {"run": {"duration": 600}, "mobility": {"positions": [[0, 0], [1, 1]]}, "workload": {"publish": [row]}}
     times = [event[0] for _, _, event in plan.all_events(topologies.build(tables))]
-    assert len(times) > 100 and times == [round(time, 1) for time in times]
+    assert len(times) > 100
+    assert times == [round(time, 1) for time in times]
 
 
 @pytest.mark.parametrize(("keys", "times"), [

@@ -30,7 +30,8 @@ def test_an_invalid_filter_or_event_is_named_with_its_key(keys, place):
 
 
 def test_workload_limits_equal_the_node_limits():
-    assert table(payload=MAX_PAYLOAD).payload == MAX_PAYLOAD and MAX_FILTERS == capacity.FILTERS_PER_CLIENT
+    assert table(payload=MAX_PAYLOAD).payload == MAX_PAYLOAD
+    assert MAX_FILTERS == capacity.FILTERS_PER_CLIENT
     with pytest.raises(ValidationError, match=f"less than or equal to {MAX_PAYLOAD}"):
         table(payload=MAX_PAYLOAD + 1)
 
@@ -92,7 +93,8 @@ def test_bad_tables_are_refused_with_key_and_hint(tmp_path, value, keys, message
     (tmp_path / "x.toml").write_text(f"{run}{HOSTS}{PUBLISH.format(value, keys)}")
     with pytest.raises(ScenarioError) as error:
         topologies.load(tmp_path / "x.toml")
-    assert message in str(error.value) and str(error.value).startswith(f"{tmp_path / 'x.toml'}: workload"), error.value
+    assert message in str(error.value), error.value
+    assert str(error.value).startswith(f"{tmp_path / 'x.toml'}: workload"), error.value
 
 
 def test_a_distribution_that_can_yield_an_invalid_value_is_refused():

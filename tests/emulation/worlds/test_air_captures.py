@@ -97,21 +97,25 @@ def assert_same_datagrams(one: pd.DataFrame, other: pd.DataFrame, *more: str) ->
 
     for part, whole in ((one, other), (other, one)):
         inner = counted(part[part["t"].between(1, DURATION - 1.5)])
-        assert len(inner) > 50 and not inner - counted(whole)
+        assert len(inner) > 50
+        assert not inner - counted(whole)
 
 
 def signals(run: Path) -> pd.DataFrame:
     found = analyse_run(analysed.read(run))
     rows = pd.read_parquet(run / "tables" / "signals")
-    assert len(rows) > 200 and found.numbers["fade_mean"] == pytest.approx(rows["fade"].mean())
+    assert len(rows) > 200
+    assert found.numbers["fade_mean"] == pytest.approx(rows["fade"].mean())
     return rows
 
 
 def test_both_captures_hold_what_a_host_sent(run):
     air, ethernet = (frames(run, f"captures/0{ending}") for ending in (".air.pcap", ".pcap"))
-    assert set(air["link"]) == {"radiotap"} and set(ethernet["link"]) == {"ethernet"}
+    assert set(air["link"]) == {"radiotap"}
+    assert set(ethernet["link"]) == {"ethernet"}
     assert_same_datagrams(air[air["sender"] == 0], ethernet[ethernet["sender"] == 0])
-    assert air["rate"].notna().all() and (air["signal"].isna() == air["retries"].notna()).all()
+    assert air["rate"].notna().all()
+    assert (air["signal"].isna() == air["retries"].notna()).all()
     beacons = air[(air["kind"] == "802.11 beacon") & air["signal"].isna()]
     assert len(beacons) == pytest.approx(DURATION / 1.024, abs=1.5)
 
@@ -127,7 +131,8 @@ def test_neighbors_hear_most_of_each_others_beacons(hwsim):
 def test_a_host_that_leaves_the_range_costs_retries(run):
     air = frames(run, "captures/0.air.pcap")
     failed = air[air["failed"].eq(True) & (air["target"] == addresses.mac(1).hex(":"))]
-    assert len(failed) and (failed["retries"] > 0).all()
+    assert len(failed)
+    assert (failed["retries"] > 0).all()
 
 
 def test_a_host_that_is_absent_from_the_trace_goes_down_and_comes_back(run):
@@ -136,7 +141,9 @@ def test_a_host_that_is_absent_from_the_trace_goes_down_and_comes_back(run):
     other = frames(run, "captures/0.air.pcap")
     heard = other[other["station"] == addresses.mac(2).hex(":")]
     for t in (own["t"], heard["t"], pd.Series(times(run, 2, "delivered"))):
-        assert 1.99 < t.min() < 8 and t.max() > 11 and not t.between(8.5, 10.99).any()
+        assert 1.99 < t.min() < 8
+        assert t.max() > 11
+        assert not t.between(8.5, 10.99).any()
 
 
 def test_hwsim_captures_what_a_monitor_in_the_kernel_sees(hwsim):
@@ -152,17 +159,20 @@ def test_the_fades_of_hwsim_are_the_shadowing_of_the_model(hwsim):
     rows = signals(hwsim)
     model = propagation_of(given.radio, given.movement(), given.run.seed)
     shadowing = [model.shadowing(row.sender, row.receiver, row.t) for row in rows.itertuples()]
-    assert rows["fade"].std() > 1 and (rows["fade"] - shadowing).abs().max() < 0.51  # signals are whole dB
+    assert rows["fade"].std() > 1
+    assert (rows["fade"] - shadowing).abs().max() < 0.51  # signals are whole dB
 
 
 def test_the_signals_of_wmediumd_follow_its_path_loss(mininet):
     rows = signals(mininet)
     # it rounds the loss down to whole dB, and its positions are up to 0.1 s old
-    assert rows["signal"].nunique() > 10 and rows["fade"].between(-0.1, 1.5).all()
+    assert rows["signal"].nunique() > 10
+    assert rows["fade"].between(-0.1, 1.5).all()
 
 
 @pytest.mark.parametrize("world", ["hwsim", "mininet"])
 def test_the_cap_applies_to_both_captures(tmp_path, world):
     run = run_in(tmp_path, world, duration=7, capture_limit=1024)
     sizes = [path.stat().st_size for path in run.glob("captures/*.pcap")]
-    assert runs.manifest(run)["captures_cut"] == len(sizes) == 6 and max(sizes) <= 1024
+    assert runs.manifest(run)["captures_cut"] == len(sizes) == 6
+    assert max(sizes) <= 1024

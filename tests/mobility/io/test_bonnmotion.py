@@ -151,7 +151,8 @@ def test_a_very_long_line_reads_like_a_short_one(tmp_path, monkeypatch):
     whole = mobility.read(tmp_path / "x.movements").trajectories[0]
     monkeypatch.setattr("roamcast.mobility.io.bonnmotion.reader._MAX_SPLIT", 100)
     parts = mobility.read(tmp_path / "x.movements").trajectories[0]
-    assert (whole.times == parts.times).all() and (whole.points == parts.points).all()
+    assert (whole.times == parts.times).all()
+    assert (whole.points == parts.points).all()
 
 
 def test_disaster_area_nodes_leave_and_return():
@@ -187,7 +188,8 @@ def test_disaster_area_nodes_leave_and_return():
 def test_a_distorting_projection_gets_a_warning(tmp_path, lines, found):
     (tmp_path / "x.params").write_text(lines)
     [warning] = read(tmp_path, "0 5 5 10 9 8\n", "x.movements").warnings
-    assert warning.code == "distorted-distances" and found in warning.message
+    assert warning.code == "distorted-distances"
+    assert found in warning.message
 
 
 @pytest.mark.parametrize("crs", ["epsg:32632", "EPSG:31467", "epsg:2154", "epsg:28992"])

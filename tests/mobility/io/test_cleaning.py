@@ -48,7 +48,8 @@ def table(rows: str) -> str:
 def test_each_flaw_has_a_default_and_an_option_that_gets_no_warning(tmp_path, option, rows, warnings, choices):
     for choice, x in choices.items():
         movement = read(tmp_path, table(rows), **{option: choice})
-        assert x_at(movement, 3, host=-1) == [x] and codes(movement) == ([] if choice else warnings)
+        assert x_at(movement, 3, host=-1) == [x]
+        assert codes(movement) == ([] if choice else warnings)
         assert movement.assumptions or choice == "file"
 
 
@@ -88,7 +89,8 @@ def test_absent_down_clips_declared_presence_to_the_records(tmp_path):
 
 def test_bonnmotion_hosts_wait_outside_their_waypoints(tmp_path):
     movement = read(tmp_path, "0 1 1 40 2 2 90 5 5\n20 7 1 30 9 5\n", "x.movements")
-    assert x_at(movement, 0, 80, host=1) == [7, 9] and not movement.warnings
+    assert x_at(movement, 0, 80, host=1) == [7, 9]
+    assert not movement.warnings
 
 
 def test_an_unplaced_host_starts_at_the_height_of_the_others(tmp_path):
@@ -151,13 +153,15 @@ def test_irregular_waypoints_have_no_gaps(tmp_path, steps):
 
 def test_the_jump_after_a_gap_is_not_a_teleport(tmp_path):
     movement = read(tmp_path, table(STEADY + "2000,a,90,90"), gaps="stay", max_gap=60, max_speed=30)
-    assert movement.assumptions == ("gaps turned into jumps (1)",) and x_at(movement, 1999, 2000) == [2, 90]
+    assert movement.assumptions == ("gaps turned into jumps (1)",)
+    assert x_at(movement, 1999, 2000) == [2, 90]
 
 
 @pytest.mark.parametrize("choice", [None, "down", "line", "stay"])
 def test_an_instantaneous_jump_is_kept(tmp_path, choice):
     movement = read(tmp_path, "#2D\n0 1 1 5 1 1 5 500 500 9 501 501\n", max_speed=30, teleports=choice)
-    assert x_at(movement, 4.99, 5) == [1, 500] and not movement.warnings
+    assert x_at(movement, 4.99, 5) == [1, 500]
+    assert not movement.warnings
 
 
 @pytest.mark.parametrize("step", ["1e-320", "1e-200"])

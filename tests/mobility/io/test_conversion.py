@@ -64,7 +64,8 @@ def test_bonnmotion_reads_back_exactly(tmp_path_factory, movement, name):
         movement.dimensions,
     )
     for a, b in zip(movement.trajectories, back.trajectories):
-        assert (a.times == b.times).all() and (a.points == b.points).all()
+        assert (a.times == b.times).all()
+        assert (a.points == b.points).all()
 
 
 @settings(max_examples=examples(80), deadline=None)
@@ -95,7 +96,8 @@ def test_absences_that_a_format_cannot_hold(tmp_path):
     assert "absences of 1 of 1 hosts are lost" in str(loss)
     high = mobility.Trajectory(np.zeros(1), np.zeros((1, 3)), [(0.0, 5.0)])
     [loss] = mobility.write(mobility.Movement(["0"], [high], 9.0), tmp_path / "x.movements")
-    assert "only Roamcast understands" in str(loss) and not mobility.read(tmp_path / "x.movements").warnings
+    assert "only Roamcast understands" in str(loss)
+    assert not mobility.read(tmp_path / "x.movements").warnings
 
 
 @pytest.mark.extended_after(1)
@@ -196,7 +198,8 @@ def test_gps_writers_report_or_refuse_losses(tmp_path):
         movement = Movement(list(names), [trajectory] * len(names), 9, origin=Origin(-33.9999999999, -70))
         return " ".join(map(str, mobility.write(movement, tmp_path / file, **options)))
 
-    assert "name is lost" in lost("a", "b.nmea") and "lost" not in lost("a", "a.nmea")
+    assert "name is lost" in lost("a", "b.nmea")
+    assert "lost" not in lost("a", "a.nmea")
     assert "3400.000000,S" in (tmp_path / "a.nmea").read_text()
     assert "order of the hosts" in lost("ba", "two.gpsd.gz")
     assert (tmp_path / "two.gpsd.gz" / "a.gpsd.gz").read_bytes().startswith(b"\x1f\x8b")
@@ -253,7 +256,8 @@ def test_an_unreadable_trace_is_not_written(tmp_path):
 def test_unix_times_count_from_the_first_move(tmp_path, name):
     mobility.write(_pair([(1.6e9 + 3, np.inf)], zero=1.6e9), tmp_path / name)
     back = mobility.read(tmp_path / name)
-    assert (back.time_offset, back.duration) == (1.6e9, 10) and back.positions(4)[:, 0] == pytest.approx([504, 504])
+    assert (back.time_offset, back.duration) == (1.6e9, 10)
+    assert back.positions(4)[:, 0] == pytest.approx([504, 504])
     assert back.present(1).tolist() == [name == "x.scen", True]
 
 

@@ -73,7 +73,8 @@ def test_a_known_format_is_named_and_refused(tmp_path, name, format):
     (tmp_path / "x.dat").write_bytes(text.encode())
     with pytest.raises(TraceError) as caught:
         mobility.read(tmp_path / "x.dat", format)
-    assert "looks like" in str(caught.value) and message in str(caught.value)
+    assert "looks like" in str(caught.value)
+    assert message in str(caught.value)
     assert 'give "bonnmotion" or "ns2"' not in str(caught.value)
     assert re.search(r"; .*\b(give|convert|write|add|name|rename)\b", str(caught.value))
 

@@ -29,4 +29,5 @@ def test_flags_give_options(tmp_path):
         parser.add_argument(f"--{flag.name}", type=flag.type, choices=flag.choices, nargs=flag.nargs, help=flag.help)
     options = vars(parser.parse_args("--origin 50 -7.5 --truncated keep --max_speed 2".split()))
     movement = read(tmp_path, TABLE, **options)
-    assert movement.origin == (50, -7.5) and not movement.present(0.5)[0]
+    assert movement.origin == (50, -7.5)
+    assert not movement.present(0.5)[0]

@@ -93,7 +93,9 @@ class Example:
         try:
             return mobility.read(self.path, **self.options)
         except TraceError as error:
-            assert str(error).startswith(str(self.path.parent)) and "\n" not in str(error) and len(error.problem) < 900
+            assert str(error).startswith(str(self.path.parent))
+            assert "\n" not in str(error)
+            assert len(error.problem) < 900
             return error
 
     def unchanged(self, found: Movement | TraceError) -> bool:
@@ -158,10 +160,10 @@ def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
 def test_heights_are_dropped_on_request_and_from_gps_logs(tmp_path, name):
     path, options, _ = _write(name, MOVEMENTS["heights"], tmp_path)
     default, flat, high = (mobility.read(path, **options, dimensions=count) for count in (None, 2, 3))
-    assert (
-        _content(default) == _content(flat if name in ("gpx", "kml", "nmea", "gpsd") else high) and high.dimensions == 3
-    )
-    assert (flat.positions(3.3) == high.positions(3.3)[:, :2]).all() and "heights ignored" in flat.assumptions
+    assert _content(default) == _content(flat if name in ("gpx", "kml", "nmea", "gpsd") else high)
+    assert high.dimensions == 3
+    assert (flat.positions(3.3) == high.positions(3.3)[:, :2]).all()
+    assert "heights ignored" in flat.assumptions
 
 
 def test_the_format_is_recognized_or_suggested_without_a_file_ending(example, tmp_path):
@@ -211,7 +213,7 @@ def test_decompression_bombs_are_refused(example):
     entities = "".join(f'<!ENTITY e{k + 1} "{f"&e{k};" * 10}">' for k in range(10))
     laughs = f'<?xml version="1.0"?>\n<!DOCTYPE a [<!ENTITY e0 "ha">{entities}]>\n<a>&e10;</a>\n'.encode()
     found = example.read(laughs)
-    assert isinstance(found, TraceError) or example.path.is_dir() and example.noticed(found)
+    assert isinstance(found, TraceError) or (example.path.is_dir() and example.noticed(found))
     assert isinstance(example.read(gzip.compress(example.data) + gzip.compress(b" " * (1 << 20)) * 100), TraceError)
 
 
@@ -233,7 +235,8 @@ def test_fuzzed_files_give_a_movement_or_a_one_line_error(example, edits):
             lines[line] = b"".join(words)
     found = example.read(b"".join(lines))
     if isinstance(found, Movement):
-        assert len(found) and np.isfinite(found.duration)
+        assert len(found)
+        assert np.isfinite(found.duration)
         head = Head(example.file)
         assert all(format.recognize(head) in Match for format in FORMATS.values())
 

@@ -86,7 +86,8 @@ def test_a_decompression_bomb_is_refused_in_bounded_memory(tmp_path, name, unit,
         env=ENVIRONMENT,
         check=True,
     )
-    assert problem in child.stderr and child.stderr.count("\n") == 1
+    assert problem in child.stderr
+    assert child.stderr.count("\n") == 1
     assert int(child.stdout) << 10 < MAX_MEMORY
 
 

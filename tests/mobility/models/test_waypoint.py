@@ -128,7 +128,8 @@ def test_more_hosts_and_longer_runs_do_not_change_existing_paths(start):
     many = mobility.random_waypoint(9, AREA, SPEED, PAUSE, 700.0, seed=9, start=start)
     for one, other in zip(few.trajectories, many.trajectories):
         known = len(one.times)
-        assert (one.times == other.times[:known]).all() and (one.points == other.points[:known]).all()
+        assert (one.times == other.times[:known]).all()
+        assert (one.points == other.points[:known]).all()
     assert (
         few.positions(0.0)
         != mobility.random_waypoint(5, AREA, SPEED, PAUSE, 200.0, seed=10, start=start).positions(0.0)
@@ -138,7 +139,8 @@ def test_more_hosts_and_longer_runs_do_not_change_existing_paths(start):
 def test_stays_in_the_area_and_within_the_speeds():
     movement = mobility.random_waypoint(50, (300.0, 200.0), (3.0, 7.0), (0.0, 0.0), 500.0, seed=1)
     for trajectory in movement.trajectories:
-        assert (trajectory.points >= 0).all() and (trajectory.points <= (300.0, 200.0)).all()
+        assert (trajectory.points >= 0).all()
+        assert (trajectory.points <= (300.0, 200.0)).all()
         assert trajectory.times[-1] >= 500.0
         pace = np.linalg.norm(np.diff(trajectory.points, axis=0), axis=1) / np.diff(trajectory.times)
         assert ((pace > 3.0 - 1e-9) & (pace < 7.0 + 1e-9)).all()
@@ -192,7 +194,8 @@ def test_a_minimum_speed_of_zero_starts_with_a_pause_by_default():
     model = RandomWaypoint(area=AREA, speed=[0, 20], pause=30)
     assert (model.start, RandomWaypoint(area=AREA, speed=[1, 20]).start) == ("setdest", "steady")
     movement = model.movement(20, 60, seed=1)
-    assert (movement.positions(30) == movement.positions(0)).all() and _state(movement, 30)[1].all()
+    assert (movement.positions(30) == movement.positions(0)).all()
+    assert _state(movement, 30)[1].all()
 
 
 def test_hosts_with_a_speed_of_zero_stand_still():

@@ -193,7 +193,8 @@ def test_the_houses_of_a_village_have_their_geodesic_areas(real, houses):
     closed = [ring for ring in rings if len(ring) > 3 and ring[0] == ring[-1] and shapely.LineString(ring).is_simple]
     areas = [abs(Geod(ellps="WGS84").polygon_area_perimeter(*np.transpose(ring))[0]) for ring in closed]
     obstacles = site.read(path, Origin(48.136, 10.0695), (9.0, 0.4))
-    assert obstacles.from_osm and [one.shape.area for one in obstacles.footprints] == pytest.approx(areas, rel=1e-4)
+    assert obstacles.from_osm
+    assert [one.shape.area for one in obstacles.footprints] == pytest.approx(areas, rel=1e-4)
     assert len(areas) == houses
 
 

@@ -111,7 +111,8 @@ def test_replayed_datagrams_are_rejected(when, origin):
     world = KeyedWorld()
     assert world.delivers()
     capture = list(world.capture)
-    assert len(capture) > 100 and all(world.sent(host, wire.Reply) for host in HOSTS)
+    assert len(capture) > 100
+    assert all(world.sent(host, wire.Reply) for host in HOSTS)
     if when == "after restarts":
         world.restart(*HOSTS)
         assert world.play(capture, origin=origin, pause=0.0) == 0  # before any neighbor is verified
@@ -137,7 +138,8 @@ def test_replayed_beacons_do_not_revive_a_neighbor():
     world.run(700.0)
     began = world.clock.now()
     assert world.play(beacons, to=[2], pause=0.5) == 0
-    assert not world.state_changes(began) and 3 not in world.sim.brokers[2].neighbors.two_way
+    assert not world.state_changes(began)
+    assert 3 not in world.sim.brokers[2].neighbors.two_way
 
 
 def test_delayed_datagrams_expire():
@@ -196,7 +198,8 @@ def test_unicast_is_valid_only_for_its_destination():
     assert world.delivers()
     unicasts = [one for one in world.capture[mark:] if one[0] == 1 and one[1][3] & 2]
     before = world.drops()
-    assert unicasts and world.play(unicasts, to=[0, 2]) == 0
+    assert unicasts
+    assert world.play(unicasts, to=[0, 2]) == 0
     assert world.drops() - before == {"forged": len(unicasts), "stale": len(unicasts)}
 
 
@@ -211,7 +214,9 @@ def test_replay_flood_does_not_block_a_restarted_node():
     world.start(3)
     for _ in range(10):
         assert world.play([one for one in capture if one[0] == 3], to=[2, 3], pause=0.01) == 0
-    assert world.clock.now() < 35 and world.delivers() and not world.kinds("identity_conflict")
+    assert world.clock.now() < 35
+    assert world.delivers()
+    assert not world.kinds("identity_conflict")
 
 
 # ---- outsiders -------------------------------------------------------------------------------------
@@ -225,14 +230,16 @@ def test_forged_counters_epochs_and_acknowledgements_do_nothing():
             for message in (wire.Reset(link.link_token), wire.Ack(0, link.link_token, 1000, 0, 0)):
                 assert not forge(world, sender, 2**32 - 1, message, key=key, at=world.sim.sources[1])
     world.run(2.0)
-    assert not world.state_changes(began) and world.delivers()
+    assert not world.state_changes(began)
+    assert world.delivers()
     assert [world.drops()[reason] for reason in ("unauthenticated", "key", "forged")] == [4, 4, 4]
 
 
 @pytest.mark.parametrize("address", ["10.0.0.1", "fe80::1"])
 def test_the_source_consists_of_the_address_and_both_ports(address):
     sources = {source(one, *ports) for one in (address, address + "1") for ports in ((1, 1), (1, 2), (2, 1))}
-    assert len(sources) == 6 and source("fe80::1%wlan0", 1, 1) == source("fe80::1", 1, 1)
+    assert len(sources) == 6
+    assert source("fe80::1%wlan0", 1, 1) == source("fe80::1", 1, 1)
 
 
 def test_transport_learns_addresses_only_from_accepted_datagrams():
@@ -301,7 +308,8 @@ def test_restart_with_a_lower_epoch_recovers_within_ten_seconds(host):
     assert world.delivers()
     world.restart(host)
     world.run(8.5)
-    assert world.delivers() and not world.kinds("identity_conflict")
+    assert world.delivers()
+    assert not world.kinds("identity_conflict")
     event = world.publish(DEVICE, kind="a")
     world.run(0.2)
     assert world.got(0)[-1] == event
@@ -312,14 +320,17 @@ def test_a_device_that_returns_elsewhere_with_a_lower_epoch_ends_its_old_session
     world.hear(DEVICE, [2])
     world.restart(DEVICE)
     world.run(8.0)
-    assert broker_of(world) == 2 and DEVICE not in world.sim.brokers[0].sessions.by_device and world.delivers()
+    assert broker_of(world) == 2
+    assert DEVICE not in world.sim.brokers[0].sessions.by_device
+    assert world.delivers()
 
 
 def test_a_device_roams_without_loss():
     world = KeyedWorld()
     world.hear(DEVICE, [2])
     events = published(world, 30, 0.5)
-    assert broker_of(world) == 2 and world.got(DEVICE) == events
+    assert broker_of(world) == 2
+    assert world.got(DEVICE) == events
 
 
 def test_a_key_does_not_delay_new_neighbors():
@@ -328,7 +339,8 @@ def test_a_key_does_not_delay_new_neighbors():
     unkeyed.run(10.0)
     worlds = (KeyedWorld(), unkeyed)
     with_key, without = (sum(t for t, *_ in world.kinds("neighbor_up")) / 6 for world in worlds)
-    assert [len(world.kinds("neighbor_up")) for world in worlds] == [6, 6] and with_key < without + 0.3
+    assert [len(world.kinds("neighbor_up")) for world in worlds] == [6, 6]
+    assert with_key < without + 0.3
 
 
 def test_verification_is_renewed_on_beacons_without_a_gap():
@@ -337,7 +349,8 @@ def test_verification_is_renewed_on_beacons_without_a_gap():
     began = world.clock.now()
     mark = len(world.capture)
     world.run(4 * challenge.BROADCAST_INTERVAL)
-    assert world.drops() == before and not world.state_changes(began)
+    assert world.drops() == before
+    assert not world.state_changes(began)
     assert len(world.sent(3, wire.Challenge, mark)) == len(world.sent(3, wire.Reply, mark)) == 4
     firsts = {type(wire.decode(datagram, True).messages[0]) for sender, datagram in world.capture[mark:] if sender == 3}
     assert not firsts & {wire.Challenge, wire.Reply}
@@ -351,7 +364,8 @@ def test_verification_survives_loss_and_slow_beacons(more):
     world.run(10 * interval)
     before = world.drops()["unverified_sender"]
     world.run(min(600 * interval, 1200.0))
-    assert world.drops()["unverified_sender"] == before and len(world.sim.brokers[1].neighbors.two_way) == 2
+    assert world.drops()["unverified_sender"] == before
+    assert len(world.sim.brokers[1].neighbors.two_way) == 2
 
 
 def handshake(
@@ -387,21 +401,26 @@ def test_delayed_reply_does_not_reopen_the_window():
     assert admit(later, b"a")
     world.run(2.0)
     admit(wire.Datagram(member, 100, (held,)), b"a")
-    assert admit(later, b"a") is None and admit(later._replace(counter=102), b"a")
+    assert admit(later, b"a") is None
+    assert admit(later._replace(counter=102), b"a")
 
 
 def test_late_datagram_from_a_former_address_is_rejected():
     world = KeyedWorld()
     mover = Peer(7, 1)
-    assert handshake(world, mover, 1, b"old") and forge(world, mover, 9, wire.Reset(1), at=b"new")
-    assert not forge(world, mover, 7, wire.Reset(1), at=b"old") and forge(world, mover, 8, wire.Reset(1), at=b"new")
+    assert handshake(world, mover, 1, b"old")
+    assert forge(world, mover, 9, wire.Reset(1), at=b"new")
+    assert not forge(world, mover, 7, wire.Reset(1), at=b"old")
+    assert forge(world, mover, 8, wire.Reset(1), at=b"new")
 
 
 def test_duplicate_ids_are_recorded_without_flapping():
     world = KeyedWorld()
-    assert handshake(world, Peer(7, 5), 1, b"a") and handshake(world, Peer(7, 6), 1, b"b")
+    assert handshake(world, Peer(7, 5), 1, b"a")
+    assert handshake(world, Peer(7, 6), 1, b"b")
     world.run(1.0)
-    assert not handshake(world, Peer(7, 5), 3, b"a") and forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
+    assert not handshake(world, Peer(7, 5), 3, b"a")
+    assert forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
     assert not handshake(world, Peer(0, 5), 1, b"c")
     found = [(fields["peer"], fields["epochs"]) for *_, fields in world.kinds("identity_conflict")]
     assert found == [(7, [5, 6]), (0, [5, world.sim.brokers[0].local.epoch])]
@@ -417,7 +436,8 @@ def test_one_sender_gets_few_challenges_and_replies():
         world.run(0.01)
     challenges, replies = (len(world.sent(0, kind, mark, unicast=True)) for kind in (wire.Challenge, wire.Reply))
     rate = LIMITS["challenge_replies"].per_neighbor
-    assert 5 <= challenges <= 8 and 10 * rate.per_second <= replies <= 10 * rate.per_second + rate.burst
+    assert 5 <= challenges <= 8
+    assert 10 * rate.per_second <= replies <= 10 * rate.per_second + rate.burst
 
 
 def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
@@ -431,7 +451,8 @@ def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
     for kind in (wire.Challenge, wire.Reply):
         assert 12 * per_second <= len(world.sent(0, kind, mark, unicast=True)) <= 12 * per_second + burst
     assert len(world.sent(0, wire.Challenge, mark, unicast=False)) <= 13
-    assert len(challenges._unicasts) <= challenge.MAX_PEERS and len(challenges._deferred_replies) < 110
+    assert len(challenges._unicasts) <= challenge.MAX_PEERS
+    assert len(challenges._deferred_replies) < 110
     assert sorted(fields["name"] for *_, fields in world.kinds("limit_reached")) == ["challenge_replies", "challenges"]
 
 
@@ -456,7 +477,8 @@ def test_beyond_the_rate_limits_neighbors_verify_each_other_on_their_beacons():
     world.run(1.0)
     world.restore((2, 3))
     world.run(5.0)
-    assert world.kinds("limit_reached") and world.delivers()
+    assert world.kinds("limit_reached")
+    assert world.delivers()
 
 
 def test_a_node_recovers_from_a_high_counter_forged_by_a_key_holder():
@@ -469,8 +491,10 @@ def test_a_node_recovers_from_a_high_counter_forged_by_a_key_holder():
 
 def test_a_reordered_datagram_is_accepted_only_briefly():
     state = challenge._PeerState(1, None, b"here", counter=100, verified_at=0.0, heard_at=0.0)
-    assert state.accept(110, b"here", 0.0) and state.accept(105, b"here", 0.1)
-    assert state.accept(111, b"here", 0.8) and state.accept(112, b"here", 1.6)
+    assert state.accept(110, b"here", 0.0)
+    assert state.accept(105, b"here", 0.1)
+    assert state.accept(111, b"here", 0.8)
+    assert state.accept(112, b"here", 1.6)
     assert not state.accept(106, b"here", 1.7)
 
 
@@ -480,7 +504,8 @@ def test_broadcast_nonce_is_valid_once_per_id_and_expires():
     while not (challenges := world.sent(0, wire.Challenge, mark)):
         world.run(0.5)
     reply = wire.Reply(challenges[0].nonce)
-    assert forge(world, Peer(7, 1), 1, reply) and forge(world, Peer(8, 1), 1, reply)
+    assert forge(world, Peer(7, 1), 1, reply)
+    assert forge(world, Peer(8, 1), 1, reply)
     assert not forge(world, Peer(7, 2), 1, reply)
     world.run(challenge.NONCE_LIFETIME + 0.1)
     assert not forge(world, Peer(9, 1), 1, reply)
@@ -504,7 +529,9 @@ def test_nonces_never_repeat_and_are_derived_from_the_seed():
         return [one.nonce for host in HOSTS for one in world.sent(host, wire.Challenge)]
 
     first = nonces(1)
-    assert len(set(first)) == len(first) >= 12 and nonces(1) == first and not set(nonces(2)) & set(first)
+    assert len(set(first)) == len(first) >= 12
+    assert nonces(1) == first
+    assert not set(nonces(2)) & set(first)
 
 
 # ---- several keys ----------------------------------------------------------------------------------
@@ -520,9 +547,11 @@ def test_keys_rotate_without_loss():
         for host in HOSTS:
             world.sim.brokers[host].rekey(keys)
             events += published(world, 4, 0.3)
-    assert world.got(0) == world.got(DEVICE) == events and world.drops() == before
+    assert world.got(0) == world.got(DEVICE) == events
+    assert world.drops() == before
     assert not {"neighbor_down", "link_lost"} & set(world.state_changes(began))
-    assert not forge(world, world.sim.brokers[1].local, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
+    assert not forge(world, world.sim.brokers[1].local, 10**6, wire.Reset(1))
+    assert world.drops() - before == {"key": 1}
 
 
 @pytest.mark.extended
@@ -538,7 +567,8 @@ def test_nonces_after_a_change_of_key_depend_on_the_new_key():
         return {one.nonce for one in world.sent(host, wire.Challenge, since)}
 
     for host in (1, DEVICE):
-        assert nonces(NEW, host) and nonces(NEW, host).isdisjoint(nonces(Key(4, b"m" * 32), host))
+        assert nonces(NEW, host)
+        assert nonces(NEW, host).isdisjoint(nonces(Key(4, b"m" * 32), host))
 
 
 def test_a_journal_replays_exactly_with_the_keys_and_does_not_contain_them(tmp_path):
@@ -549,7 +579,9 @@ def test_a_journal_replays_exactly_with_the_keys_and_does_not_contain_them(tmp_p
         assert world.delivers()
     path = tmp_path / "journal"
     path.write_text(text := world.journals[1].getvalue())
-    assert "o" * 32 not in text and OLD.secret.hex() not in text and "ooo" not in repr(KEYS)
+    assert "o" * 32 not in text
+    assert OLD.secret.hex() not in text
+    assert "ooo" not in repr(KEYS)
     made = [
         {"t": round(t, 6), "node": 1, "kind": kind, **fields} for t, host, kind, fields in world.records if host == 1
     ]

@@ -49,16 +49,19 @@ def write_private(path, text):
 def test_new_keys_are_random_private_and_added_without_changing_the_sending_key(tmp_path):
     said = [here("key", "new", name, cwd=tmp_path).stdout for name in ("a", "a", "b")]
     a, b = (keyfile.read(tmp_path / name) for name in "ab")
-    assert (a.numbers, a.sending, b.numbers) == ([0, 1], 0, [0]) and "send = 1" in said[1]
+    assert (a.numbers, a.sending, b.numbers) == ([0, 1], 0, [0])
+    assert "send = 1" in said[1]
     secrets = {key.secret.hex() for key in (*a.keys, *b.keys)}
-    assert len(secrets) == 3 and not any(secret in "".join(said) + repr(a) for secret in secrets)
+    assert len(secrets) == 3
+    assert not any(secret in "".join(said) + repr(a) for secret in secrets)
     assert {path.name: path.stat().st_mode & 0o777 for path in tmp_path.iterdir()} == {"a": 0o600, "b": 0o600}
 
 
 def test_a_new_key_keeps_the_comments_of_its_file(tmp_path):
     text = f'send = 1\n[keys]\n# 0 = "{DIGITS}"\n1 = "{DIGITS}"  # für März'
     keys = keyfile.add(path := write_private(tmp_path / "keys", text))[1]
-    assert path.read_text().startswith(text) and keyfile.read(path) == keys
+    assert path.read_text().startswith(text)
+    assert keyfile.read(path) == keys
     keys = keyfile.add(write_private(path, f'keys.1 = "{DIGITS}"\nsend = 1\n'))[1]  # where no line can be appended
     assert keyfile.read(path) == keys
 
@@ -84,7 +87,10 @@ def test_key_numbers_wrap_and_run_out(tmp_path):
 def test_an_invalid_file_is_refused_without_being_quoted_or_overwritten(tmp_path, text, says):
     path = write_private(tmp_path / "keys", text)
     done = here("key", "new", "keys", cwd=tmp_path)
-    assert done.returncode == 2 and says in done.stderr and "5a5a" not in done.stderr and path.read_text() == text
+    assert done.returncode == 2
+    assert says in done.stderr
+    assert "5a5a" not in done.stderr
+    assert path.read_text() == text
 
 
 @pytest.mark.parametrize(
@@ -101,7 +107,9 @@ def test_node_refuses_an_unsafe_key(tmp_path, text, mode, says):
     write_private(tmp_path / "keys", f'send = 0\n[keys]\n0 = "{DIGITS}"\n').chmod(mode)
     write_private(tmp_path / "node.toml", f'id = 1\ninterface = "none"\n{text}')
     done = here("node", "--config", "node.toml", cwd=tmp_path)
-    assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
+    assert done.returncode == 2, done.stderr
+    assert says in done.stderr, done.stderr
+    assert done.stderr.count("\n") == 1, done.stderr
 
 
 def test_passphrase_uses_scrypt_and_a_short_one_gives_a_warning():
@@ -131,7 +139,9 @@ def test_no_secret_goes_into_arguments_or_the_table_of_a_study(tmp_path):
     for words in (["run", "s.toml", "--set", "node.secret=hush"], ["sweep", "study.toml"]):
         done = here(*words, cwd=tmp_path)
         said = done.stdout + done.stderr
-        assert done.returncode == 2 and "node.secret: found a secret" in said and "hush" not in said
+        assert done.returncode == 2
+        assert "node.secret: found a secret" in said
+        assert "hush" not in said
 
 
 @as_root
@@ -177,7 +187,8 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
 def test_node_without_a_key_warns(three, tmp_path):  # noqa: F811
     (tmp_path / "quick.toml").write_text("")
     three[0].start()
-    assert "node 1" in three[0].process.stderr.readline() and "no group key" in three[0].process.stderr.readline()
+    assert "node 1" in three[0].process.stderr.readline()
+    assert "no group key" in three[0].process.stderr.readline()
 
 
 def test_an_oversized_key_file_is_refused(tmp_path):

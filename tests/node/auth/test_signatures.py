@@ -137,7 +137,8 @@ def test_signature_survives_backfill_and_recovery(path):
     group = Group(**config)
     send(group, group.next_event())
     group.run(10)
-    assert group.payloads(VICTIM) == [b"genuine"] and not group.rejected()
+    assert group.payloads(VICTIM) == [b"genuine"]
+    assert not group.rejected()
 
 
 def test_only_handoff_nests_a_list_of_messages():
@@ -166,7 +167,8 @@ def test_every_field_but_the_hop_count_is_signed():
         group.send(genuine._replace(**{name: value}))
         group.run(0.2)
         assert group.of_kind("event_rejected")[-1]["reason"] == reason
-    assert len(group.of_kind("event_rejected")) == len(changes) and not group.got[VICTIM]
+    assert len(group.of_kind("event_rejected")) == len(changes)
+    assert not group.got[VICTIM]
 
 
 @pytest.mark.parametrize(
@@ -282,7 +284,8 @@ def test_devices_sign_and_verify_like_brokers(on):
     genuine = [world.publish(host, n=1) for host in (DEVICE, 1)]
     world.run(1)
     for host in (1, DEVICE):
-        assert set(genuine) <= set(world.got(host)) and len(world.got(host)) == (2 if on else 3)
+        assert set(genuine) <= set(world.got(host))
+        assert len(world.got(host)) == (2 if on else 3)
     assert sorted(rejected(world)) == ([(0, DEVICE, "bad_signature"), (DEVICE, 0, "bad_signature")] if on else [])
 
 
@@ -307,7 +310,8 @@ def test_an_unsigned_event_omits_the_signature_field_and_has_one_encoding():
     head = wire.encode(Peer(1, 1), 1, [wire.Reset(1)])[: wire.overhead() - 1]
     for message, sent in ((event, items), (event._replace(signature=b"s"), [*items, b"s"])):
         datagram = wire.encode(Peer(1, 1), 1, [wire.StrategyEvent(b"", 0, message)])
-        assert datagram == head + cbor2.dumps([[50, sent]]) and wire.decode(datagram).messages[0].event == message
+        assert datagram == head + cbor2.dumps([[50, sent]])
+        assert wire.decode(datagram).messages[0].event == message
         assert wire.decode_message(cbor2.dumps(sent)) == message
     for wrong in (
         [*items, b""],

@@ -39,7 +39,8 @@ def test_a_carrier_delivers_once_and_only_to_earlier_subscribers(carry, config):
     world.run(6.0)
     world.publish(0, 40)
     world.run(3.0)
-    assert world.numbers(2) == list(range(41)) and world.numbers(3) == [40]
+    assert world.numbers(2) == list(range(41))
+    assert world.numbers(3) == [40]
 
 
 def test_spraying_halves_the_copies_and_then_waits_for_subscribers():
@@ -57,7 +58,8 @@ def test_a_lifetime_counts_from_the_publication_and_overrides_the_default():
         world.publish(0, n, lifetime=lifetime)
     for node in range(3):
         world.meet(node, node + 1)
-    assert world.numbers(3) == [2] and len(world.of_kind("event_carried")) == 3 + 3 + 1
+    assert world.numbers(3) == [2]
+    assert len(world.of_kind("event_carried")) == 3 + 3 + 1
 
 
 def test_an_interrupted_contact_resumes_and_a_repeated_one_offers_nothing():
@@ -72,7 +74,8 @@ def test_an_interrupted_contact_resumes_and_a_repeated_one_offers_nothing():
     world.meet(0, 1)
     offers = world.sent("CARRY_OFFER")
     world.meet(0, 1)
-    assert world.numbers(1) == list(range(8)) and world.sent("CARRY_OFFER") == offers
+    assert world.numbers(1) == list(range(8))
+    assert world.sent("CARRY_OFFER") == offers
 
 
 def test_a_full_store_evicts_the_oldest_and_records_it():

@@ -38,7 +38,8 @@ def test_a_late_subscriber_gets_the_last_value_of_each_key_once(config):
     for text in ("n >= 0", "*"):
         world.subscribe(3, text=text)
         world.run(3.0)
-    assert world.numbers(1) == [0, 1, 2] and world.numbers(3) == [1, 2]
+    assert world.numbers(1) == [0, 1, 2]
+    assert world.numbers(3) == [1, 2]
 
 
 def test_a_host_that_starts_much_later_gets_the_value():

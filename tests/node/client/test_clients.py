@@ -66,7 +66,8 @@ def test_pub_refuses_bad_payloads(tmp_path):
     (tmp_path / "large").write_bytes(LARGEST + b"x")
     for words, error in (("-f large", "more than 262,144"), ("-f absent", "No such file"), ("-s -l", "cannot both")):
         result = here("pub", "a=b", *words.split(), cwd=tmp_path)
-        assert result.returncode == 2 and error in result.stderr
+        assert result.returncode == 2
+        assert error in result.stderr
 
 
 @pytest.mark.extended
@@ -81,12 +82,13 @@ def test_sub_and_status_survive_a_restart_and_files_arrive_unchanged(node, tmp_p
         epoch = next(status["epoch"] for status in statuses if status["subscriptions"])
         node.end(signal.SIGKILL)
         node.start()
-        next(status for status in statuses if status["epoch"] != epoch and status["subscriptions"] or sub.poll())
+        next(status for status in statuses if (status["epoch"] != epoch and status["subscriptions"]) or sub.poll())
         watch.terminate()
         here("pub", *control, "kind=photo", "-f", "photo", cwd=tmp_path)
         with (tmp_path / "photo").open() as photo:
             start("pub", *control, "kind=photo", "-s", cwd=tmp_path, stdin=photo).communicate()
-        assert sub.stdout.buffer.read() == 2 * LARGEST and "reconnected" in sub.stderr.read()
+        assert sub.stdout.buffer.read() == 2 * LARGEST
+        assert "reconnected" in sub.stderr.read()
         assert (sub.wait(), watch.wait()) == (0, 0)
 
 
@@ -101,7 +103,8 @@ def test_the_blocking_client_reconnects(node):
         assert len(list(once)) == 1
         node.start()
         client.publish({"n": 2})  # waits for the node, and keeps the event that the old socket still holds
-        assert [client.receive(WAIT).attributes["n"] for _ in range(2)] == [1, 2] and client.reconnects == 1
+        assert [client.receive(WAIT).attributes["n"] for _ in range(2)] == [1, 2]
+        assert client.reconnects == 1
 
 
 @pytest.mark.parametrize("restart", [False, True])
@@ -134,7 +137,8 @@ def test_tasks_share_a_trio_client(node, restart):
         assert [event async for event in client] == []
 
     trio.run(main)
-    assert sent == received and len(sent) == 30
+    assert sent == received
+    assert len(sent) == 30
 
 
 @pytest.mark.parametrize(

@@ -44,7 +44,8 @@ def test_current_filters_are_restored_once_and_before_other_requests(session):
         session.connection_lost()
         assert not session.data_to_send()
         feed(session, GREETING)
-    assert answer_all(session) == [*kept, PUBLISH] and session.reconnects == 2
+    assert answer_all(session) == [*kept, PUBLISH]
+    assert session.reconnects == 2
 
 
 def test_a_publication_that_may_have_happened_is_not_repeated(session):

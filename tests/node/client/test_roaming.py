@@ -90,7 +90,8 @@ def test_unsent_events_and_failures_are_reported(caplog):
 def test_the_state_file_keeps_the_identity(tmp_path):
     state = tmp_path / "device.json"
     epoch, key = _load_identity(70, state)
-    assert _load_identity(70, state) == (epoch + 1, key) and len(key) == 16
+    assert _load_identity(70, state) == (epoch + 1, key)
+    assert len(key) == 16
     assert (tmp_path / "device.json.key").stat().st_mode & 0o777 == 0o600
     assert _load_identity(70, None)[1] != _load_identity(70, None)[1]
     (tmp_path / "device.json.key").write_bytes(b"short")
@@ -143,4 +144,5 @@ def test_host_records_are_written(tmp_path):
 
     in_new_namespace(walk)
     kinds = [json.loads(line)["kind"] for line in (tmp_path / "7.jsonl").read_text().splitlines()]
-    assert {"clock", "datagram_sent"} <= set(kinds) and kinds.count("published") == 1
+    assert {"clock", "datagram_sent"} <= set(kinds)
+    assert kinds.count("published") == 1

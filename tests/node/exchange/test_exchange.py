@@ -60,9 +60,13 @@ class Line(ExchangeWorld):
 def test_message_counts():
     world = Line()
     outcome = world.exchange(CYCLE, OLD)
-    assert outcome == [] and world.cores[0].exchange.busy
+    assert outcome == []
+    assert world.cores[0].exchange.busy
     world.settle()
-    assert outcome == ["done"] and world.edges() == AFTER and world.is_idle() and not world.drops
+    assert outcome == ["done"]
+    assert world.edges() == AFTER
+    assert world.is_idle()
+    assert not world.drops
     steps = {"LOCK": 6, "BEGIN": 3, "RELAYED": 8, "SEPARATOR": 14, "END": 6, "UNLOCK": 8, "SUB": 4, "UNSUB": 4}
     assert Counter(message.name for *_, message in world.sent) == steps
     assert all({sender, receiver} <= set(CYCLE) for sender, receiver, _ in world.sent)
@@ -100,7 +104,8 @@ def test_late_subscription_on_the_old_link_is_relayed():
     assert not world.cores[2].table.filters_of(world.link(2, 3))
     world.cores[6].clients.publish("out", {"y": 1})
     world.run(1)
-    assert len(world.got[7]) == 1 and world.cores[0].exchange.busy
+    assert len(world.got[7]) == 1
+    assert world.cores[0].exchange.busy
 
 
 def test_competing_locks_back_off_until_one_wins():
@@ -109,7 +114,9 @@ def test_competing_locks_back_off_until_one_wins():
     world.until(lambda: len([one for one in world.of_kind("exchange_ended") if one["initiator"]]) == 2)
     assert {one["outcome"] for one in world.of_kind("exchange_ended")} == {"busy"}
     world.settle()
-    assert sorted(outcomes) == [["done"], ["no_path"]] and world.edges() == AFTER and world.is_idle()
+    assert sorted(outcomes) == [["done"], ["no_path"]]
+    assert world.edges() == AFTER
+    assert world.is_idle()
 
 
 def test_an_initiator_gives_up_on_a_cycle_that_stays_locked():
@@ -119,8 +126,10 @@ def test_an_initiator_gives_up_on_a_cycle_that_stays_locked():
     outcome = world.exchange((1, 2, 3), 0)
     second = world.exchange((1, 2, 3, 4), 0)
     world.settle()
-    assert outcome == second == ["busy"] and len(world.of_kind("exchange_started", 1)) == MAX_ATTEMPTS
-    assert world.edges() == BEFORE and world.is_idle()
+    assert outcome == second == ["busy"]
+    assert len(world.of_kind("exchange_started", 1)) == MAX_ATTEMPTS
+    assert world.edges() == BEFORE
+    assert world.is_idle()
 
 
 @pytest.mark.parametrize(
@@ -131,7 +140,9 @@ def test_invalid_cycle_changes_nothing(cycle, old):
     world = Line()
     outcome = world.exchange(cycle, old)
     world.settle()
-    assert outcome == ["no_path"] and world.edges() == BEFORE and world.is_idle()
+    assert outcome == ["no_path"]
+    assert world.edges() == BEFORE
+    assert world.is_idle()
     assert {message.name for *_, message in world.sent} <= {"LOCK", "ABORT"}
 
 
@@ -141,7 +152,9 @@ def test_the_tree_may_refuse(node, method):
     setattr(world.cores[node].tree, method, lambda _: False)
     outcome = world.exchange(CYCLE, OLD)
     world.settle()
-    assert outcome == ["refused"] and world.edges() == BEFORE and world.is_idle()
+    assert outcome == ["refused"]
+    assert world.edges() == BEFORE
+    assert world.is_idle()
 
 
 # ---- failures, which the thesis excludes
@@ -161,7 +174,9 @@ def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
     world.run(7)
     world.reconnect()
     world.settle()
-    assert len(seen) > number and len(outcome) == 1 and world.is_idle()
+    assert len(seen) > number
+    assert len(outcome) == 1
+    assert world.is_idle()
     assert {node: sorted(got) for node, got in world.got.items()} == expected
 
 
@@ -199,7 +214,8 @@ def test_fallback_releases_queued_events():
     world.run(1)
     assert world.got[7] == []
     world.settle()
-    assert world.got[7] == expected[7] and outcome != ["done"]
+    assert world.got[7] == expected[7]
+    assert outcome != ["done"]
     assert [one["events"] for one in world.of_kind("ordering_abandoned", 5)] == [10]
 
 
@@ -208,7 +224,9 @@ def test_full_queue_abandons_order_without_loss():
     expected = world.stream(40)
     world.run(1)
     (record,) = world.of_kind("ordering_abandoned")
-    assert world.got[7] == expected[7] and record["reason"] == "queue_full" and 10 < record["events"] <= 4096 / 200
+    assert world.got[7] == expected[7]
+    assert record["reason"] == "queue_full"
+    assert 10 < record["events"] <= 4096 / 200
 
 
 @pytest.mark.parametrize("node", CYCLE)
@@ -222,7 +240,8 @@ def test_crashed_broker_leaves_no_lock(node):
     world.run(world.config.exchange_wait + 1)
     assert not any(world.cores[other].exchange.busy for other in world.living())
     world.settle()
-    assert world.edges() == BEFORE and world.is_idle()
+    assert world.edges() == BEFORE
+    assert world.is_idle()
     assert {one["outcome"] for one in world.of_kind("exchange_ended")} == {"timeout"}
 
 
@@ -234,7 +253,8 @@ def test_aborted_broker_reports_a_missed_commit():
     world.until(lambda: world.of_kind("exchange_ended", 2))
     world.cores[1].exchange.participant.abort("timeout")
     world.settle()
-    assert [plan.inward for plan in missed] == [2] and world.is_idle()
+    assert [plan.inward for plan in missed] == [2]
+    assert world.is_idle()
     assert world.edges() == sorted(set(BEFORE) - {(2, 3)})
 
 
@@ -291,7 +311,8 @@ def test_withheld_backfill_request_uses_the_new_link():
     world.cores[1].link_message(world.link(1, 6), wire.Sub((parse("y = 1"),), 100))
     world.settle()
     (asked,) = [one for *ends, one in world.sent if ends == [0, 5] and one.name == "SUB"]
-    assert parse("y = 1") in asked.filters and asked.since >= 100
+    assert parse("y = 1") in asked.filters
+    assert asked.since >= 100
 
 
 @pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
@@ -308,7 +329,8 @@ def test_long_backfill_continues_over_the_new_link(publisher, forwarding):
     world.until(lambda: world.got[7])
     outcome = world.exchange(CYCLE, OLD)
     world.until(lambda: outcome)
-    assert outcome == ["done"] and len(world.got[7]) < 60
+    assert outcome == ["done"]
+    assert len(world.got[7]) < 60
     world.settle()
     assert sorted(world.got[7]) == list(range(60))
 
@@ -329,7 +351,8 @@ def test_backfill_includes_black_events_in_flight():
     world.directions[world.link(0, 1), 1][1] = world.time + 1  # the event is overtaken by the request over the new link
     world.cores[6].clients.publish("out", {"x": 0, "to": 7})
     world.settle()
-    assert outcome == ["done"] and world.got[7] == [0]
+    assert outcome == ["done"]
+    assert world.got[7] == [0]
 
 
 def test_the_deepest_relayed_message_fits_the_wire():
@@ -346,7 +369,8 @@ def test_the_deepest_relayed_message_fits_the_wire():
 def test_lock_with_an_invalid_cycle_is_refused(cycle, old):
     world = Line()
     world.cores[1].link_message(world.link(0, 1), wire.Lock(7, cycle, old))
-    assert world.drops == {"bad_cycle": 1} and world.is_idle()
+    assert world.drops == {"bad_cycle": 1}
+    assert world.is_idle()
     assert world.sent == [(1, 0, wire.Abort(7, "no_path", False))]
 
 
@@ -356,7 +380,9 @@ def test_forged_lock_changes_no_table():
     world.cores[1].link_message(world.link(0, 1), wire.Lock(7, CYCLE, OLD))
     expected = world.stream()
     world.settle()
-    assert world.got == expected and world.edges() == BEFORE and world.is_idle()
+    assert world.got == expected
+    assert world.edges() == BEFORE
+    assert world.is_idle()
     assert before == [core.table.by_hop().keys() for core in world.cores]
 
 
@@ -393,7 +419,8 @@ def test_messages_from_outside_the_exchange_are_dropped(at):
             world.cores[node].link_message(world.link(node, sender), message)
             forged += 1
     world.settle()
-    assert outcome == ["done"] and world.got == expected
+    assert outcome == ["done"]
+    assert world.got == expected
     assert world.drops["unknown_exchange"] + world.drops["unexpected_exchange_step"] == forged == world.drops.total()
 
 
@@ -409,12 +436,10 @@ def test_premature_messages_are_dropped():
             for message in (*steps, wire.Relayed(link_token, EVENT), wire.Lock(link_token, CYCLE, OLD)):
                 world.cores[node].link_message(link, message)
                 forged += 1
-        assert not (
-            participant.colors.gray
-            or participant.colors.own_side_drained
-            or participant.colors.other_side_drained
-            or participant.unlocked
-        )
+        assert not participant.colors.gray
+        assert not participant.colors.own_side_drained
+        assert not participant.colors.other_side_drained
+        assert not participant.unlocked
     assert world.drops == {"unexpected_exchange_step": forged}
 
 
@@ -430,10 +455,13 @@ def test_duplicate_messages_are_dropped():
     outcome = world.exchange(CYCLE, OLD)
     expected = world.stream()
     world.settle()
-    assert outcome == ["done"] and world.got == expected and world.drops.total() == 14 + 6 + 3
+    assert outcome == ["done"]
+    assert world.got == expected
+    assert world.drops.total() == 14 + 6 + 3
 
 
 def test_a_gray_envelope_carries_events_only():
     world = Line()
     world.cores[1].link_message(LinkId(0, 1, 1), wire.Gray(1, wire.Gray(1, EVENT)))
-    assert world.drops == {"misplaced": 1} and not world.sent
+    assert world.drops == {"misplaced": 1}
+    assert not world.sent

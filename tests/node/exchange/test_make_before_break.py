@@ -36,8 +36,8 @@ class FadingWorld(World):
 
     def arrive(self, sender, receiver, datagram):
         signal = self.signals.get(frozenset((sender, receiver)), self.usual)
-        lost = (
-            self.radio.random() < self.losses.get((sender, receiver), 0) or signal is not None and signal < SENSITIVITY
+        lost = self.radio.random() < self.losses.get((sender, receiver), 0) or (
+            signal is not None and signal < SENSITIVITY
         )
         if not lost and receiver in self.brokers and receiver in self.hears[sender]:
             self.brokers[receiver].datagram_received(datagram, signal and round(signal))
@@ -106,7 +106,8 @@ def test_the_same_signal_level_counts_as_weak_only_while_falling(slope, weak):
         world.set(0, 1, -84.4 + slope * step / 10)
         world.run(0.1)
     quality = world.brokers[1].qualities.of_neighbor(0)
-    assert (quality.value < 0) == weak and quality.cause == "signal"
+    assert (quality.value < 0) == weak
+    assert quality.cause == "signal"
 
 
 def test_four_missed_beacons_make_a_link_weak_but_one_does_not():
@@ -150,14 +151,16 @@ def test_a_channel_counts_its_retransmissions():
 def test_a_fading_link_is_exchanged_without_loss(spare):
     world = chain(6, spare, order="fifo")
     assert fade(world, 1, 2) == 0
-    assert spare in world.pairs() and not world.of_kind("repair_started")
+    assert spare in world.pairs()
+    assert not world.of_kind("repair_started")
     assert [record["cause"] for record in world.of_kind("link_fading")] == ["signal"]
     world.check_at_rest()
 
 
 def test_fading_link_loses_events_when_disabled():
     world = chain(6, (0, 2), make_before_break="off")
-    assert fade(world, 1, 2) > 0 and world.of_kind("repair_started")
+    assert fade(world, 1, 2) > 0
+    assert world.of_kind("repair_started")
 
 
 @pytest.mark.parametrize("spare", [(0, 6), (2, 4)], ids=["too far below", "within the subtree"])
@@ -166,7 +169,8 @@ def test_unsuccessful_searches_back_off(spare):
     world.set(1, 2, -88)
     world.run(40)
     searches = world.of_kind("link_fading")
-    assert 6 <= len(searches) <= 10 and not any(record["cycle"] for record in searches)
+    assert 6 <= len(searches) <= 10
+    assert not any(record["cycle"] for record in searches)
     assert not any(world.dropped(node)["bad_route"] for node in world.brokers)
     world.set(1, 2, -60)
     world.run(20)
@@ -203,7 +207,8 @@ def test_without_rssi_loss_in_either_direction_triggers_an_exchange(direction, c
     for loss in np.linspace(0.1, 0.5, 60):
         world.losses[direction] = loss
         world.run(0.5)
-    assert world.tree(2).parent == 0 and not world.of_kind("repair_started")
+    assert world.tree(2).parent == 0
+    assert not world.of_kind("repair_started")
     assert world.of_kind("link_fading")[0]["cause"] == cause
 
 
@@ -229,7 +234,8 @@ def test_an_implausible_signal_level_is_counted_and_ignored():
     world = chain(3, (0, 2))
     world.set(1, 2, 10**6)
     world.run(3)
-    assert world.dropped(2)["bad_signal"] and not world.of_kind("link_fading")
+    assert world.dropped(2)["bad_signal"]
+    assert not world.of_kind("link_fading")
 
 
 def forged(rng, world):
@@ -263,7 +269,9 @@ def test_forged_messages_are_counted_and_change_no_link():
             world.brokers[sender].source_router.send((sender, rng.choice(sorted(world.hears[sender]))), message)
         world.run(0.002)
     world.run(1)
-    assert world.edges() == before and not world.of_kind("exchange_started") and not world.of_kind("link_fading")
+    assert world.edges() == before
+    assert not world.of_kind("exchange_started")
+    assert not world.of_kind("link_fading")
     assert {"bad_route", "late", "dead_link"} <= set(world.dropped(2))
 
 
@@ -271,7 +279,8 @@ def test_unsolicited_take_spare_is_dropped():
     world = chain(4, (0, 3))
     world.brokers[2].source_router.send((2, 3), wire.TakeSpare(1, (3, 2, 1, 0)))
     world.run(1)
-    assert world.dropped(3)["unsolicited"] == 1 and not world.of_kind("exchange_started")
+    assert world.dropped(3)["unsolicited"] == 1
+    assert not world.of_kind("exchange_started")
 
 
 def test_scout_replies_are_rate_limited():
@@ -281,10 +290,8 @@ def test_scout_replies_are_rate_limited():
             Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255)
         )
     world.run(1)
-    assert (
-        world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
-        and world.dropped(0)["scout_rate_limit"] == 200 - LIMITS["scout_replies"].total.burst
-    )
+    assert world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
+    assert world.dropped(0)["scout_rate_limit"] == 200 - LIMITS["scout_replies"].total.burst
 
 
 def test_spares_are_validated_and_bounded():
@@ -295,7 +302,8 @@ def test_spares_are_validated_and_bounded():
     for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (MAX_SPARES + 1):
         fading.routed_handlers[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))
     world.run(1)
-    assert world.dropped(2) == {"bad_route": 3, "many_replies": 1} and world.edges()[1] == link
+    assert world.dropped(2) == {"bad_route": 3, "many_replies": 1}
+    assert world.edges()[1] == link
 
 
 # ---- the real radio (the hwsim tests read real signals) ------------------------------------------------------
@@ -315,4 +323,5 @@ def test_a_non_wireless_interface_has_no_signal_level():
     asked = []
     with pytest.raises(OSError):
         rssi.stations(loopback)
-    assert rssi.SignalMonitor(asked.append).of(loopback, "127.0.0.1") is None and not asked
+    assert rssi.SignalMonitor(asked.append).of(loopback, "127.0.0.1") is None
+    assert not asked

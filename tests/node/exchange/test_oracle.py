@@ -16,13 +16,17 @@ REGRESSION_SEEDS = {
 
 def test_events_arrive_once_and_in_order():
     counts = sweep([*range(54), *REGRESSION_SEEDS[""]])
-    assert counts["done"] > 100 and counts["busy"] and counts["no_path"] and counts["queued"] > 100
+    assert counts["done"] > 100
+    assert counts["busy"]
+    assert counts["no_path"]
+    assert counts["queued"] > 100
 
 
 @pytest.mark.parametrize("faults", ["links", "brokers"])
 def test_faults_lose_no_event_and_leave_no_state(faults):
     counts = sweep([*range(18), *REGRESSION_SEEDS[faults]], faults)
-    assert counts["link_lost"] > 5 and counts["done"] > 5
+    assert counts["link_lost"] > 5
+    assert counts["done"] > 5
 
 
 SIZES = pytest.mark.parametrize("histories", [9, pytest.param(1000, marks=pytest.mark.slow)])
@@ -43,7 +47,9 @@ def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, hist
     """Backfill is off, except for subscriber pull, which cannot help a pattern's only subscriber."""
     window = 10 if recovery == "subscriber_pull" else 0
     counts = sweep(range(histories), "links", recovery=recovery, gossip_interval=FAST_GOSSIP, replay_window=window)
-    assert counts["link_lost"] and counts["done"] and counts["event_recovered"]
+    assert counts["link_lost"]
+    assert counts["done"]
+    assert counts["event_recovered"]
 
 
 @pytest.mark.parametrize(("recovery", "seed"), [("combined", 444), ("publisher_pull", 533)])
@@ -60,7 +66,8 @@ def test_a_pull_detects_the_loss_of_an_event_that_could_not_cross_the_new_link(r
 @pytest.mark.extended_after(1)
 def test_exchanges_and_repairs_overlap_without_loss(reconcile, evidence, flush, histories):
     counts = sweep(range(histories), "repairs", reconcile=reconcile, flush=flush)
-    assert counts["done"] > histories and counts[evidence]
+    assert counts["done"] > histories
+    assert counts[evidence]
 
 
 @pytest.mark.slow

@@ -45,7 +45,8 @@ def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(fo
         world.run(0.05)
     world.loss = 0.0
     world.run(5)
-    assert outcomes.count("done") > 10 and all(one == list(range(EVENTS)) for one in got.values())
+    assert outcomes.count("done") > 10
+    assert all(one == list(range(EVENTS)) for one in got.values())
     assert not [one for kind in ("table_resynced", "duplicate", "ordering_abandoned") for one in world.of_kind(kind)]
 
 
@@ -84,10 +85,12 @@ def test_optimizer_with_reconciler_and_recovery_delivers_every_event_once(optimi
     world.link(0, 3)
     for x in range(100):
         if x == 70:
-            assert 3 in world.brokers[0].tree.links and world.of_kind("exchange_ended")
+            assert 3 in world.brokers[0].tree.links
+            assert world.of_kind("exchange_ended")
             world.unlink(0, 3)
         world.brokers[0].publish("c", {"x": x})
         world.run(0.2)
     world.run(5)
     assert sorted(received) == list(range(100))
-    assert world.of_kind("link_replaced") and world.of_kind("event_recovered")
+    assert world.of_kind("link_replaced")
+    assert world.of_kind("event_recovered")

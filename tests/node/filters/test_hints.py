@@ -42,7 +42,8 @@ def refusal(text: str) -> str:
 @pytest.mark.parametrize("text", TRANSLATED)
 def test_mqtt_topics_are_translated(text):
     message = refusal(text)
-    assert message.startswith("column ") and f"write `{TRANSLATED[text]}`" in message
+    assert message.startswith("column ")
+    assert f"write `{TRANSLATED[text]}`" in message
     filters.parse(TRANSLATED[text])
 
 
@@ -53,7 +54,8 @@ def test_other_filters_are_explained(text):
 
 def test_a_name_that_ends_in_a_colon_stands_in_quotes():
     subscription = filters.parse('"value:" = 31')
-    assert str(subscription) == '"value:" = 31' and filters.parse(str(subscription)) == subscription
+    assert str(subscription) == '"value:" = 31'
+    assert filters.parse(str(subscription)) == subscription
     assert filters.parse("a:b = 1").constraints[0].name == "a:b"
 
 

@@ -86,7 +86,8 @@ def test_large_clusters_grow_and_shrink(names):
                 check()
     for pair in sorted(pairs, key=str):
         index.remove(*pair)
-    assert is_empty(index) and index.match({"kind": "k", "x0": 1}) == set()
+    assert is_empty(index)
+    assert index.match({"kind": "k", "x0": 1}) == set()
 
 
 # ---- many filters on the same attributes, stored as bitmaps
@@ -218,8 +219,10 @@ def test_ranges_match_while_chunks_split_and_merge(type_of_bound):
         ((block,),) = [group.blocks for groups in index._others.groups.values() for group in groups.values()]
         for _, _, kind in block._tests:
             sizes = [len(bounds) for bounds in kind._bounds]
-            assert sum(sizes) == len(block) and len(sizes) <= 1 + 8 * len(block) / CHUNK_SIZE
-            assert sorted(sum(kind._bounds, [])) == sum(kind._bounds, []) and min(sizes) > 0
+            assert sum(sizes) == len(block)
+            assert len(sizes) <= 1 + 8 * len(block) / CHUNK_SIZE
+            assert sorted(sum(kind._bounds, [])) == sum(kind._bounds, [])
+            assert min(sizes) > 0
 
 
 def test_a_block_keeps_bitmaps_only_for_few_hops():
@@ -230,12 +233,15 @@ def test_a_block_keeps_bitmaps_only_for_few_hops():
         index.add(one, "b" if number == 40 else "a")
     block = index._entries[filters[0].key].block
     assert set(block._hops) == {"a", "b"}
-    assert index.match({"x": 40}) == {"a"} and index.match({"x": 41}) == {"a", "b"}
+    assert index.match({"x": 40}) == {"a"}
+    assert index.match({"x": 41}) == {"a", "b"}
     index.remove(filters[40], "b")
-    assert set(block._hops) == {"a"} and index.match({"x": 41}) == {"a"}
+    assert set(block._hops) == {"a"}
+    assert index.match({"x": 41}) == {"a"}
     for number, one in enumerate(filters):
         index.add(one, number)
-    assert block._hops is None and index.match({"x": 2}) == {"a", 0, 1}
+    assert block._hops is None
+    assert index.match({"x": 2}) == {"a", 0, 1}
 
 
 @pytest.mark.extended
@@ -253,11 +259,16 @@ def test_more_filters_than_a_block_holds():
 def test_add_and_remove_report_changes():
     index = Index()
     f = parse("x = 1")
-    assert index.add(f, "a") and not index.add(f, "a") and index.add(f, "b")
+    assert index.add(f, "a")
+    assert not index.add(f, "a")
+    assert index.add(f, "b")
     assert index.match({"x": 1}) == {"a", "b"}
-    assert index.remove(f, "a") and not index.remove(f, "a") and not index.remove(parse("x = 2"), "a")
+    assert index.remove(f, "a")
+    assert not index.remove(f, "a")
+    assert not index.remove(parse("x = 2"), "a")
     assert index.match({"x": 1}) == {"b"}
-    assert index.remove(f, "b") and index.match({"x": 1}) == set()
+    assert index.remove(f, "b")
+    assert index.match({"x": 1}) == set()
 
 
 def test_an_emptied_index_holds_nothing():

@@ -228,8 +228,10 @@ def test_order_and_repetition_do_not_matter(parts, rng, event):
 
 
 def test_booleans_are_distinct_from_numbers():
-    assert parse("x = 1") == parse("x = 1.0") and parse("x = -0.0") == parse("x = 0")
-    assert parse("x = 1") != parse("x = true") and parse("x = 1").hash != parse("x = true").hash
+    assert parse("x = 1") == parse("x = 1.0")
+    assert parse("x = -0.0") == parse("x = 0")
+    assert parse("x = 1") != parse("x = true")
+    assert parse("x = 1").hash != parse("x = true").hash
     assert parse("x in [1, 1.0]") == parse("x = 1")
     assert parse("x in [1, true]") != parse("x = 1")
     assert len({parse("x = 1"), parse("x = 1.0"), parse("x = true")}) == 2

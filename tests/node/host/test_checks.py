@@ -25,7 +25,8 @@ def test_radio_problems_and_their_fixes(name, changes, saving, fixes):
     outputs = {"dev": HWSIM, "info": PHY, "get": REG, "power_save": f"Power save: {saving}\n"}
     results = checks.check_radio(name, replace(MANET, **changes), "JOIN", lambda *words: outputs[words[-1]])
     found = {check.name: check.fix for check in results if check.level == "problem"}
-    assert found.keys() == fixes.keys() and all(fixes[key] in found[key] for key in fixes)
+    assert found.keys() == fixes.keys()
+    assert all(fixes[key] in found[key] for key in fixes)
 
 
 def test_the_command_checks_a_node_file(tmp_path):
@@ -51,4 +52,5 @@ def test_the_fix_repairs_a_real_radio(tmp_path):
     assert result.returncode == 0, result.stderr
     before, after = ({c["name"]: c for c in json.loads((tmp_path / name).read_text())} for name in ("before", "after"))
     for name in ("interface", "mode", "channel", "address"):
-        assert before[name]["fix"] == "sudo roamcast radio up wlan0 --config node.toml" and after[name]["level"] == "ok"
+        assert before[name]["fix"] == "sudo roamcast radio up wlan0 --config node.toml"
+        assert after[name]["level"] == "ok"

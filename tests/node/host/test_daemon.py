@@ -56,7 +56,9 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         assert two.subscribe('value>30 and kind = "temp"') == other.subscribe('kind = "temp" and value > 30')
         sent = {"kind": "temp", "value": 31.5, "open": True, "count": 7, "raw": b"\xff\x00"}
         name, event = received(one, two, sent)
-        assert event.attributes == sent and event.payload == b"\x00payload" and event.hops >= 1
+        assert event.attributes == sent
+        assert event.payload == b"\x00payload"
+        assert event.hops >= 1
         assert event.id.startswith(f"1.{one.epoch}.")
         assert received(one, other, sent)[1].attributes == sent
         one.publish({"kind": "temp", "value": 29})
@@ -70,7 +72,8 @@ def test_three_hosts_publish_subscribe_and_restart(three):
     [left] = b.kinds("unsubscribed")
     [stopped] = b.kinds("node_stopped")
     assert left["t"] == stopped["t"], "or the analysis counts it as deliberate"
-    assert b.process.returncode == 0 and not b.socket.exists()
+    assert b.process.returncode == 0
+    assert not b.socket.exists()
     assert [record["epoch"] for record in b.kinds("node_stopped")] == [before]
     b.start()
     b.ready()
@@ -101,11 +104,15 @@ def test_pub_advertises_and_its_only_event_arrives(three, tmp_path):
         client.subscribe("x > 0")
         for words, why in (((), "found no advertisement"), (("--advertise", "x < 0"), "advertised (x < 0)")):
             refused = pub(*words)
-            assert refused.returncode == 2 and why in refused.stderr and refused.stderr.count("\n") == 1
+            assert refused.returncode == 2
+            assert why in refused.stderr
+            assert refused.stderr.count("\n") == 1
         published = pub("--advertise", "x = 1")
         assert (published.returncode, published.stderr) == (0, "")
         assert client.receive(PATIENCE).id == published.stdout.strip()
-        assert client.advertise("*") and client.unadvertise("*") and not client.unadvertise("*")
+        assert client.advertise("*")
+        assert client.unadvertise("*")
+        assert not client.unadvertise("*")
 
 
 @pytest.mark.needs("ip", "nsenter")
@@ -135,15 +142,18 @@ def test_the_commands_pub_and_sub(three):
             capture_output=True,
             text=True,
         )
-        assert published.returncode == 0 and published.stdout.startswith("1."), published.stderr
+        assert published.returncode == 0, published.stderr
+        assert published.stdout.startswith("1."), published.stderr
         return bool(select.select([sub.stdout], [], [], 0.2)[0])
 
     until(arrives, "nothing was received")
     line = json.loads(sub.stdout.readline())
-    assert line["attributes"] == {"kind": "temp", "value": 31} and line["hops"] == 1
+    assert line["attributes"] == {"kind": "temp", "value": 31}
+    assert line["hops"] == 1
     b.end()
     _, said = sub.communicate(timeout=PATIENCE)
-    assert sub.returncode == 2 and "the node went away" in said
+    assert sub.returncode == 2
+    assert "the node went away" in said
 
 
 @pytest.mark.needs("ip", "nsenter")
@@ -210,7 +220,8 @@ def test_garbage_on_both_sockets_changes_nothing(three):
                 if rubbish.endswith(b"\n"):
                     answer = json.loads(answers.readline())
                     with safety():
-                        assert answer["ok"] is False and answer["error"]
+                        assert answer["ok"] is False
+                        assert answer["error"]
             except ConnectionError:
                 assert len(rubbish) > protocol.MAX_LINE_BYTES  # disconnected while still sending
     with Client(a.socket) as one, Client(b.socket) as two:
@@ -271,7 +282,8 @@ def test_a_slow_reader_loses_events_and_gets_their_count(three):
         while got + slow.lost < count and time.monotonic() < end:
             got += slow.receive(0.1) is not None
         assert slow.receive(0.1) is None
-        assert slow.lost > 0 and got + slow.lost == count
+        assert slow.lost > 0
+        assert got + slow.lost == count
     a.end()
     assert any(record["name"] == "client_queue_bytes" for record in a.kinds("limit_reached"))
 

@@ -53,9 +53,11 @@ def test_operator_warnings(capsys):
 
     trio.run(incarnation)
     said = capsys.readouterr().err.splitlines()
-    assert len(said) == 3 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
+    assert len(said) == 3
+    assert "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
     assert "start the node again" in said[1]
-    assert "a path of 5 hops" in said[2] and "raise node.diameter" in said[2]
+    assert "a path of 5 hops" in said[2]
+    assert "raise node.diameter" in said[2]
 
 
 def test_time_is_monotonic_if_the_run_starts_in_the_future():

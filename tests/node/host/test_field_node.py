@@ -61,7 +61,8 @@ def test_a_replugged_interface_is_used_again(three):
         ip("-4", "address", "flush", "dev", "radio", at=b.namespace)
         ip("address", "add", "10.77.0.2/24", "brd", "+", "dev", "radio", at=b.namespace)
     said = b.end()
-    assert "radio has vanished; the node continues" in said and "radio is back" in said
+    assert "radio has vanished; the node continues" in said
+    assert "radio is back" in said
     states = [(r["name"], r["state"]) for r in b.kinds("interface")]
     assert states[:2] == [("radio", "up"), ("radio", "gone")]
 
@@ -177,8 +178,11 @@ def test_flags_override_the_node_file(three, tmp_path):
     finally:
         process.terminate()
         _, said = process.communicate(timeout=PATIENCE)
-    assert process.returncode == 0 and "UDP port 4711" in said
-    assert a.kinds("clock") and a.kinds("node_stopped") and not (tmp_path / "wrong.jsonl").exists()
+    assert process.returncode == 0
+    assert "UDP port 4711" in said
+    assert a.kinds("clock")
+    assert a.kinds("node_stopped")
+    assert not (tmp_path / "wrong.jsonl").exists()
     assert json.loads((tmp_path / "1.journal").read_text().splitlines()[0])["config"]["hello_interval"] == 0.1
 
 
@@ -233,7 +237,8 @@ def test_invalid_node_files(tmp_path, text):
     with pytest.raises(RoamcastError) as caught:
         run(_parsed("--config", str(path)))
     said = str(caught.value)
-    assert said.startswith(f"{path}: ") and "\n" not in said
+    assert said.startswith(f"{path}: ")
+    assert "\n" not in said
     assert all(part in said for part in BAD[text]), said
 
 
@@ -248,14 +253,17 @@ def _parsed(*arguments: str):
 @pytest.mark.extended
 def test_a_missing_file_and_invalid_flags(tmp_path):
     code, said = command("node", "--config", str(tmp_path / "gone.toml"))
-    assert code == 2 and "gone.toml: No such file or directory" in said
+    assert code == 2
+    assert "gone.toml: No such file or directory" in said
     for flags, part in (
         (["--port", "70000"], "--port 70000: expected a number from 1 to 65535"),
         (["--broadcast", "ten"], "--broadcast 'ten': expected an IPv4 address"),
         (["--interface", "wlan9"], "there is no interface wlan9; there are"),
     ):
         code, said = command("node", "--id", "1", *([] if "--interface" in flags else ["--interface", "lo"]), *flags)
-        assert code == 2 and part in said and said.count("\n") == 1, said
+        assert code == 2, said
+        assert part in said, said
+        assert said.count("\n") == 1, said
 
 
 @pytest.mark.parametrize(("line", "reported"), [
@@ -269,7 +277,8 @@ def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "wlan9"\n[node]\n{line}\n')
     code, said = command("node", "--config", str(tmp_path / "node.toml"))
     *notes, last = said.splitlines()
-    assert code == 2 and "there is no interface wlan9" in last
+    assert code == 2
+    assert "there is no interface wlan9" in last
     assert [note.partition("roamcast: ")[2] for note in notes] == ([reported] if reported else [])
 
 
@@ -299,4 +308,6 @@ def test_conflicting_settings_are_refused(tmp_path, text, flags, expected):
         text=True,
         timeout=PATIENCE,
     )
-    assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1, done.stderr
+    assert done.returncode == 2, done.stderr
+    assert expected in done.stderr, done.stderr
+    assert done.stderr.count("\n") == 1, done.stderr

@@ -43,7 +43,8 @@ def test_a_file_of_another_kind_is_refused_and_kept(tmp_path, writer, content):
 def test_a_partial_line_is_removed_with_a_warning(tmp_path, capsys, writer, whole, torn):
     (path := tmp_path / "out").write_bytes(whole + torn)
     writer(path).close()
-    assert path.read_bytes() == whole and ("is incomplete" in capsys.readouterr().err) == bool(torn)
+    assert path.read_bytes() == whole
+    assert ("is incomplete" in capsys.readouterr().err) == bool(torn)
 
 
 @pytest.mark.parametrize("link", ["symlink_to", "hardlink_to"])

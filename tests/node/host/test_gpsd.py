@@ -71,5 +71,6 @@ def test_a_node_follows_a_gpsd_that_starts_late_and_restarts(tmp_path):
     records = map(json.loads, (tmp_path / "records").read_text().splitlines())
     first, *_, last = positions = [record for record in records if record["kind"] == "position"]
     assert (first["x"], first["y"], last["x"], last["y"]) == pytest.approx((0, -110.9, 93.45, 0), abs=0.02)
-    assert first["latitude"] == -33.001 and START <= first["unix_time"] < START + 100
+    assert first["latitude"] == -33.001
+    assert START <= first["unix_time"] < START + 100
     assert [record for record in replay(journal) if record["kind"] == "position"] == positions

@@ -92,7 +92,8 @@ def test_a_partial_last_line_is_skipped_and_truncated_on_restart(run, tmp_path):
     whole = data.rfind(b"\n", 0, len(data) - 1) + 1
     torn.write_bytes(data[: len(data) - 5])
     replayed = json.loads(json.dumps(list(replay(torn))))
-    assert replayed == originals(world, 1)[: len(replayed)] and len(replayed) > 100
+    assert replayed == originals(world, 1)[: len(replayed)]
+    assert len(replayed) > 100
     with open_journal(torn) as file:
         file.write("{}\n")
     assert torn.read_bytes() == data[:whole] + b"{}\n"
@@ -126,7 +127,8 @@ def test_other_corruption_is_reported_with_file_and_line(run, tmp_path, damage, 
     path.write_bytes(b"".join([*lines[:10], damage(lines), *lines[10:]]))
     with pytest.raises(JournalError, match=found) as error:
         list(replay(path))
-    assert str(path) in str(error.value) and "\n" not in str(error.value)
+    assert str(path) in str(error.value)
+    assert "\n" not in str(error.value)
 
 
 def test_a_different_code_version_gets_a_warning(run, tmp_path):
@@ -136,7 +138,8 @@ def test_a_different_code_version_gets_a_warning(run, tmp_path):
     reported = []
     path.write_text("".join([json.dumps(header) + "\n", *lines]))
     list(replay(path, reported.append))
-    assert len(reported) == 1 and "written by other code" in reported[0]
+    assert len(reported) == 1
+    assert "written by other code" in reported[0]
 
 
 @pytest.mark.parametrize(
@@ -201,7 +204,9 @@ def test_the_first_difference_is_reported(run, records, capsys):
     records.write_text("\n".join(lines) + "\n")
     assert roamcast(run[1] / "1.journal", "--check", records) == 1
     out = capsys.readouterr().out
-    assert f"{records}:8: the first difference" in out and '"node": 2' in out and '"node": 1' in out
+    assert f"{records}:8: the first difference" in out
+    assert '"node": 2' in out
+    assert '"node": 1' in out
     assert roamcast(run[1] / "1.journal", "--check", records, "--until", 0.0) in (0, 1)
 
 
@@ -215,7 +220,8 @@ def test_a_difference_is_reported_with_its_line_and_any_gaps_in_the_log(run, rec
     records.write_text("\n".join([host_records[0], *lines[:7], *lines[8:], host_records[1]]) + "\n")
     assert roamcast(run[1] / "1.journal", "--check", records) == 1
     out = capsys.readouterr().out
-    assert f"{records}:9: the first difference" in out and "lacks records (records_lost, records_thinned)" in out
+    assert f"{records}:9: the first difference" in out
+    assert "lacks records (records_lost, records_thinned)" in out
 
 
 @pytest.mark.parametrize("back", [False, True])
@@ -225,7 +231,8 @@ def test_truncated_records_suggest_a_killed_node(run, records, capsys, back):
     assert roamcast(run[1] / "1.journal", "--check", records) == 1
     assert "a node that is killed loses its last records" in capsys.readouterr().out
     records.write_text("".join(lines[:7] + lines[8:]))
-    assert roamcast(run[1] / "1.journal", "--check", records) == 1 and "killed" not in capsys.readouterr().out
+    assert roamcast(run[1] / "1.journal", "--check", records) == 1
+    assert "killed" not in capsys.readouterr().out
 
 
 def test_a_partial_journal_gets_a_warning(run, tmp_path, capsys):
@@ -234,7 +241,8 @@ def test_a_partial_journal_gets_a_warning(run, tmp_path, capsys):
         (tmp_path / name).write_text("".join(lines[:50]))
     assert roamcast(tmp_path / "1.journal") == 0
     said = capsys.readouterr().err
-    assert "1.journal:50: ends while the node runs" in said and "earlier incarnations are in separate files" in said
+    assert "1.journal:50: ends while the node runs" in said
+    assert "earlier incarnations are in separate files" in said
 
 
 def test_a_different_key_with_the_same_number_is_refused(tmp_path):
@@ -309,7 +317,8 @@ def test_a_missing_line_gets_a_warning(run, tmp_path):
     reported = []
     path.write_text("".join(lines[:gone] + lines[gone + 1 : gone + 2]))
     list(replay(path, reported.append))
-    assert reported[0].startswith(f"{path}:{gone + 1}: found input ") and "lines are missing" in reported[0]
+    assert reported[0].startswith(f"{path}:{gone + 1}: found input ")
+    assert "lines are missing" in reported[0]
 
 
 def test_an_invalid_config_is_refused(run, tmp_path):

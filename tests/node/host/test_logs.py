@@ -71,7 +71,8 @@ def test_rotated_records_are_read_back_unchanged(tmp_path):
 def test_old_records_are_deleted_but_state_is_kept(tmp_path):
     path = tmp_path / "3.jsonl"
     reported = write_many_records(path)
-    assert rotated_files(path)[0].suffix != ".1" and bytes_on_disk(path) > BUDGET // 2
+    assert rotated_files(path)[0].suffix != ".1"
+    assert bytes_on_disk(path) > BUDGET // 2
     found = [json.loads(line) for line in lines(path)]
     assert [(r["kind"], r["t"] < 1) for r in found[:4]] == [
         ("node_started", True),
@@ -80,7 +81,8 @@ def test_old_records_are_deleted_but_state_is_kept(tmp_path):
         ("tree_state", False),
     ]
     assert found[1]["hash"] == "01"
-    assert found[4:] == reported[reported.index(found[4]) :] and len(found) > 500
+    assert found[4:] == reported[reported.index(found[4]) :]
+    assert len(found) > 500
 
 
 def test_compaction_precedes_deletion(tmp_path, monkeypatch):
@@ -99,9 +101,11 @@ def test_compaction_precedes_deletion(tmp_path, monkeypatch):
     found = [json.loads(line) for line in lines(path)]
     kinds = Counter(record["kind"] for record in found)
     assert kinds["published"] == 150 == sum(record.get("peer") == 4 for record in found)
-    assert kinds["node_started"] == 1 and not scan(path, 3).skipped
+    assert kinds["node_started"] == 1
+    assert not scan(path, 3).skipped
     thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
-    assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16 + 1  # and the neighbor_up
+    assert thinned > 1500
+    assert thinned + kinds["datagram_heard"] == 150 * 16 + 1  # and the neighbor_up
     assert sorted(tmp_path.iterdir()) == sorted([*rotated_files(path), path])
 
 
@@ -111,7 +115,8 @@ def test_each_segment_is_self_contained(tmp_path):
     write_many_records(path)
     for segment in [*rotated_files(path), path]:
         found = [json.loads(line) for line in segment.read_text().splitlines()]
-        assert found[0]["kind"] == "segment_started" and found[1]["kind"] == "node_started"
+        assert found[0]["kind"] == "segment_started"
+        assert found[1]["kind"] == "node_started"
         assert found[0]["repeated_lines"] == 4  # the incarnation, a subscription, a link and the tree state
         assert [r["kind"] for r in found[1:5]] == ["node_started", "subscribed", "link_gained", "tree_state"]
 
@@ -153,18 +158,22 @@ def test_a_full_disk_warns_once_and_keeps_earlier_records(small_disk, capsys):
                 1.0 + k, "published", {"client": "a", "event": f"3.7.{200 * k + n}", "attributes": [], "bytes": 1}
             )
         commit_log(records)
-    assert path.read_bytes().startswith(before) and path.read_bytes().endswith(b"\n")
-    assert records.lost > 0 and capsys.readouterr().err.count("No space left") == 1
+    assert path.read_bytes().startswith(before)
+    assert path.read_bytes().endswith(b"\n")
+    assert records.lost > 0
+    assert capsys.readouterr().err.count("No space left") == 1
     lost = records.lost
     ballast.unlink()
     records.append(9.0, "node_stopped", {"epoch": 7})
     records.close()
     found = [json.loads(line) for line in lines(path)]
-    assert not scan(path, 3).incarnations[0].checksum_failures and found[-2:] == [
+    assert not scan(path, 3).incarnations[0].checksum_failures
+    assert found[-2:] == [
         {"t": 9.0, "node": 3, "kind": "records_lost", "records": lost},
         {"t": 9.0, "node": 3, "kind": "node_stopped", "epoch": 7},
     ]
-    assert len(found) == 1001 - lost + 2 and capsys.readouterr().err == ""
+    assert len(found) == 1001 - lost + 2
+    assert capsys.readouterr().err == ""
 
 
 @as_root
@@ -177,7 +186,8 @@ def test_logging_continues_if_rotation_fails(small_disk, capsys):
         records.append(float(k), "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 100})
         commit_log(records)
     records.close()
-    assert capsys.readouterr().err.count("cannot be rotated") == 1 and records.lost == 0
+    assert capsys.readouterr().err.count("cannot be rotated") == 1
+    assert records.lost == 0
     found = [json.loads(line) for line in lines(path)]
     assert [r["t"] for r in found if r["kind"] == "published"] == [float(k) for k in range(700)]
 
@@ -211,12 +221,16 @@ def test_old_journals_are_deleted_before_the_current_one_ends(tmp_path, capsys):
     for incarnation in range(8):
         run_journaled(path, size, 150)
         assert bytes_on_disk(path) <= size, incarnation
-    assert rotated_files(path) and rotated_files(path)[0].suffix != ".1" and capsys.readouterr().err == ""
+    assert rotated_files(path)
+    assert rotated_files(path)[0].suffix != ".1"
+    assert capsys.readouterr().err == ""
     for segment in [*rotated_files(path), path]:
         assert [r["kind"] for r in replay(segment)][0] == "node_started"
     before = run_journaled(path, size, 20_000)
-    assert 300 < before < 20_000 and capsys.readouterr().err.count("budget is used up; the journal ends here") == 1
-    assert rotated_files(path) == [] and list(replay(path))[0]["kind"] == "node_started"
+    assert 300 < before < 20_000
+    assert capsys.readouterr().err.count("budget is used up; the journal ends here") == 1
+    assert rotated_files(path) == []
+    assert list(replay(path))[0]["kind"] == "node_started"
 
 
 def test_a_concurrent_sync_does_not_mark_an_unsynced_write_as_durable(tmp_path, monkeypatch):
@@ -259,7 +273,8 @@ def test_a_slow_disk_is_reported_once(tmp_path, monkeypatch, capsys):
         records._sync_all(None)
     records.close()
     slow = [r for r in map(json.loads, (tmp_path / "3.jsonl").read_text().splitlines()) if r["kind"] == "slow_sync"]
-    assert [r["seconds"] for r in slow] == [1.5] and capsys.readouterr().err.count("to sync") == 1
+    assert [r["seconds"] for r in slow] == [1.5]
+    assert capsys.readouterr().err.count("to sync") == 1
 
 
 def test_a_partial_last_record_is_removed(tmp_path):
@@ -280,4 +295,5 @@ def test_a_full_disk_only_loses_records(capsys):
         records.append(1.0, "node_stopped", {"epoch": 1})
         records.flush()
     records.close()
-    assert records.lost == 2 and capsys.readouterr().err.count("records are lost") == 1
+    assert records.lost == 2
+    assert capsys.readouterr().err.count("records are lost") == 1

@@ -123,7 +123,8 @@ def test_confirmed_publications_survive_a_kill(node, synced):
         until(lambda: len(reported) > 300, "no publications")
         node.end(signal.SIGKILL)
     recorded = [record["event"] for record in node.kinds("published")]
-    assert set(reported) <= set(recorded) and len(recorded) == len(set(recorded)) <= len(reported) + 4
+    assert set(reported) <= set(recorded)
+    assert len(recorded) == len(set(recorded)) <= len(reported) + 4
 
 
 @pytest.mark.extended
@@ -190,7 +191,8 @@ def test_unrecorded_publications_are_reported(node):
         with pytest.raises(ClientError, match=r"event 1\.\d+\.2 is published, but its record is not on disk"):
             client.publish({"kind": "a"}, synced=True)
     done = roamcast("pub", "--control", node.socket, "kind=a")
-    assert done.returncode == 0 and "the node could not record it" in done.stderr
+    assert done.returncode == 0
+    assert "the node could not record it" in done.stderr
 
 
 @pytest.mark.extended
@@ -198,7 +200,8 @@ def test_pub_synced(node):
     node.start()
     node.ready()
     done = roamcast("pub", "--synced", "--control", node.socket, "kind=a")
-    assert done.returncode == 0 and node.kinds("published")[0]["event"] == done.stdout.strip()
+    assert done.returncode == 0
+    assert node.kinds("published")[0]["event"] == done.stdout.strip()
 
 
 @pytest.mark.extended
@@ -221,9 +224,11 @@ def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
     )
     assert sub.stderr.readline().startswith("subscribed")
     done = command("pub", "-l", "--json", "kind=line", text='n:=1 note="two words"\n\n{"n": 2, "ok": true}\nn=three\n')
-    assert done.returncode == 0 and [json.loads(line)["recorded"] for line in done.stdout.splitlines()] == [True] * 3
+    assert done.returncode == 0
+    assert [json.loads(line)["recorded"] for line in done.stdout.splitlines()] == [True] * 3
     out, _ = sub.communicate(timeout=60)
-    assert sub.returncode == 0 and [json.loads(line)["attributes"] for line in out.splitlines()] == [
+    assert sub.returncode == 0
+    assert [json.loads(line)["attributes"] for line in out.splitlines()] == [
         {"kind": "line", "n": 1, "note": "two words"},
         {"kind": "line", "n": 2, "ok": True},
         {"kind": "line", "n": "three"},
@@ -242,10 +247,11 @@ def test_pub_reads_lines_and_sub_exits_after_a_count_or_timeout(node):
         ('{"n": NaN}\n', "a finite number"),
     ):
         done = command("pub", "-l", "kind=line", text=text)
-        assert done.returncode == 2 and reported in done.stderr and done.stderr.count("\n") == 1, done.stderr
-    assert command("pub").returncode == 2 and command("sub", "--host", "3", "*").stderr.startswith(
-        "roamcast: --host goes with --run"
-    )
+        assert done.returncode == 2, done.stderr
+        assert reported in done.stderr, done.stderr
+        assert done.stderr.count("\n") == 1, done.stderr
+    assert command("pub").returncode == 2
+    assert command("sub", "--host", "3", "*").stderr.startswith("roamcast: --host goes with --run")
     node.end()
     env["ROAMCAST_CONTROL_SOCKET"] = str(node.socket) + "x"
     assert "or give --control, or set ROAMCAST_CONTROL_SOCKET" in command("pub", "a=b").stderr
@@ -273,8 +279,10 @@ def test_lost_events_are_reported_in_order(node):
                 got.append(event.attributes["count"])
         assert slow.receive(0.1) is None
         before, missing = lost[0]
-        assert got[:before] == list(range(before)) and slow.lost == sum(events for _, events in lost)
-        assert len(got) + slow.lost == 400 and (before == len(got) or got[before] == before + missing)
+        assert got[:before] == list(range(before))
+        assert slow.lost == sum(events for _, events in lost)
+        assert len(got) + slow.lost == 400
+        assert before == len(got) or got[before] == before + missing
 
 
 # ---- many programs, and greedy ones
@@ -386,7 +394,8 @@ def test_the_connection_limit(node):
     node.ready()
     idle = [Client(node.socket) for _ in range(MAX_CONNECTIONS)]
     done = roamcast("pub", "--control", node.socket, "kind=a")
-    assert done.returncode == 2 and f"allows {MAX_CONNECTIONS} connections, and all" in done.stderr
+    assert done.returncode == 2
+    assert f"allows {MAX_CONNECTIONS} connections, and all" in done.stderr
     assert done.stderr.count("\n") == 1
     for client in idle:
         client.close()
@@ -439,7 +448,8 @@ def test_only_one_node_takes_over_a_stale_socket(nodes, tmp_path):
             one.start()
         until(lambda: any(one.process.poll() is not None for one in two), "both believe that the socket is theirs")
         (lost,), (kept,) = ([one for one in two if (one.process.poll() is None) == alive] for alive in (False, True))
-        assert lost.process.returncode == 2 and "a node already listens here" in lost.said.read_text()
+        assert lost.process.returncode == 2
+        assert "a node already listens here" in lost.said.read_text()
 
         def answering() -> int | None:
             try:
@@ -448,8 +458,10 @@ def test_only_one_node_takes_over_a_stale_socket(nodes, tmp_path):
             except ClientError:
                 return None
 
-        assert until(lambda: answering() is not None, "nobody answers") and str(answering()) == kept.bare[6]
-        assert kept.end() == 0 and not where.exists()
+        assert until(lambda: answering() is not None, "nobody answers")
+        assert str(answering()) == kept.bare[6]
+        assert kept.end() == 0
+        assert not where.exists()
 
 
 @pytest.mark.parametrize("option", ["--records", "--journal", "--state"])
@@ -463,7 +475,8 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
         done = subprocess.run(
             other.command(option, shared), env=environment(), capture_output=True, text=True, timeout=PATIENCE
         )
-        assert done.returncode == 2 and done.stderr.count("\n") == 1
+        assert done.returncode == 2
+        assert done.stderr.count("\n") == 1
         assert (
             f"{shared}: another running node uses this file; stop it or choose another path for {option}" in done.stderr
         )
@@ -471,7 +484,8 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
         one.end(signal.SIGKILL)
     one.start(option, shared, records=option != "--records")  # a lock ends with its process
     one.ready()
-    assert one.end() == 0 and not list(tmp_path.glob("*.lock"))
+    assert one.end() == 0
+    assert not list(tmp_path.glob("*.lock"))
 
 
 @pytest.mark.extended
@@ -481,7 +495,8 @@ def test_settle_without_neighbors(node):
     with Client(node.socket) as client:
         client.subscribe("*")
         assert client.settle(0.0) is True
-        assert client.unsubscribe("*") is True and client.unsubscribe("*") is False
+        assert client.unsubscribe("*") is True
+        assert client.unsubscribe("*") is False
 
 
 @pytest.mark.extended
@@ -533,7 +548,8 @@ def test_a_node_without_a_disk_setting_deletes_data_beyond_the_default_budget(no
     os.truncate(old, 1001 * 10**6)  # sparse
     node.start("--journal", str(tmp_path / "1.journal"))
     node.ready()
-    assert not old.exists() and node.end() == 0
+    assert not old.exists()
+    assert node.end() == 0
 
 
 @pytest.mark.extended
@@ -545,7 +561,8 @@ def test_programs_set_the_position_and_use_areas(node, tmp_path):
     node.ready()
     assert "no position yet" in pub("--radius", "5", "n:=0").stderr
     inverted = pub("--area", "9,0,1,5", "n:=0")
-    assert inverted.returncode == 2 and "--area: found 9,0,1,5, which is inverted" in inverted.stderr
+    assert inverted.returncode == 2
+    assert "--area: found 9,0,1,5, which is inverted" in inverted.stderr
     options = "--control", node.socket, "--area", "-10,-10,0,0", "-C", "1", "-W", "60"
     with Client(node.socket) as client, start("sub", *options, "*", cwd=tmp_path) as sub:
         assert sub.stderr.readline().startswith("subscribed")

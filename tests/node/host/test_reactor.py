@@ -43,7 +43,8 @@ def test_timers_fire_in_order_and_never_early():
         await passes(0.02)
 
     run(main)
-    assert fired == ["a", "b", "c"] and min(lateness) >= 0
+    assert fired == ["a", "b", "c"]
+    assert min(lateness) >= 0
 
 
 def test_cancelled_timers_do_not_pile_up():

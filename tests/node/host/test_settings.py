@@ -43,7 +43,8 @@ def test_an_unknown_choice_is_refused(tmp_path, key):
 
 def test_a_scenario_can_replace_the_node_file():
     file = read(Path(__file__).resolve().parents[3] / "topologies" / "park-12.toml")
-    assert file.keys == {} and file.network is None
+    assert file.keys == {}
+    assert file.network is None
 
 
 def test_a_scenario_supplies_its_radio_rates(tmp_path):

@@ -60,8 +60,10 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
         file.write(f"9 {A}  # Ada's Pi")
     said += "".join(sign(tmp_path, *given).stdout for given in (("2.key", 2), ("1.key", 1), ("next.key", 1)))
     found = [roster.read(1, tmp_path / name, tmp_path / "roster") for name in ("1.key", "next.key")]
-    assert found[0].roster[1] == tuple(signing.public_key(one.private) for one in found) and "has two keys" in said
-    assert sorted(found[0].roster) == [1, 2, 9] and "Ada's Pi" in (tmp_path / "roster").read_text()
+    assert found[0].roster[1] == tuple(signing.public_key(one.private) for one in found)
+    assert "has two keys" in said
+    assert sorted(found[0].roster) == [1, 2, 9]
+    assert "Ada's Pi" in (tmp_path / "roster").read_text()
     assert not any(one.private.hex() in said + (tmp_path / "roster").read_text() for one in found)
     assert repr(found[0].private) not in repr(found[0])
     assert "a third key" in sign(tmp_path, "third.key", 1).stderr
@@ -94,7 +96,9 @@ def test_a_node_does_not_start_with_an_invalid_signing_setup(tmp_path, config, f
         (tmp_path / file).chmod(change) if isinstance(change, int) else (tmp_path / file).write_text(change)
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "none"\n{config}')
     done = here("node", "--config", "node.toml", cwd=tmp_path)
-    assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1, done.stderr
+    assert done.returncode == 2, done.stderr
+    assert expected in done.stderr, done.stderr
+    assert done.stderr.count("\n") == 1, done.stderr
     assert A not in done.stderr
 
 
@@ -126,7 +130,9 @@ def test_a_missing_signature_library_gives_a_short_error(tmp_path, monkeypatch):
     monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.asymmetric", None)
     for words in ("node --config node.toml", "check s.toml", "key sign 1.key --id 1 --roster roster"):
         done = here(*words.split(), cwd=tmp_path)
-        assert done.returncode == 2 and "extra `sign`" in done.stderr and done.stderr.count("\n") == 1, done.stderr
+        assert done.returncode == 2, done.stderr
+        assert "extra `sign`" in done.stderr, done.stderr
+        assert done.stderr.count("\n") == 1, done.stderr
 
 
 @pytest.mark.extended
@@ -159,7 +165,8 @@ def test_capture_readers_accept_signed_and_unsigned_events(signature):
     message = wire.Data((), wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p", signature))
     datagram = wire.encode(Peer(1, 1), 1, [message, wire.Reset(9)])
     event = datagrams.decode_datagram(datagram).messages[0]
-    assert event.event == "1.2.3" and json.loads(event.fields).get("signature", "") == signature.hex()
+    assert event.event == "1.2.3"
+    assert json.loads(event.fields).get("signature", "") == signature.hex()
     shown = Roamcast(datagram)
     assert shown.mysummary().endswith("DATA(EVENT), RESET")
     assert shown.messages[0].message.fields.get("signature", b"") == signature

@@ -33,7 +33,8 @@ def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
         f"radio up --config {tmp_path}/node.toml",
         f"node --config {tmp_path}/node.toml",
     ]
-    assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown.replace("$MAINPID", "")
+    assert all(Path(program).is_file() for program, _ in starts)
+    assert "$" not in shown.replace("$MAINPID", "")
     assert "RestartForceExitStatus=SIGHUP" in shown.splitlines(), "a reload would stop a node without a key file"
 
 
@@ -58,7 +59,8 @@ def test_systemd_reads_paths_with_spaces_and_percent_signs_literally(tmp_path):
     words = ["systemd-analyze", "verify", "--man=no", path]
     debug = os.environ | {"SYSTEMD_LOG_LEVEL": "debug"}
     understood = subprocess.run(words, env=debug, capture_output=True, text=True).stdout
-    assert f'node --config "{folder}/node.toml"' in understood and f"ReadWritePaths: {folder} /var" in understood
+    assert f'node --config "{folder}/node.toml"' in understood
+    assert f"ReadWritePaths: {folder} /var" in understood
 
 
 @pytest.mark.needs("systemd-analyze")
@@ -68,4 +70,5 @@ def test_systemd_accepts_the_unit(tmp_path):
     path.write_text(unit(tmp_path))
     done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], capture_output=True, text=True)
     complaints = [line for line in done.stderr.splitlines() if "roamcast" in line]
-    assert done.returncode == 0 and not complaints, done.stderr
+    assert done.returncode == 0, done.stderr
+    assert not complaints, done.stderr

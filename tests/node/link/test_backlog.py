@@ -46,7 +46,8 @@ def test_a_burst_is_reported_but_loses_nothing():
     air.run(0.5)
     assert a.links.is_congested()
     air.run(5.0)
-    assert len(b.received[link]) == 50 and not a.links.is_congested()
+    assert len(b.received[link]) == 50
+    assert not a.links.is_congested()
 
 
 def test_sustained_overload_drops_whole_old_events_and_records_each():
@@ -58,9 +59,12 @@ def test_sustained_overload_drops_whole_old_events_and_records_each():
     air.run(15.0)
     received = [message.sequence for message in b.received[link]]
     dropped = [int(r["event"].split(".")[2]) for r in a.recorded("event_dropped") if r["reason"] == "congestion"]
-    assert dropped and sorted(received + dropped) == list(range(400))
-    assert received == sorted(received) and received[-1] == 399
-    assert max(delays) < 5 * a.config.queue_delay and not a.failed
+    assert dropped
+    assert sorted(received + dropped) == list(range(400))
+    assert received == sorted(received)
+    assert received[-1] == 399
+    assert max(delays) < 5 * a.config.queue_delay
+    assert not a.failed
     assert sum(record["dropped"] for record in a.recorded("queueing")) == len(dropped)
 
 
@@ -68,7 +72,8 @@ def test_an_idle_link_records_no_queueing():
     air, a, b, link = slow_pair()
     a.links.send([link], event(0))
     air.run(5.0)
-    assert b.received[link] and not a.recorded("queueing")
+    assert b.received[link]
+    assert not a.recorded("queueing")
 
 
 def first_drop(control, delay, start=0):

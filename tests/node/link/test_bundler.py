@@ -41,7 +41,8 @@ def test_everything_arrives_once_and_in_order_while_the_mode_changes(seed, count
         air.at(n * 0.05, lambda message=message: hub.links.send(links, message))
         air.at(n * 0.05, lambda message=message: leaves[0].links.send(links[:1], message))
     air.run(60.0)
-    assert all(leaf.received[link] == sent for leaf, link in zip(leaves, links)) and hub.received[links[0]] == sent
+    assert all(leaf.received[link] == sent for leaf, link in zip(leaves, links))
+    assert hub.received[links[0]] == sent
 
 
 def test_the_timer_survives_an_ack_that_cancels_a_retransmission():

@@ -76,10 +76,12 @@ def test_retransmitted_segment_gives_no_rtt_sample():
     send(end, 0.0)
     deadline = end.deadline()
     assert deadline == pytest.approx(CONFIG.rto_initial)
-    assert end.on_timeout(deadline, 1100) and resend(end, deadline) == [0]
+    assert end.on_timeout(deadline, 1100)
+    assert resend(end, deadline) == [0]
     backed_off = end.rtt.timeout
     assert end.on_ack(1, 0, deadline + 0.001)
-    assert end.rtt.smoothed is None and end.rtt.timeout == backed_off > CONFIG.rto_initial
+    assert end.rtt.smoothed is None
+    assert end.rtt.timeout == backed_off > CONFIG.rto_initial
     assert end.deadline() is None
 
 
@@ -91,7 +93,8 @@ def test_sack_triggers_one_fast_retransmission():
     assert not end.on_ack(1, 0b110, 0.02)
     assert end.lost == []
     assert end.on_ack(5, 0, 0.03)
-    assert end.in_flight == {} and end.queued_bytes == 0
+    assert end.in_flight == {}
+    assert end.queued_bytes == 0
 
 
 def test_ack_of_a_retransmission_marks_nothing_lost():
@@ -182,7 +185,8 @@ def test_receiver_delivers_once_in_order_and_buffers_at_most_a_window(sequences)
             delivered += [end.reassemble(each).sequence for each in (content, *iter(end.take_buffered, None))]
         while expected in seen:
             expected += 1
-        assert delivered == list(range(expected)) and end.next_expected == expected
+        assert delivered == list(range(expected))
+        assert end.next_expected == expected
         assert len(end.reorder_buffer) < MAX_WINDOW
         ack = end.take_ack(0.0)
         assert ack.cumulative_ack == expected
@@ -216,7 +220,8 @@ def test_selectively_acknowledged_events_count_as_undelivered():
     assert end.undelivered_events() == ["1.1.1", "1.1.2", "1.1.3"]
     assert end.acknowledged_position == 1
     end.on_ack(4, 0, 0.02)
-    assert end.undelivered_events() == [] and end.acknowledged_position == 4
+    assert end.undelivered_events() == []
+    assert end.acknowledged_position == 4
 
 
 def test_ack_threshold_triggers_an_immediate_ack():

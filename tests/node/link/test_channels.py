@@ -138,7 +138,8 @@ def test_large_messages_round_trip(seed, size, loss):
     for message in sent:
         a.links.send([link], message)
     air.run(30.0)
-    assert a.failed == [] and b.received[link] == sent
+    assert a.failed == []
+    assert b.received[link] == sent
     assert b.links.received_position(link) == a.links.sent_position(link)
 
 
@@ -198,7 +199,8 @@ def test_unknown_link_is_reset_and_pending_link_is_not():
         a.links.send([link], event(0))
     air.run(1.0)
     assert [(link, reason) for _, link, reason in a.failed] == [(dead, "reset")]
-    assert numbers(b, pending) == [0] and dead not in b.received
+    assert numbers(b, pending) == [0]
+    assert dead not in b.received
     assert [r["event"] for r in a.recorded("event_dropped")] == ["1.1.0"]
     assert b.drops["dead_link"] == 1
 
@@ -210,7 +212,8 @@ def test_data_for_a_failed_link_is_counted_as_dropped():
     b.links._fail(b.links._links[link], "overflow")
     a.links.send([link], event(0))
     air.run(0.02)
-    assert b.drops["dead_link"] >= 1 and link not in b.received
+    assert b.drops["dead_link"] >= 1
+    assert link not in b.received
 
 
 def test_failure_is_reported_once():
@@ -237,8 +240,10 @@ def test_a_third_party_changes_nothing():
     c.unicast(2, wire.Data(((2, 7, 1),), event(66)))
     c.unicast(2, wire.Fragment(((2, 7, 1),), True, b"x"))
     air.run(2.0)
-    assert a.failed == [] and b.failed == []
-    assert busy(a, link) and numbers(b, link) == [0]
+    assert a.failed == []
+    assert b.failed == []
+    assert busy(a, link)
+    assert numbers(b, link) == [0]
 
 
 def test_resets_are_rate_limited_with_bounded_state():
@@ -265,7 +270,9 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
         b.unicast(1, wire.Fragment(((1, 7, draw.randrange(2**32)),), False, b"z" * 1000))
     air.run(1.0)
     state = a.links._links[link]
-    assert len(state.reorder_buffer) < MAX_WINDOW and a.received == {} and not a.failed
+    assert len(state.reorder_buffer) < MAX_WINDOW
+    assert a.received == {}
+    assert not a.failed
     for _ in range(100):
         b.unicast(1, wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64), 0))
     air.run(2.0)
@@ -277,7 +284,8 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
         b.unicast(1, wire.Fragment(((1, 7, n),), False, b"z" * 1000))
     air.run(2.0)
     assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "malformed")]
-    assert a.received == {} and open_links(a) == set()
+    assert a.received == {}
+    assert open_links(a) == set()
 
 
 @pytest.mark.parametrize(
@@ -293,7 +301,8 @@ def test_reassembly_error_fails_the_link(messages):
     a, b, link = pair(air)
     b.unicast(1, *messages)
     air.run(1.0)
-    assert [reason for _, _, reason in a.failed] == ["malformed"] and a.received == {}
+    assert [reason for _, _, reason in a.failed] == ["malformed"]
+    assert a.received == {}
 
 
 def test_close_during_delivery_stops_delivery():
@@ -327,7 +336,8 @@ def test_timeout_adapts_to_the_delay():
     assert len(datagrams_with(a, wire.Data)) - sent_before <= 102  # of 100 messages
     air.delay = (0.002, 0.003)
     air.run(60.0)
-    assert state.rtt.timeout < 0.1 and a.failed == []
+    assert state.rtt.timeout < 0.1
+    assert a.failed == []
 
 
 def test_single_loss_is_repaired_before_the_timeout():
@@ -350,9 +360,12 @@ def test_the_give_up_timeout_counts_from_the_last_progress():
         air.at(n * 0.1, lambda n=n: a.links.send([link], event(n)))
     air.run(30.0)
     ((when, failed, reason),) = a.failed
-    assert failed == link and reason == "channel" and 0.9 + 2.0 <= when <= 1.7 + 2.0
+    assert failed == link
+    assert reason == "channel"
+    assert 0.9 + 2.0 <= when <= 1.7 + 2.0
     dropped = {r["event"]: r["reason"] for r in a.recorded("event_dropped")}
-    assert set(dropped) == {f"1.1.{n}" for n in range(20, 100)} and set(dropped.values()) == {"link_lost"}
+    assert set(dropped) == {f"1.1.{n}" for n in range(20, 100)}
+    assert set(dropped.values()) == {"link_lost"}
     assert len(numbers(b, link)) == 20
     assert open_links(a) == set()
 
@@ -365,7 +378,8 @@ def test_an_idle_link_sends_only_an_ack_every_20_s():
     sent = len(a.sent) + len(b.sent)
     air.run(1000.0)
     idle = [type(message) for _, _, messages in a.sent[1:] + b.sent[1:] for message in messages]
-    assert sent == 2 and idle == [wire.Ack] * 99
+    assert sent == 2
+    assert idle == [wire.Ack] * 99
 
 
 # ---- queue ------------------------------------------------------------------------------------
@@ -378,7 +392,8 @@ def test_full_queue_drops_and_records_events():
         a.links.send([link], event(n, b"x" * 60))
     air.run(10.0)
     dropped = [r["event"] for r in a.recorded("event_dropped") if r["reason"] == "overflow"]
-    assert len(dropped) > 50 and dropped == [f"1.1.{n}" for n in range(len(dropped))], "the oldest"
+    assert len(dropped) > 50, "the oldest"
+    assert dropped == [f"1.1.{n}" for n in range(len(dropped))], "the oldest"
     got = numbers(b, link)
     assert sorted([f"1.1.{n}" for n in got] + dropped) == sorted(f"1.1.{n}" for n in range(200))
     assert a.failed == []
@@ -396,7 +411,8 @@ def test_control_message_passes_a_full_event_queue():
     one = wire.Unsub((bytes(8),) * 20)
     a.links.send([link], one)
     air.run(1.0)
-    assert a.failed == [] and b.received[link][0] == one
+    assert a.failed == []
+    assert b.received[link][0] == one
 
 
 def test_control_messages_wait_beyond_the_event_queue_until_their_own_limit_fails_the_link(monkeypatch):
@@ -421,7 +437,10 @@ def test_buffered_messages_keep_their_order_with_a_small_work_budget():
     for one in sent:
         a.links.send([link], one)
     air.run(30.0)
-    assert b.received[link] == sent and not a.failed and not b.failed and b.recorded("limit_reached")
+    assert b.received[link] == sent
+    assert not a.failed
+    assert not b.failed
+    assert b.recorded("limit_reached")
 
 
 def test_messages_and_acks_share_datagrams():
@@ -432,7 +451,8 @@ def test_messages_and_acks_share_datagrams():
         a.links.send([link], event(n))
     air.run(2.0)
     assert len(a.sent) == 2  # the messages, and one ACK for the answers
-    assert len(b.sent) == 1 and type(b.sent[0][2][-1]) is wire.Ack
+    assert len(b.sent) == 1
+    assert type(b.sent[0][2][-1]) is wire.Ack
     assert numbers(a, link) == list(range(12))
 
 
@@ -451,9 +471,12 @@ def test_broadcast_is_retransmitted_by_unicast():
         assert numbers(other, link) == list(range(100))
     shared = [m for _, to, m in datagrams_with(a, wire.Data) if to is None]
     alone = [to for _, to, m in datagrams_with(a, wire.Data) if to is not None]
-    assert len(shared) == 100 and len(shared[0].recipients) == 4
-    assert set(alone) == {3} and 10 < len(alone) < 60
-    assert bystander.sent == [] and bystander.received == {}
+    assert len(shared) == 100
+    assert len(shared[0].recipients) == 4
+    assert set(alone) == {3}
+    assert 10 < len(alone) < 60
+    assert bystander.sent == []
+    assert bystander.received == {}
 
 
 def test_piggybacked_ack_applies_only_to_its_recipient():
@@ -466,10 +489,12 @@ def test_piggybacked_ack_applies_only_to_its_recipient():
     a.links.send(links, event(0))
     air.run(0.006)
     (_, to, messages) = a.sent[-1]
-    assert to is None and [(m.recipient, m.cumulative_ack) for m in messages if type(m) is wire.Ack] == [(2, 1), (3, 1)]
+    assert to is None
+    assert [(m.recipient, m.cumulative_ack) for m in messages if type(m) is wire.Ack] == [(2, 1), (3, 1)]
     air.run(3.0)
     for link, other in zip(links, others):
-        assert numbers(other, link) == [0] and numbers(a, link) == [0]
+        assert numbers(other, link) == [0]
+        assert numbers(a, link) == [0]
 
 
 def test_multicast_off_sends_unicasts():
@@ -506,11 +531,15 @@ def test_broadcast_choice_counts_airtime_bystanders_and_losses():
         return broadcast_is_cheaper(size, [missing] * recipients, bystanders, base, data)
 
     assert not cheaper(200, 1, 0)
-    assert cheaper(200, 2, 0) and not cheaper(200, 2, 1)
-    assert cheaper(200, 3, 3) and not cheaper(200, 3, 4)
-    assert not cheaper(1100, 2, 0) and cheaper(1100, 4, 0)  # the base rate penalizes large frames
+    assert cheaper(200, 2, 0)
+    assert not cheaper(200, 2, 1)
+    assert cheaper(200, 3, 3)
+    assert not cheaper(200, 3, 4)
+    assert not cheaper(1100, 2, 0)
+    assert cheaper(1100, 4, 0)  # the base rate penalizes large frames
     assert cheaper(1100, 2, 0, data=6e6)  # at equal rates one transmission is always cheaper than two
-    assert cheaper(200, 3, 0, missing=0.3) and not cheaper(200, 3, 0, missing=0.45)
+    assert cheaper(200, 3, 0, missing=0.3)
+    assert not cheaper(200, 3, 0, missing=0.45)
 
 
 @given(st.integers(1, 1165), st.integers(1, 16), st.integers(0, 50), st.floats(0, 1))

@@ -21,7 +21,9 @@ def monitor_with(round_trip: float) -> CongestionMonitor:
 def test_timeouts_follow_the_round_trip_and_recover_without_samples():
     monitor = monitor_with(0.01)
     assert (monitor.timeout(0.0), monitor.slowdown(0.0)) == pytest.approx((0.04, 2.0), rel=0.01)
-    assert monitor.grace(0.0) > 0.5 and monitor.grace(30.0) < 0.001 and monitor.slowdown(30.0) == 1
+    assert monitor.grace(0.0) > 0.5
+    assert monitor.grace(30.0) < 0.001
+    assert monitor.slowdown(30.0) == 1
     assert monitor_with(1e9).grace(0.0) == congestion.MAX_GRACE
 
 
@@ -32,7 +34,8 @@ def test_the_busy_state_has_hysteresis():
         monitor.count(int(load * 1e6 / 8))
         states.append(monitor.is_busy(second))
     assert states == [False, True, True, False]
-    assert not monitor.was_quiet(5.0) and monitor.was_quiet(10.0)
+    assert not monitor.was_quiet(5.0)
+    assert monitor.was_quiet(10.0)
 
 
 def test_the_window_grows_additively_and_halves_once_per_round_trip():

@@ -25,7 +25,8 @@ def test_a_link_survives_in_a_gray_zone(secret):
     for _ in range(10):
         world.brokers[0].publish("p", {"kind": "a"})
         world.run(0.6)
-    assert received == list(range(1, 11)) and not world.of_kind("link_lost")
+    assert received == list(range(1, 11))
+    assert not world.of_kind("link_lost")
 
 
 def test_copies_are_limited_in_airtime_and_duration():

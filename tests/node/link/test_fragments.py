@@ -32,10 +32,12 @@ def test_incomplete_messages_are_bounded_in_number_and_time():
     receiver = Fragmenter(clock, lambda: given_up.append(clock.time))
     for sender in range(100):
         receiver.put(sender, wire.Part(1, 0, 2, b"x"))
-    assert len(receiver._waiting) == MAX_REASSEMBLIES and len(given_up) == 100 - MAX_REASSEMBLIES
+    assert len(receiver._waiting) == MAX_REASSEMBLIES
+    assert len(given_up) == 100 - MAX_REASSEMBLIES
     clock.time = REASSEMBLY_TIMEOUT + 1
     receiver.put(500, wire.Part(1, 0, 2, b"x"))
-    assert len(receiver._waiting) == 1 and len(given_up) == 100
+    assert len(receiver._waiting) == 1
+    assert len(given_up) == 100
 
 
 @pytest.mark.parametrize(

@@ -68,7 +68,8 @@ def test_decoded_state_is_correct_or_absent_and_one_hello_restores_it(states, rn
             assert decoder.hello is None or decoder.hello[1:] == state[1:]
     encoder.full_requested = True
     received(decoder, encoder.encode(state._replace(sequence=number + 1)))
-    assert decoder.hello is not None and decoder.hello[1:] == state[1:]
+    assert decoder.hello is not None
+    assert decoder.hello[1:] == state[1:]
 
 
 def test_encoder_chooses_the_shortest_form():
@@ -97,7 +98,8 @@ def test_encoder_chooses_the_shortest_form():
     assert encode(heard_count=2) == state
     assert [type(encode()) for _ in range(FULL_HELLO_PERIOD)].count(wire.Hello) == 1
     encoder.full_requested = True
-    assert encode() == state and type(encode()) is wire.Beat
+    assert encode() == state
+    assert type(encode()) is wire.Beat
 
 
 @given(st.integers(1, 10**6), st.lists(st.integers(1, SEQUENCE_MODULUS), min_size=1, max_size=20))
@@ -107,7 +109,8 @@ def test_truncated_sequence_numbers_are_expanded(first, gaps):
         entry.expand_sequence(first % SEQUENCE_MODULUS, 0.0), 1.0, 3
     )  # the first beacon received may have a truncated number
     entry.align_sequence(first + SEQUENCE_MODULUS * 5 + 1)
-    assert entry._aligned and entry.sequence % SEQUENCE_MODULUS == first % SEQUENCE_MODULUS
+    assert entry._aligned
+    assert entry.sequence % SEQUENCE_MODULUS == first % SEQUENCE_MODULUS
     entry.count_beacon(first + SEQUENCE_MODULUS * 5 + 1, 1.0, 3)
     sequence = entry.sequence
     now = 0.0
@@ -144,7 +147,8 @@ def test_lossy_beacons_in_any_order_lead_to_the_right_neighbors(seed, loss, dela
         for other in cell:
             if other is not host:
                 hello = host.neighbors._table[other.local.node].decoder.hello
-                assert hello is not None and hello.digests == tuple(other.beacon_digests)
+                assert hello is not None
+                assert hello.digests == tuple(other.beacon_digests)
         assert host.recorded("identity_conflict") == []
 
 
@@ -154,7 +158,8 @@ def test_missed_update_is_requested_in_the_next_beacon():
     air.run(21.0)
     b.beacon_digests = [(1, 7, 1, bytes(8))]
     air.run(26.0)
-    assert [m for m in a.sent if m[2][1:]] != [] and all(m[2][1:] in ((), (wire.Missed((2,)),)) for m in a.sent)
+    assert [m for m in a.sent if m[2][1:]] != []
+    assert all(m[2][1:] in ((), (wire.Missed((2,)),)) for m in a.sent)
     assert a.neighbors._table[2].decoder.hello.digests == tuple(b.beacon_digests)
     assert [c[1] for c in a.changes] == ["up"]
 
@@ -205,7 +210,8 @@ def test_deltas_from_unknown_senders_cause_no_extra_datagrams():
         for n in range(1, 6):
             assert a.neighbors.heard(Peer(node, 1), n)
             a.neighbors._on_delta(Peer(node, 1), wire.Beat(n, 0))
-    assert a.sent == [] and a.two_way() == {}
+    assert a.sent == []
+    assert a.two_way() == {}
     assert len(a.neighbors._missed) == MAX_MISSED
     air.run(10.0)  # Air.carry asserts the bound of a datagram
     assert 9 <= len(a.sent) <= 11

@@ -45,8 +45,10 @@ def test_neighbors_come_up_within_a_few_beacons():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(5.0)
-    assert a.two_way() == {2: b.local} and b.two_way() == {1: a.local}
-    assert changes(a) == [("up", 2, "")] and a.recorded("neighbor_up")[0]["t"] < 4.5
+    assert a.two_way() == {2: b.local}
+    assert b.two_way() == {1: a.local}
+    assert changes(a) == [("up", 2, "")]
+    assert a.recorded("neighbor_up")[0]["t"] < 4.5
     assert {peer for peer, _ in a.hellos} == {b.local}
 
 
@@ -97,7 +99,8 @@ def test_flap_rate(loss):
             silent += 1
             missed = 0
             entry.reset_beacons()
-    assert silent <= 15 and unanswered <= 15, f"{silent} and {unanswered} flaps in 100 hours"
+    assert silent <= 15, f"{silent} and {unanswered} flaps in 100 hours"
+    assert unanswered <= 15, f"{silent} and {unanswered} flaps in 100 hours"
 
 
 def test_a_silent_neighbor_is_suspected_once_after_one_and_a_quarter_intervals():
@@ -109,7 +112,8 @@ def test_a_silent_neighbor_is_suspected_once_after_one_and_a_quarter_intervals()
         ((when, peer),) = host.suspicions
         assert peer == other.local
         assert vanished + 0.2 < when < vanished + 1.25
-        assert changes(host)[-1][0] == "down" and host.changes[-1][0] > when + 1.5
+        assert changes(host)[-1][0] == "down"
+        assert host.changes[-1][0] > when + 1.5
 
 
 def test_every_period_of_silence_raises_a_suspicion():
@@ -124,7 +128,8 @@ def test_new_lossless_link_is_probed_after_one_beacon():
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
     for sequence in range(6):
         entry.count_beacon(sequence, 1.0, 3)
-    assert entry.probe_after == 1.25 and entry.timeout > 4
+    assert entry.probe_after == 1.25
+    assert entry.timeout > 4
 
 
 def test_a_lossy_link_that_vanishes_is_noticed_within_the_bound():
@@ -147,7 +152,8 @@ def test_any_datagram_keeps_a_neighbor_alive():
     air.run(90.0)
     assert a.two_way() == {2: b.local}
     air.run(100.0)
-    assert changes(a)[-1] == ("down", 2, "silent") and a.changes[-1][0] < 94.0
+    assert changes(a)[-1] == ("down", 2, "silent")
+    assert a.changes[-1][0] < 94.0
 
 
 def test_channel_failure_takes_the_neighbor_down_temporarily():
@@ -170,7 +176,9 @@ def test_a_one_way_link_never_comes_up():
     air = Air(loss=lambda f, to: 1.0 if (f, to) == (2, 1) else 0.0)
     a, b = hosts(air, 1, 2)
     air.run(300.0)
-    assert a.changes == [] and b.changes == [] and a.hellos == b.hellos == []
+    assert a.changes == []
+    assert b.changes == []
+    assert a.hellos == b.hellos == []
 
 
 def test_a_link_that_becomes_one_way_goes_down_at_both_ends():
@@ -220,7 +228,8 @@ def test_a_restart_replaces_the_old_session_at_once():
     assert changes(a)[-1] == ("down", 2, "restarted")
     assert a.changes[-1][2] == Peer(2, 1)
     air.run(30.0)
-    assert a.two_way() == {2: Peer(2, 5)} and again.two_way() == {1: a.local}
+    assert a.two_way() == {2: Peer(2, 5)}
+    assert again.two_way() == {1: a.local}
     assert [(what, peer.epoch, why) for _, what, peer, why in a.changes] == [
         ("up", 1, ""),
         ("down", 1, "restarted"),
@@ -234,7 +243,8 @@ def test_any_datagram_reveals_a_restart():
     a, b = hosts(air, 1, 2)
     air.run(10.0)
     assert a.neighbors.heard(Peer(2, 2), 1)
-    assert changes(a)[-1] == ("down", 2, "restarted") and a.two_way() == {}
+    assert changes(a)[-1] == ("down", 2, "restarted")
+    assert a.two_way() == {}
     assert not a.neighbors.heard(Peer(2, 1), 10**6)
     assert a.neighbors.heard(Peer(2, 2), 2)
 
@@ -293,7 +303,8 @@ def test_own_id_in_a_neighbors_list_is_a_conflict():
     a.neighbors.heard(Peer(3, 1), 1)
     a.neighbors._on_hello(Peer(3, 1), hello(1, ((1, 9),)))
     (conflict,) = a.recorded("identity_conflict")
-    assert conflict["peer"] == 1 and conflict["epochs"] == [1, 9]
+    assert conflict["peer"] == 1
+    assert conflict["epochs"] == [1, 9]
     a.neighbors.heard(Peer(3, 1), 2)
     a.neighbors._on_hello(Peer(3, 1), hello(2, ((1, 9),)))
     assert len(a.recorded("identity_conflict")) == 1
@@ -306,7 +317,8 @@ def test_a_clone_at_another_address_is_recorded_and_does_not_displace_the_neighb
     air.run(10.0)
     assert not a.neighbors.heard(Peer(2, epoch), 1000, b"elsewhere")
     air.run(15.0)
-    assert changes(a) == [("up", 2, "")] and a.recorded("identity_conflict")[0]["epochs"] == [1, epoch]
+    assert changes(a) == [("up", 2, "")]
+    assert a.recorded("identity_conflict")[0]["epochs"] == [1, epoch]
 
 
 @pytest.mark.parametrize(("epoch", "counter"), [(1, 2**32 - 1), (2**32 - 1, 1)])
@@ -356,7 +368,8 @@ def test_unknown_senders_neither_displace_neighbors_nor_grow_the_table(seed):
         sender = Peer(air.random.randrange(3, 2**32), air.random.randrange(1, 2**32))
         if a.neighbors.heard(sender, air.random.randrange(2**32)):
             a.neighbors._on_hello(sender, hello(air.random.randrange(2**32), interval=0xFFFF))
-    assert len(table(a)) == MAX_NEIGHBORS and a.two_way() == {2: b.local}
+    assert len(table(a)) == MAX_NEIGHBORS
+    assert a.two_way() == {2: b.local}
     assert [r["name"] for r in a.recorded("limit_reached")] == ["neighbors"]
     air.run(20.0)
     assert [c for c in changes(a) if c[0] == "down"] == []
@@ -394,7 +407,8 @@ def test_stop_ends_beacons_and_upcalls():
     seen = len(a.changes)
     b.running = False
     air.run(30.0)
-    assert len(a.sent) == sent and len(a.changes) == seen
+    assert len(a.sent) == sent
+    assert len(a.changes) == seen
 
 
 # ---- beacons ----------------------------------------------------------------------------------
@@ -407,9 +421,11 @@ def test_beacons_are_jittered_and_carry_the_digests():
     air.run(100.0)
     times = [t for t, to, messages in a.sent if to is None]
     gaps = [late - early for early, late in zip(times, times[1:])]
-    assert 0.45 <= min(gaps) < 0.46 and 0.54 < max(gaps) <= 0.55
+    assert 0.45 <= min(gaps) < 0.46
+    assert 0.54 < max(gaps) <= 0.55
     last = [m for _, m in b.hellos][-1]
-    assert last.digests == tuple(a.beacon_digests[:16]) and last.interval == 500
+    assert last.digests == tuple(a.beacon_digests[:16])
+    assert last.interval == 500
     assert last.heard == ((2, 1),)
     assert type(a.sent[-1][2][0]) is wire.Beat
 
@@ -426,7 +442,8 @@ def test_the_longest_beacon_fits():
     air.run(0.99)  # Air.carry asserts the bound
     a.neighbors._send_beacon()
     beacon = a.sent[-1][2][0]
-    assert beacon.heard_count == 119 and 50 < len(beacon.heard) <= 64
+    assert beacon.heard_count == 119
+    assert 50 < len(beacon.heard) <= 64
 
 
 def test_timeout_grows_with_loss():
@@ -461,7 +478,8 @@ def test_neighbor_recovers_from_a_forged_sequence_number():
     air.run(10.0)
     b.broadcast(hello(2**32 - 1, ((1, 1),)))
     air.run(30.0)
-    assert a.two_way() == {2: b.local} and table(a)[2].sequence == b.neighbors._sequence
+    assert a.two_way() == {2: b.local}
+    assert table(a)[2].sequence == b.neighbors._sequence
     assert [c["epochs"] for c in a.recorded("identity_conflict")] == [[1, 1]]
 
 

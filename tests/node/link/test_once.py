@@ -94,7 +94,8 @@ def test_fragmented_event_uses_the_channel():
     world.brokers[0].publish("c", {"x": 1}, bytes(5000))
     world.run(3.0)
     assert [len(event.payload) for event in world.got[2]] == [5000]
-    assert not carried(world, wire.Once) and carried(world, wire.EventFragment)
+    assert not carried(world, wire.Once)
+    assert carried(world, wire.EventFragment)
 
 
 def test_once_accepts_only_droppable_messages():
@@ -112,9 +113,11 @@ def test_once_accepts_only_droppable_messages():
 
     once(wire.Sub((parse("z = 1"),), None))
     once(wire.Unsub((parse("x exists").hash,)))
-    assert dropped == ["misplaced"] * 2 and parse("z = 1").hash not in dict(broker.routing.table)
+    assert dropped == ["misplaced"] * 2
+    assert parse("z = 1").hash not in dict(broker.routing.table)
     once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""), link_token=12345)
-    assert dropped[2:] == ["dead_link"] and not world.got[1]
+    assert dropped[2:] == ["dead_link"]
+    assert not world.got[1]
     once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""))
     once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""))
     assert len(world.got[1]) == 1
@@ -129,4 +132,5 @@ def test_unreliable_queue_is_bounded():
     overflows = [
         record for record in world.records if record["kind"] == "event_dropped" and record["reason"] == "overflow"
     ]
-    assert 150 < len(overflows) < 200 and len(world.got[2]) == 200 - len(overflows)
+    assert 150 < len(overflows) < 200
+    assert len(world.got[2]) == 200 - len(overflows)

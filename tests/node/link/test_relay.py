@@ -99,7 +99,8 @@ def test_a_message_is_retransmitted_until_it_is_acknowledged(endpoint):
     assert [to for to, _ in endpoint.sent] == [1, 1]
     assert endpoint.sent[0] == endpoint.sent[1]
     relay.hop_handlers[wire.RelayAck](Peer(1, 1), wire.RelayAck(endpoint.sent[0][1].number))
-    assert endpoint.run_timers() == 0 and len(endpoint.sent) == 2
+    assert endpoint.run_timers() == 0
+    assert len(endpoint.sent) == 2
 
 
 def test_a_lost_frame_costs_less_than_a_tenth_of_a_second(endpoint):
@@ -113,7 +114,8 @@ def test_failure_is_reported_once_within_half_a_second(endpoint):
     failures = []
     relay.send(1, LEAVE, lambda: failures.append(1))
     waited = sum(endpoint.run_timers() for _ in range(len(ACK_TIMEOUTS) + 2))
-    assert failures == [1] and waited < 0.5
+    assert failures == [1]
+    assert waited < 0.5
     assert len(endpoint.sent) == len(ACK_TIMEOUTS)
 
 
@@ -121,7 +123,8 @@ def test_only_forced_messages_go_to_a_non_neighbor(endpoint):
     relay, _ = make_relay(endpoint)
     failures = []
     relay.send(9, LEAVE, lambda: failures.append(1))
-    assert not endpoint.sent and not failures, "the failure must not come while the caller is at work"
+    assert not endpoint.sent, "the failure must not come while the caller is at work"
+    assert not failures, "the failure must not come while the caller is at work"
     endpoint.run_timers()
     assert failures == [1]
     relay.send(9, LEAVE, force=True)
@@ -145,7 +148,9 @@ def test_messages_beyond_the_limit_are_dropped_without_failure(endpoint):
     for delay, timer in endpoint.timers:
         if delay == 0.0:
             timer.run()
-    assert not failures and endpoint.drops == ["not_relayed"] * 5 and endpoint.limits == ["relay_in_flight"]
+    assert not failures
+    assert endpoint.drops == ["not_relayed"] * 5
+    assert endpoint.limits == ["relay_in_flight"]
 
 
 def test_neighbor_down_fails_its_messages(endpoint):
@@ -164,7 +169,8 @@ def test_duplicates_are_acknowledged_but_delivered_once(endpoint):
     heard = relay.hop_handlers[wire.Relay]
     for number in (5, 5, 6, 4, 6, 4, 5):
         heard(Peer(1, 1), wire.Relay(number, LEAVE))
-    assert len(got) == 3 and len(endpoint.sent) == 7
+    assert len(got) == 3
+    assert len(endpoint.sent) == 7
 
 
 def test_numbers_are_per_incarnation_and_wrap(endpoint):
@@ -187,7 +193,9 @@ def test_non_neighbors_and_unhandled_messages_are_dropped(endpoint):
     heard = relay.hop_handlers[wire.Relay]
     heard(Peer(9, 1), wire.Relay(1, LEAVE))
     heard(Peer(1, 1), wire.Relay(1, wire.Refuse(1, (1, 2), (), "met")))
-    assert endpoint.drops == ["not_neighbor", "misplaced"] and not got and not endpoint.sent
+    assert endpoint.drops == ["not_neighbor", "misplaced"]
+    assert not got
+    assert not endpoint.sent
 
 
 def test_duplicate_table_is_bounded(endpoint):

@@ -37,7 +37,8 @@ def test_message_is_forwarded_or_delivered(core):
     receive(core, 1, (5, 1, LOCAL, 9, 8))
     receive(core, 1, (5, 1, LOCAL))
     assert [(node, message.route) for node, message, _ in core.relayed] == [(9, (5, 1, LOCAL, 9, 8))]
-    assert core.arrived == [((5, 1, LOCAL), MESSAGE)] and not core.drops
+    assert core.arrived == [((5, 1, LOCAL), MESSAGE)]
+    assert not core.drops
     core.relayed[0][2]()
     assert core.drops == ["not_relayed"]
 
@@ -60,7 +61,9 @@ def test_message_is_forwarded_or_delivered(core):
 )
 def test_invalid_route_is_dropped(core, route):
     receive(core, 1, route)
-    assert core.drops == ["bad_route"] and not core.relayed and not core.arrived
+    assert core.drops == ["bad_route"]
+    assert not core.relayed
+    assert not core.arrived
 
 
 LONG = wire.GossipAnswer(0, wire.Event(0, 1, 1, 0.0, 0, {}, bytes(32_000)))
@@ -92,7 +95,8 @@ def test_silent_neighbor_gets_one_fragment_and_blocks_no_other():
     world.run(0.35)
     assert arrived == [LONG]
     world.run(5.0)
-    assert len(fragments) == 1 and not world.brokers[0].source_router._waiting
+    assert len(fragments) == 1
+    assert not world.brokers[0].source_router._waiting
 
 
 def test_fragment_queue_is_bounded():

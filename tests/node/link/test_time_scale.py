@@ -19,7 +19,8 @@ def test_timers_scale_while_records_and_events_keep_real_time():
     assert 90 < world.of_kind("neighbor_up")[0]["t"] < 250
     (started,) = world.of_kind("repair_started")
     (ended,) = world.of_kind("repair_ended")
-    assert ended["seconds"] == pytest.approx(ended["t"] - started["t"]) and ended["seconds"] > 20
+    assert ended["seconds"] == pytest.approx(ended["t"] - started["t"])
+    assert ended["seconds"] > 20
     world.brokers[0].publish("p", {"kind": "a"})
     world.run(1.0)
     assert [record["published"] for record in world.of_kind("delivered")] == [500.0]

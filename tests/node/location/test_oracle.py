@@ -43,18 +43,19 @@ class History:
         """Return whether the specification requires this delivery."""
 
         def inside(point, area):
-            return area is None or point is not None and all(area[k] <= point[k] <= area[k + 2] for k in (0, 1))
+            return area is None or (point is not None and all(area[k] <= point[k] <= area[k + 2] for k in (0, 1)))
 
         (kind, origin, area, radius) = self.events[number]
         here = self.positions.get(host)
-        near = radius is None or here is not None and math.dist(here, origin) <= radius
+        near = radius is None or (here is not None and math.dist(here, origin) <= radius)
         subscribed = any(wanted in (None, kind) and inside(origin, where) for wanted, where in self.subscriptions[host])
         return subscribed and near and inside(here, area)
 
     def attach(self, host):
         def deliver(event):
             number = event.attributes["number"]
-            assert self.wants(host, number) and not self.delivered[number, host]
+            assert self.wants(host, number)
+            assert not self.delivered[number, host]
             self.delivered[number, host] += 1
 
         self.world.brokers[host].attach("app", deliver)

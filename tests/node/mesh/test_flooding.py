@@ -106,7 +106,8 @@ def test_fragments_from_before_and_after_a_restart_are_not_joined():
 @pytest.mark.parametrize("reason", [{"secret": "emulated"}, {"flood_beacons": True}])
 def test_beacons_are_sent_where_they_are_needed(reason):
     delivered, sent = run("flood", CHAIN[:3], **reason)
-    assert "HELLO" in sent and delivered == [EVENTS] * 3
+    assert "HELLO" in sent
+    assert delivered == [EVENTS] * 3
 
 
 @pytest.mark.parametrize(
@@ -128,7 +129,8 @@ def test_transmission_counts_in_a_single_cell(strategy, settings, per_event):
 @pytest.mark.parametrize(("faults", "relay"), [([], 2), ([{"at": 3, "host": 2, "action": "crash"}], 1)])
 def test_one_of_two_equal_neighbors_relays_and_the_other_takes_over(faults, relay):
     delivered, sent = run("mpr_flood", DIAMOND, faults)
-    assert delivered[3] == EVENTS and sent["STRATEGY_EVENT"] == {0: EVENTS, relay: EVENTS}
+    assert delivered[3] == EVENTS
+    assert sent["STRATEGY_EVENT"] == {0: EVENTS, relay: EVENTS}
 
 
 @given(st.dictionaries(st.integers(1, 8), st.sets(st.integers(0, 20))))

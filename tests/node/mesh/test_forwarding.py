@@ -58,7 +58,8 @@ def test_a_broker_does_not_cancel_while_only_it_reaches_a_subscriber():
 def test_subscribers_in_range_of_the_sender_do_not_prevent_cancellation():
     world = network("structureless", list(combinations(range(6), 2)), range(6), forward_delay=1.0)
     sent, delivered = publish(world)
-    assert len(sent) == 3 and delivered == [*range(6)]
+    assert len(sent) == 3
+    assert delivered == [*range(6)]
 
 
 @pytest.mark.parametrize("horizon", range(5))
@@ -104,4 +105,5 @@ def test_filters_that_exceed_a_datagram_spread():
     for value in range(300):
         world.brokers[2].subscribe("app", f"x = {value}")
     world.run(2)
-    assert len(world.brokers[0].routing.subscribers[2]) == 300 and publish(world)[1] == [2]
+    assert len(world.brokers[0].routing.subscribers[2]) == 300
+    assert publish(world)[1] == [2]

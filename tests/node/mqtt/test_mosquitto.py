@@ -204,7 +204,8 @@ def test_a_retained_value_from_the_mesh_replaces_the_mqtt_brokers_value(node, si
         client.subscribe("*")
         a.start_bridge()
         assert [client.receive(WAIT).payload for _ in range(2)] == [b"new", b"kept"]
-        assert a.retained() == ["other kept", "valve new"] and client.receive(0) is None
+        assert a.retained() == ["other kept", "valve new"]
+        assert client.receive(0) is None
 
 
 def test_a_broker_with_passwords(sites, tmp_path):

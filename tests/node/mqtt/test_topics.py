@@ -27,7 +27,8 @@ def test_filters_match_all_topics_of_a_pattern_and_are_exact_without_plus():
 @pytest.mark.parametrize("word", ["", "a/#/b", "a+", "a/b#", "a\n", "--broker=host:port", "--broker=mqtts://host"])
 def test_bad_arguments(word, tmp_path):
     result = here("mqtt", word, cwd=tmp_path)
-    assert result.returncode == 2 and "found" in result.stderr
+    assert result.returncode == 2
+    assert "found" in result.stderr
 
 
 @pytest.mark.parametrize(

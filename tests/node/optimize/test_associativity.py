@@ -152,7 +152,8 @@ def test_figure_3_b0_links_to_b4_and_leaves_b2(metric, drop):
     network = converged(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, metric=metric, drop=drop)
     restrict_initiators(network, 0).subscribe(0, 5, 15).settle()
     assert network.tree == FIGURE - {(0, 2)} | {(0, 4)}
-    assert network.hops(wire.Dreq, 0) == [(0, 2), (2, 4)] and network.hops(wire.Prep, 0) == [(4, 2), (2, 0)]
+    assert network.hops(wire.Dreq, 0) == [(0, 2), (2, 4)]
+    assert network.hops(wire.Prep, 0) == [(4, 2), (2, 0)]
     assert not network.dropped
 
 
@@ -220,7 +221,8 @@ def test_no_exchange_is_requested_while_another_locks_the_broker():
     network = restrict_initiators(converged(chain(3), {2: X}), 0)
     network.members[0].busy = True
     network.subscribe(0, *X).wait(3)
-    assert network.of(wire.Prep) and not network.steps
+    assert network.of(wire.Prep)
+    assert not network.steps
     network.members[0].busy = False
     assert network.settle().steps
 
@@ -242,7 +244,9 @@ def test_requests_that_meet_head_on_are_both_refused_and_one_gets_through_later(
     for seed in range(6):
         network = Network(chain(8), {0: X, 7: X}, seed=seed, delay=0.5).settle()
         met += {message.initiator for *_, message in network.of(wire.Nrep) if message.again} == {0, 7}
-        assert (0, 7) in network.tree and len(network.steps) == 1 and not network.dropped, seed
+        assert (0, 7) in network.tree, seed
+        assert len(network.steps) == 1, seed
+        assert not network.dropped, seed
     assert met
 
 
@@ -296,7 +300,8 @@ def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seed
         network = Network(tree, zones, metric, drop, possible, seed, delay=rng.choice((0.01, 0.3))).settle()
         for cycle, before, after in network.steps:
             (removed,) = before - after
-            assert is_tree(after, 14) and after <= possible, seed
+            assert is_tree(after, 14), seed
+            assert after <= possible, seed
             assert network.associativity(after, cycle[0]) > network.associativity(before, cycle[0]), seed
             assert network.shared(cycle[0], cycle[-1]) > network.shared(*removed), seed
             least = min(pairwise(cycle), key=lambda link: network.shared(*link))
@@ -345,7 +350,8 @@ def test_a_forged_message_is_counted_and_changes_nothing(sender, message, reason
     network.mute.update((0, 2))
     network.forge(0, 1, dreq((0,)))
     network.forge(sender, 1, message)
-    assert network.dropped == {reason: 1} and len(network.log) == 1
+    assert network.dropped == {reason: 1}
+    assert len(network.log) == 1
     network.forge(2, 1, wire.Prep(1, (0, 1, 2, 3), ZONE, (0.0,)))
     assert network.log[-1] == (1, 0, wire.Prep(1, (0, 1, 2, 3), ZONE, (0.0, 0.0)))
 
@@ -374,7 +380,8 @@ def test_zones_too_complex_to_measure_count_as_disjoint():
     network.mute = {1}
     network.forge(1, 2, wire.Dreq(1, (0, 1), tuple(parse(f"a{n} > 0") for n in range(40)), (), 0.0, False))
     network.wait(2.0)
-    assert network.dropped == {"zone_too_complex": 1} and not network.of(wire.Prep)
+    assert network.dropped == {"zone_too_complex": 1}
+    assert not network.of(wire.Prep)
 
 
 def test_exceeding_the_filter_limit_of_a_message_is_recorded():

@@ -93,7 +93,9 @@ def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
     received = subscribe(clients)
     world.run(0.3)
     assert publish(world, clients, rng) == received
-    assert is_tree(edges(), BROKERS) and len(world.leaders()) == 1 and all(b in world.hears[a] for a, b in edges())
+    assert is_tree(edges(), BROKERS)
+    assert len(world.leaders()) == 1
+    assert all(b in world.hears[a] for a, b in edges())
     done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
     assert links_within_groups(edges()) - links_within_groups(before) == len(done)
     alike_in_range = {(a, b) for a in world.hears for b in world.hears[a] if a % GROUPS == b % GROUPS}

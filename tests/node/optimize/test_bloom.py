@@ -49,7 +49,8 @@ def test_no_false_negatives_and_the_false_positive_rate_matches_the_thesis(capac
     size = capacity * 12 // 8
     absent = 16000
     bloom, own = filled(range(capacity), capacity, size)
-    assert len(bloom) == size and own.found_in(bloom).bit_count() == capacity
+    assert len(bloom) == size
+    assert own.found_in(bloom).bit_count() == capacity
     _, others = filled(range(capacity, capacity + absent), absent, size)
     assert others.found_in(bloom).bit_count() / absent == pytest.approx(0.0033, abs=0.0015)
 
@@ -58,7 +59,8 @@ def test_two_lookups_together_equal_a_lookup_in_the_intersection():
     _, own = filled(range(500), 512, 768)
     one, other = filled(range(100, 600), 512, 768)[0], filled([*range(300), *range(700, 900)], 512, 768)[0]
     both = own.found_in(one) & own.found_in(other)
-    assert both == own.found_in(bytes(a & b for a, b in zip(one, other))) and 200 <= both.bit_count() <= 203
+    assert both == own.found_in(bytes(a & b for a, b in zip(one, other)))
+    assert 200 <= both.bit_count() <= 203
 
 
 def test_filters_expire_and_their_number_is_bounded():
@@ -66,7 +68,9 @@ def test_filters_expire_and_their_number_is_bounded():
     for node in range(2 * MAX_BROKERS):
         interests.store(node, b"", 0.0)
     interests.store(7, b"", 1.0)
-    assert len(interests) == MAX_BROKERS and interests.knows(7, 3.0) and not interests.knows(7, 3.1)
+    assert len(interests) == MAX_BROKERS
+    assert interests.knows(7, 3.0)
+    assert not interests.knows(7, 3.1)
     interests.renew(Sample((), 8), 2.5)
     assert len(interests) == 1
 

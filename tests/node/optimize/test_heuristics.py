@@ -102,9 +102,12 @@ def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(
     problem, tree = random_problem(seed)
     hops = 2 + seed % 4
     world = warmed(heuristic, problem, tree, seed, optimize_hops=hops).run(10)
-    assert world.steps and not world.dropped
+    assert world.steps
+    assert not world.dropped
     for cycle, before, after in world.steps:
-        assert is_tree(after, 12) and len(cycle) <= hops + 1 and should_propose(heuristic, problem, cycle[::-1])
+        assert is_tree(after, 12)
+        assert len(cycle) <= hops + 1
+        assert should_propose(heuristic, problem, cycle[::-1])
         cost = problem.own_cost(heuristic, after, cycle)
         assert cost < problem.own_cost(heuristic, before, cycle)
         assert cost == pytest.approx(min(exchange_costs(heuristic, problem, before, cycle)))
@@ -133,7 +136,8 @@ def test_only_feasible_links_are_created(heuristic):
     rng = random.Random(1)
     links = {link: cost for link, cost in problem.links.items() if link in tree or rng.random() < 0.4}
     world = World(heuristic, problem._replace(links=links), tree).run(8)
-    assert world.steps and all(step.after <= links.keys() for step in world.steps)
+    assert world.steps
+    assert all(step.after <= links.keys() for step in world.steps)
 
 
 def test_with_asymmetric_link_costs_each_exchange_lowers_their_sum():
@@ -154,7 +158,8 @@ def test_a_broadcast_stops_at_its_hop_limit_and_never_goes_back():
     line = set(pairwise(range(9)))
     world = World("mst", Problem([0] * 9, dict.fromkeys(line, 1), []), line, optimize_hops=3)
     world.wait(1.0)
-    assert world.sent == {"COST_BROADCAST": 2 * (8 + 7 + 6)} and not world.dropped
+    assert world.sent == {"COST_BROADCAST": 2 * (8 + 7 + 6)}
+    assert not world.dropped
 
 
 @pytest.mark.parametrize("heuristic", ["ci", "mit"])
@@ -162,7 +167,8 @@ def test_expired_interest_causes_no_exchange(heuristic):
     world = warmed(heuristic, EXAMPLES[0], TREES[129], 1)
     world.problem = Problem(EXAMPLES[0].processing, dict.fromkeys(TREES[129], 1), [])
     world.run(4).problem = EXAMPLES[0]._replace(jobs=[])
-    assert not world.run(4).steps and not world.sent["COST_REQUEST"]
+    assert not world.run(4).steps
+    assert not world.sent["COST_REQUEST"]
 
 
 # ---- bad input
@@ -204,10 +210,12 @@ def after_receiving(heuristic, *messages, after=0.0):
 def test_bad_input_is_counted_and_has_no_effect(heuristic):
     for message in BROADCAST, REQUEST:
         world, effect = after_receiving(heuristic, message)
-        assert effect and not world.dropped
+        assert effect
+        assert not world.dropped
     for message, reason in BAD:
         world, effect = after_receiving(heuristic, message)
-        assert not effect and world.dropped == {reason: 1}, message[:3]
+        assert not effect, message[:3]
+        assert world.dropped == {reason: 1}, message[:3]
 
 
 def test_a_refused_broadcast_is_not_remembered():
@@ -223,5 +231,6 @@ def test_no_decision_is_based_on_stale_or_missing_filters_or_a_lost_link():
 
 def test_a_flood_of_broadcasts_is_bounded():
     world, _ = after_receiving("ci", *(BROADCAST._replace(path=(10 + n, 1)) for n in range(3 * MAX_BROKERS)), after=5.0)
-    assert world.sent.total() == 2 * MAX_BROKERS and world.dropped == {"many_broadcasts": MAX_BROKERS}
+    assert world.sent.total() == 2 * MAX_BROKERS
+    assert world.dropped == {"many_broadcasts": MAX_BROKERS}
     assert len(world.members[2].optimizer.interests) == MAX_BROKERS

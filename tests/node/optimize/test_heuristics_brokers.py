@@ -84,7 +84,9 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
         Tap(world.brokers[source].routing, optimizers[source]).publish(event)
         expected.update((node, number) for node in subscribers)
     world.clock.run(25)
-    assert len(trees) > 3 and all(is_tree(tree, BROKERS) for tree in trees) and got == expected
+    assert len(trees) > 3
+    assert all(is_tree(tree, BROKERS) for tree in trees)
+    assert got == expected
     if heuristic == "mst":
         assert all(a > b for a, b in pairwise(problem.own_cost("mst", tree, ()) for tree in trees))
 
@@ -152,7 +154,9 @@ def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, se
     world = DenseLine(heuristic, seed, lossy={(1, 2), (4, 5)} if heuristic == "mst" else ())
     world.load(15)
     world.run(10)
-    assert world.got == world.expected and len(world.leaders()) == 1 and is_tree(edges(world.links()), 8)
+    assert world.got == world.expected
+    assert len(world.leaders()) == 1
+    assert is_tree(edges(world.links()), 8)
     assert {record["reason"] for record in world.of_kind("link_lost")} == {"exchanged"}
     assert all(b in world.hears[a] for a, b in edges(world.links()))
     assert not world.lossy or world.lossy - edges(world.links())
@@ -169,7 +173,9 @@ def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(h
         if b != a + 1:  # the line keeps the radio connected
             world.unlink(a, b)
     world.run(20)
-    assert len(world.leaders()) == 1 and is_tree(edges(world.links()), 8) and max(world.got.values()) == 1
+    assert len(world.leaders()) == 1
+    assert is_tree(edges(world.links()), 8)
+    assert max(world.got.values()) == 1
     assert world.of_kind("optimize_agreed")
 
 
@@ -177,7 +183,8 @@ def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(h
 def test_mst_leaves_lossless_links_alone():
     world = DenseLine("mst", 1)
     world.run(10)
-    assert not world.of_kind("optimize_agreed") and not world.of_kind("link_lost")
+    assert not world.of_kind("optimize_agreed")
+    assert not world.of_kind("link_lost")
 
 
 @pytest.mark.parametrize(("make_before_break", "linked"), [("off", True), ("on", False)])

@@ -82,14 +82,16 @@ def pause_before_merge(trees: int, seed: int) -> float:
 @pytest.mark.extended
 def test_an_orphan_backs_off_only_after_an_unanswered_join_in_a_dense_cell(neighbors, outcome, maximum):
     pauses = [pause_after_join(neighbors, outcome, seed) for seed in range(20)]
-    assert max(pauses) <= maximum and statistics.mean(pauses) == pytest.approx(maximum / 2, rel=0.4)
+    assert max(pauses) <= maximum
+    assert statistics.mean(pauses) == pytest.approx(maximum / 2, rel=0.4)
 
 
 @pytest.mark.parametrize(("trees", "maximum"), [(DENSE_CELL, 0), (200, MAX_BACKOFF)])
 @pytest.mark.extended
 def test_a_leader_backs_off_only_among_many_trees(trees, maximum):
     pauses = [pause_before_merge(trees, seed) for seed in range(20)]
-    assert max(pauses) <= 0.3 + maximum and statistics.mean(pauses) == pytest.approx(0.25 + maximum / 2, rel=0.4)
+    assert max(pauses) <= 0.3 + maximum
+    assert statistics.mean(pauses) == pytest.approx(0.25 + maximum / 2, rel=0.4)
 
 
 @pytest.mark.slow

@@ -30,7 +30,8 @@ def test_a_cell_with_more_hosts_than_links_becomes_one_tree(seed):
     for _ in range(2):
         world.run(15)
         ends = sum(len(links) for links in world.tree_links().values())
-        assert len(world.leaders()) == 1 and ends == 2 * (len(world.brokers) - 1)
+        assert len(world.leaders()) == 1
+        assert ends == 2 * (len(world.brokers) - 1)
         assert max(len(broker.tree.children()) for broker in world.brokers.values()) <= 3
         world.crash(min(world.brokers))
 
@@ -50,7 +51,8 @@ def test_one_link_is_reserved_for_the_parent():
     world.run(8)
     world.link(0, 1)
     world.run(8)
-    assert world.brokers[1].tree.parent == 0 and len(world.brokers[1].tree.links) == 3
+    assert world.brokers[1].tree.parent == 0
+    assert len(world.brokers[1].tree.links) == 3
 
 
 def test_repeated_pointer_reversals_cannot_exceed_the_limit():
@@ -62,7 +64,8 @@ def test_repeated_pointer_reversals_cannot_exceed_the_limit():
         if (parent := tree.parent) is not None:
             intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].link_token))
             links.append(len(tree.links))
-    assert links == [2, 3, 4, 5, 4] and tree.parent is None  # the extra link is dropped with the parent
+    assert links == [2, 3, 4, 5, 4]
+    assert tree.parent is None  # the extra link is dropped with the parent
 
 
 def test_an_orphan_is_not_offered_a_full_broker():
@@ -79,6 +82,5 @@ def test_the_colored_tree_keeps_the_limit():
     intruder = with_neighbors(world, 0)
     for name in NEIGHBORS:
         intruder.join(name)
-    assert len(world.of_kind("link_gained")) == 4 and [
-        record["limit"] for record in world.of_kind("limit_reached")
-    ] == [4]
+    assert len(world.of_kind("link_gained")) == 4
+    assert [record["limit"] for record in world.of_kind("limit_reached")] == [4]

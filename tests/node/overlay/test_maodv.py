@@ -101,7 +101,8 @@ def test_a_lossy_parent_is_replaced_unless_congestion_explains_the_loss(busy, pa
     world.nodes[B].etx = lambda node: 4.0 if node == A else 1.0
     world.nodes[B].relay.was_quiet = lambda: not busy
     world.run(world.time + 8)
-    assert world.nodes[B].tree.parent == parent and world.faults() == []
+    assert world.nodes[B].tree.parent == parent
+    assert world.faults() == []
 
 
 def test_a_deeper_node_forwards_the_request_upstream():
@@ -156,7 +157,8 @@ def test_an_orphan_without_candidates_elects_itself():
     world.connect([(0, 1), (2, 3), (3, 4)])
     world.run(world.time + 7)
     assert world.faults() == []
-    assert world.nodes[2].tree.state is TreeState.LEADER and world.nodes[4].tree.leader == 2
+    assert world.nodes[2].tree.state is TreeState.LEADER
+    assert world.nodes[4].tree.leader == 2
     assert reported(world, 2, "abandoned") == [(lost,)]
 
 
@@ -179,7 +181,8 @@ def test_repair_at_walking_speed_takes_less_than_two_seconds():
         ended = [fields for _, _, kind, fields in world.records if kind == "repair_ended"]
         seconds += [f["seconds"] for f in ended if f["outcome"] == "joined" and f["cause"] == "repair"]
     assert len(seconds) > 20
-    assert sorted(seconds)[len(seconds) // 2] < 0.4 and max(seconds) < 2.0
+    assert sorted(seconds)[len(seconds) // 2] < 0.4
+    assert max(seconds) < 2.0
 
 
 @given(st.integers(0, 10**6))
@@ -201,7 +204,9 @@ def test_the_reconfiguration_path_follows_the_old_tree_and_the_new_link(seed):
     prefix = path_to_common_ancestor(root_path(far), root_path(orphan)[1:])
     path = reconfiguration_path(root_path(orphan), route, prefix)
     assert path == reconfiguration_path(root_path(orphan), route, root_path(far))
-    assert path[0] == orphan and path[-1] == parent[orphan] and len(set(path)) == len(path)
+    assert path[0] == orphan
+    assert path[-1] == parent[orphan]
+    assert len(set(path)) == len(path)
     crossing = path.index(near)
     assert path[crossing + 1] == far
     for i, (a, b) in enumerate(zip(path, path[1:])):
@@ -250,7 +255,8 @@ def test_a_leaderless_cycle_times_out(size):
     assert not any(core.tree.state is TreeState.LEADER for core in world.nodes.values())
     assert world.settle(15) <= 12
     silent = [f for _, _, kind, f in world.records if kind == "link_lost" and f["reason"] == "no_leader"]
-    assert silent and len(silent) <= size
+    assert silent
+    assert len(silent) <= size
 
 
 @pytest.mark.parametrize("ids", [(0, 1), (3, 2), (7, 8)])
@@ -295,7 +301,8 @@ def test_only_fresh_beacons_from_the_parent_count():
     heard(tree.links[1], good._replace(depth=2), "bad_path")
     heard(tree.links[1], good._replace(depth=MAX_DEPTH, path=tuple(range(1, 1 + MAX_PATH))), "bad_path")
     tree.link_handlers[wire.Leader](tree.links[1], good)
-    assert tree.parent == 1 and tree.sequence == good.sequence
+    assert tree.parent == 1
+    assert tree.sequence == good.sequence
 
 
 # ---- concurrent joins
@@ -309,7 +316,8 @@ def test_mutual_joins_are_refused_as_busy():
     for n in (0, 1):
         world.nodes[n].tree.join.start((n, 1 - n), None, None, 2, outcomes.append)
     world.run(world.time + 1)
-    assert outcomes == ["busy", "busy"] and not world.links()
+    assert outcomes == ["busy", "busy"]
+    assert not world.links()
 
 
 def test_circular_joins_close_no_cycle():
@@ -335,7 +343,8 @@ def test_a_late_grant_opens_no_link():
     outcomes = []
     world.nodes[1].tree.join.start((1, 0), None, None, 2, outcomes.append)
     world.run(world.time + 2)
-    assert outcomes == ["timeout"] and not world.links()
+    assert outcomes == ["timeout"]
+    assert not world.links()
     assert drops(world)["late"] == 1
     assert world.nodes[1].tree.state is TreeState.LEADER
 
@@ -361,9 +370,11 @@ def test_the_first_message_of_a_pending_link_opens_it():
     link = granted(world)
     tree = world.nodes[0].tree
     assert link not in world.nodes[0].open
-    assert tree.link_pending(link) and not tree.link_pending(link._replace(link_token=link.link_token ^ 1))
+    assert tree.link_pending(link)
+    assert not tree.link_pending(link._replace(link_token=link.link_token ^ 1))
     tree.confirm_pending_link(link)
-    assert world.exists(link) and not tree.link_pending(link)
+    assert world.exists(link)
+    assert not tree.link_pending(link)
     tree.confirm_pending_link(link)
     assert reported(world, 0, "gained") == [(link,)]
 
@@ -392,7 +403,8 @@ def test_an_answered_probe_changes_nothing():
     for node, far in ((1, 0), (1, 2)):  # its parent, its child
         send_probe(world, node, far)
     send_probe(world, 0, 3)  # not a tree neighbor, so no probe is sent
-    assert world.links() == before and drops(world) == dropped
+    assert world.links() == before
+    assert drops(world) == dropped
 
 
 def test_an_unanswered_probe_closes_the_link():
@@ -435,7 +447,8 @@ def test_a_restarted_leader_may_restart_its_sequence():
     world.run(world.time + 0.5)
     world.boot(0)
     world.settle(12)
-    assert world.nodes[2].tree.leader_epoch == 2 and world.nodes[2].tree.leader == 0
+    assert world.nodes[2].tree.leader_epoch == 2
+    assert world.nodes[2].tree.leader == 0
 
 
 def test_a_restarted_old_end_ignores_replaced():
@@ -446,7 +459,8 @@ def test_a_restarted_old_end_ignores_replaced():
     world.boot(0)
     join = world.nodes[0].tree.join
     join._on_replaced(world.nodes[2].local, wire.Replaced(reconfiguration_id, (1, 2, 99), (1, 2, 0)))
-    assert not world.nodes[0].listener and not world.nodes[0].drops
+    assert not world.nodes[0].listener
+    assert not world.nodes[0].drops
 
 
 def test_a_crashed_leader_is_replaced():
@@ -540,7 +554,8 @@ def test_a_flood_of_joins_and_offers_is_bounded():
         handlers[wire.Relay](world.nodes[3].local, wire.Relay(10**6 + i, wire.Offer(i, 1, 9, (3,), 1)))
         handlers[wire.Rreq](peer, wire.Rreq(None, i, 1, 9, (), (1,), None))
     assert sum(map(len, tree.join._incoming.values())) <= 32
-    assert len(tree.merge._windows) <= 64 and len(tree.repair._seen) <= 128
+    assert len(tree.merge._windows) <= 64
+    assert len(tree.repair._seen) <= 128
     assert len(world.nodes[2].relay._in_flight) <= 128
 
 
@@ -555,7 +570,8 @@ def test_a_granted_join_is_evicted_last():
     handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (3, 2), (2, 1), 0)))
     assert tree.join._incoming[3][3, 0].link_token
     handlers[wire.Relay](near, wire.Relay(10**6 + MAX_INCOMING, wire.Join(MAX_INCOMING, None, (), (3, 2), ())))
-    assert (3, 0) in tree.join._incoming[3] and (3, 1) not in tree.join._incoming[3]
+    assert (3, 0) in tree.join._incoming[3]
+    assert (3, 1) not in tree.join._incoming[3]
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -568,10 +584,12 @@ def test_the_children_of_a_lost_leader_elect_early(seed):
     world.connect([pair for pair in square if leader not in pair])
     world.run(lost + 8)
     left = [core.tree for node, core in world.nodes.items() if node != leader]
-    assert len({tree.leader for tree in left}) == 1 and all(tree.has_leader for tree in left)
+    assert len({tree.leader for tree in left}) == 1
+    assert all(tree.has_leader for tree in left)
     elected = [
         f["attempts"]
         for when, node, kind, f in world.records
         if kind == "repair_ended" and when > lost and node != leader and f["outcome"] == "elected"
     ]
-    assert elected and max(elected) <= 2
+    assert elected
+    assert max(elected) <= 2

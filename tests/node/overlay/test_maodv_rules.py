@@ -59,9 +59,12 @@ def test_a_grant_for_an_expired_join_commits_nothing():
     core.tree.join.start((0, 1, 9), None, None, 3, outcomes.append)
     first, second = (message.request for _, message in sent)
     receives(core, 1, wire.Grant(first, (0, 1, 9), (9,), 77))
-    assert not outcomes and core.tree.parent is None and core.drops["late"] == 1
+    assert not outcomes
+    assert core.tree.parent is None
+    assert core.drops["late"] == 1
     receives(core, 1, wire.Grant(second, (0, 1, 9), (9,), 77))
-    assert outcomes == ["joined"] and core.tree.parent == 1
+    assert outcomes == ["joined"]
+    assert core.tree.parent == 1
 
 
 def test_activate_is_accepted_only_over_the_parent_link():
@@ -69,7 +72,9 @@ def test_activate_is_accepted_only_over_the_parent_link():
     link = core.tree.links[0]
     sent = relayed(core)
     receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token ^ 1))
-    assert core.tree.parent == 0 and core.drops["not_parent"] == 1 and type(sent[0][1]) is wire.Leave
+    assert core.tree.parent == 0
+    assert core.drops["not_parent"] == 1
+    assert type(sent[0][1]) is wire.Leave
     receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token))
     assert core.tree.parent == 2
 
@@ -80,7 +85,8 @@ def test_a_join_is_granted_once():
     receives(core, 9, wire.Join(5, None, (), (9, 1), ()))
     for _ in range(2):
         receives(core, 0, wire.Grant(5, (9, 1), (1, 0), 0))
-    assert [type(message) for _, message in sent] == [wire.Join, wire.Grant] and core.drops["unsolicited"] == 1
+    assert [type(message) for _, message in sent] == [wire.Join, wire.Grant]
+    assert core.drops["unsolicited"] == 1
 
 
 def test_a_walk_has_a_maximum_length():
@@ -88,7 +94,8 @@ def test_a_walk_has_a_maximum_length():
     sent = relayed(core)
     walk = (*range(100, 100 + MAX_WALK - 2), 2)
     receives(core, 2, wire.Join(5, None, (), (99, 100), walk))
-    assert isinstance(sent[-1][1], wire.Refuse) and sent[-1][1].reason == "far"
+    assert isinstance(sent[-1][1], wire.Refuse)
+    assert sent[-1][1].reason == "far"
 
 
 @pytest.mark.parametrize(
@@ -180,7 +187,8 @@ def test_a_reply_to_an_earlier_repair_is_late():
     request = broadcasts[0][1].request
     for number in (request - 1, request):
         receives(core, 9, wire.Rrep(number, (2, 9), 1, 1, (9,), False, 1))
-    assert core.drops["late"] == 1 and len(core.tree.repair._candidates) == 1
+    assert core.drops["late"] == 1
+    assert len(core.tree.repair._candidates) == 1
 
 
 @pytest.mark.parametrize("parent_selection", ["etx", "nearest"])
@@ -219,7 +227,8 @@ def test_only_a_fresh_beacon_resets_the_leader_timeout():
     world.run(world.time + 0.1)
     for more, fresh in ((0, False), (1, True)):
         tree.link_handlers[wire.Leader](tree.links[1], leader._replace(sequence=leader.sequence + more))
-        assert tree.root_path == (2, 1, 9, 0) and (tree._leader_heard_at > heard) == fresh
+        assert tree.root_path == (2, 1, 9, 0)
+        assert (tree._leader_heard_at > heard) == fresh
 
 
 def test_a_new_child_gets_a_beacon_unless_the_parent_is_attaching():
@@ -271,7 +280,8 @@ def test_offers_must_come_from_children_and_are_rate_limited():
     core = world.nodes[1]
     found = offers(core)
     receives(core, 0, wire.Offer(7, 1, 9, (0,), 1))
-    assert not found and core.drops["bad_route"] == 1
+    assert not found
+    assert core.drops["bad_route"] == 1
     for far in range(10, 12 + OFFERS_PER_WINDOW):
         receives(core, 2, wire.Offer(7, 1, far, (2,), 1))
     assert len(found) == OFFERS_PER_WINDOW
@@ -287,7 +297,8 @@ def test_a_leader_limits_offers_selects_the_nearest_and_retries_if_busy():
     core.tree.join.start = lambda route, reconfiguration_id, path, hops, answered: asked.append((route, answered))
     for number in range(MAX_OFFERS + 1):
         core.tree.merge._collect(Offer(False, 7, 50 - number, (0, 100 + number)))
-    assert len(core.tree.merge._offers) == MAX_OFFERS and core.drops["many_offers"] == 1
+    assert len(core.tree.merge._offers) == MAX_OFFERS
+    assert core.drops["many_offers"] == 1
     world.run(world.time + 3.0)
     asked[0][1]("busy")
     world.run(world.time + 3.0)

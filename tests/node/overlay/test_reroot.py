@@ -43,7 +43,8 @@ def fault_free(seed):
         world.run(world.rng.expovariate(1 / 0.03))
     world.run(7)
     world.check_at_rest()
-    assert not world.of_kind("repair_started") and len(world.deliveries()) == 60 * len(world.brokers)
+    assert not world.of_kind("repair_started")
+    assert len(world.deliveries()) == 60 * len(world.brokers)
     return world
 
 
@@ -83,12 +84,14 @@ def outcomes(history, seeds):
 
 def test_overlapping_exchanges_lose_nothing_and_need_no_repair():
     found = outcomes(fault_free, range(4))
-    assert found["done"] > 20 and found["busy"]
+    assert found["done"] > 20
+    assert found["busy"]
 
 
 def test_exchanges_during_faults_create_no_cycle_and_leave_correct_tables():
     found = outcomes(faulty, range(8))
-    assert found["done"] > 10 and found["link_lost"]
+    assert found["done"] > 10
+    assert found["link_lost"]
 
 
 @pytest.mark.slow
@@ -130,7 +133,8 @@ def test_pointers_below_the_old_link_reverse_for_any_initiator(chain, cycle, old
     chain.exchange(cycle, old)
     chain.run(0.3)
     child = max(cycle[old : old + 2])
-    assert chain.outcomes == {"done": 1} and not chain.of_kind("repair_started")
+    assert chain.outcomes == {"done": 1}
+    assert not chain.of_kind("repair_started")
     assert chain.tree(child).root_path == (*range(child, 5), 0)
     assert lost(chain) == {(child, child - 1, "exchanged"), (child - 1, child, "exchanged")}
     chain.run(4)
@@ -142,7 +146,8 @@ def test_pointers_above_the_old_link_are_unchanged_even_if_they_lead_to_it(chain
     chain.run(1)
     chain.exchange((2, 3, 4, 0, 1), 1)
     chain.run(4)
-    assert chain.tree(3).root_path == (3, 2, 1, 0) and not chain.of_kind("repair_started")
+    assert chain.tree(3).root_path == (3, 2, 1, 0)
+    assert not chain.of_kind("repair_started")
     chain.check_at_rest()
 
 
@@ -175,14 +180,17 @@ def test_an_old_end_whose_pointer_has_moved_does_not_commit(chain, node):
     tree = chain.tree(node)
     assert tree.hold(plan(node))
     tree.set_parent(node + 1)
-    assert not tree.commit(plan(node)) and len(tree.links) == 2
+    assert not tree.commit(plan(node))
+    assert len(tree.links) == 2
 
 
 def test_a_broker_holds_at_most_one_plan_which_must_match_its_tree_state(chain):
     tree = chain.tree(2)
-    assert not tree.hold(Plan(NEW, (4, 2, 1, 0), 1, 1)) and not tree.hold(Plan(NEW, (2, 1, 0), 0, 0))
+    assert not tree.hold(Plan(NEW, (4, 2, 1, 0), 1, 1))
+    assert not tree.hold(Plan(NEW, (2, 1, 0), 0, 0))
     assert not tree.commit(plan(2))
-    assert tree.hold(plan(2)) and not tree.hold(plan(2, old=1))
+    assert tree.hold(plan(2))
+    assert not tree.hold(plan(2, old=1))
     tree.release(plan(2))
     tree.set_parent(3)
     assert not tree.hold(plan(2)), "its position is unknown"
@@ -214,7 +222,8 @@ def test_a_turn_from_a_child_has_no_effect(chain):
     chain.brokers[3].links.send([chain.tree(3).links[2]], wire.Turn(NEW.link_token))
     chain.run(0.1)
     chain.brokers[2].flush_records()
-    assert not lost(chain) and chain.of_kind("traffic", 2)[-1]["dropped"] == [{"reason": "not_parent", "datagrams": 1}]
+    assert not lost(chain)
+    assert chain.of_kind("traffic", 2)[-1]["dropped"] == [{"reason": "not_parent", "datagrams": 1}]
 
 
 def test_an_old_end_closes_the_link_if_it_missed_the_other_ends_commit(chain):

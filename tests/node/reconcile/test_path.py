@@ -37,8 +37,10 @@ HEAD, TAIL = (A, E, F, C), (D, G, B)
 
 def test_head_end_index():
     new = LinkId(1, 2, 5)
-    assert head_end_index((0, 1, 2, 3), new) == 1 and head_end_index((3, 2, 1), new) == 1
-    assert head_end_index((0, 2, 3, 1), new) is None and head_end_index((), new) is None
+    assert head_end_index((0, 1, 2, 3), new) == 1
+    assert head_end_index((3, 2, 1), new) == 1
+    assert head_end_index((0, 2, 3, 1), new) is None
+    assert head_end_index((), new) is None
 
 
 def test_figure_6_moves_the_entries_of_the_lost_link_onto_the_path():
@@ -46,7 +48,8 @@ def test_figure_6_moves_the_entries_of_the_lost_link_onto_the_path():
     world.exchange((A, B), C, D)
     world.settle()
     world.check()
-    assert world.messages["REC"] == 6 and world.messages["REC_ACK"] == 4  # 3 on the head, 1 over the new link
+    assert world.messages["REC"] == 6
+    assert world.messages["REC_ACK"] == 4  # 3 on the head, 1 over the new link
     assert world.messages["RESERVE"] == world.messages["RESERVED"] == 6
     # only the path is involved
     assert world.involved == {*HEAD, *TAIL}
@@ -146,7 +149,8 @@ def test_one_of_two_overlapping_paths_falls_back():
     world.settle()
     world.check()
     refused = world.records("path_refused")
-    assert len(refused) == 1 and refused[0][1]["reason"] in ("busy", "gone")
+    assert len(refused) == 1
+    assert refused[0][1]["reason"] in ("busy", "gone")
     assert len(world.records("path_done")) == 1
     assert {fields["cause"] for _, fields in world.records("link_activated")} <= {"informed", "refused"}
 
@@ -221,7 +225,8 @@ def test_invalid_reservations_are_refused():
     core.receive(link, wire.RecAck(reconfiguration_id))
     core.receive(link, wire.Broken(reconfiguration_id, True))
     core.receive(link, wire.Reserved(reconfiguration_id, ""))
-    assert (E in world.script.neighbors[A]) and core.take_sent()[0][1] == "RecAck"
+    assert E in world.script.neighbors[A]
+    assert core.take_sent()[0][1] == "RecAck"
 
 
 # ---- paths that break
@@ -269,7 +274,8 @@ def test_path_broken_before_rec_falls_back():
     world.settle()
     world.check()
     assert [fields["reason"] for _, fields in world.records("path_refused")] == ["broken"]
-    assert not world.messages["REC"] and not world.messages["SNAPSHOT"]
+    assert not world.messages["REC"]
+    assert not world.messages["SNAPSHOT"]
 
 
 def test_new_ends_time_out_after_a_broken_path():
@@ -310,9 +316,11 @@ def test_reassemblies_for_unopened_links_are_bounded():
         routed[wire.PathRefused](path, wire.PathRefused(reconfiguration_id))
         reconciler.replaced(reconfiguration_id, reconfiguration_id, LinkId(C, D, link_token), path, "old_far")
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 1, 2, ()))
-    assert len(reassemblies) == MAX_RECONFIGURATIONS and not reassemblies[LinkId(A, B, 1)].complete
+    assert len(reassemblies) == MAX_RECONFIGURATIONS
+    assert not reassemblies[LinkId(A, B, 1)].complete
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 0, 2, ()))
-    assert len(reassemblies) == MAX_RECONFIGURATIONS and reassemblies[LinkId(A, B, 1)].complete
+    assert len(reassemblies) == MAX_RECONFIGURATIONS
+    assert reassemblies[LinkId(A, B, 1)].complete
 
 
 # ---- single steps

@@ -90,7 +90,8 @@ def test_timed_defers_for_t_u():
     world.exchange((A, B), C, D)
     assert not world.messages  # [1]
     world.run(world.start + T_U - 0.001)
-    assert not world.messages["UNSUB"] and world.messages["SUB"]
+    assert not world.messages["UNSUB"]
+    assert world.messages["SUB"]
     world.settle()
     assert processed(world) == {A: ("timer", T_U), B: ("timer", T_U)}
     assert world.records("unsubscriptions_deferred")[0][1]["filters"] == 2
@@ -218,7 +219,8 @@ def test_figure_10b_tagged_subscription_is_announced_after_t_s():
     world.run(world.time + T_REP + T_S)
     link = world.links[frozenset((c, d))]
     announced = world.cores[d].routing.links[link].filters
-    assert BLACK.hash in announced and GRAY.hash not in announced
+    assert BLACK.hash in announced
+    assert GRAY.hash not in announced
     world.settle()
     assert GRAY.hash in announced
     world.check()
@@ -294,9 +296,8 @@ def test_activate_fragments_are_reassembled_in_any_order():
     world.exchange((1, 0), 2, 3)
     world.run(world.time + T_REP + 0.01)
     fragments = [(route, message) for route, message in fragments if route[0] == 1]
-    assert len(fragments) == 5 and all(
-        len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in fragments
-    )
+    assert len(fragments) == 5
+    assert all(len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in fragments)
     for route, message in reversed(fragments):
         world.cores[2].routed_message(route, message)
     assert [fields["held_filters"] for node, fields in world.records("link_activated") if node == 2] == [300]
@@ -352,7 +353,8 @@ def test_piggybacked_flush_crosses_each_link_once():
         for link in links
         if isinstance(message, wire.Flush | wire.SubFlush)
     )
-    assert set(sent.values()) == {1} and world.messages["SUB_FLUSH"] > 0
+    assert set(sent.values()) == {1}
+    assert world.messages["SUB_FLUSH"] > 0
 
 
 def test_sub_with_a_repeated_flush_is_applied():
@@ -392,7 +394,8 @@ def test_fragment_index_out_of_range_is_dropped():
         core.reconciler.routed_handlers[wire.InformedActivate](
             (A, C), wire.InformedActivate(reconfiguration_id, index, 2, ())
         )
-    assert core.drops == ["bad_path"] and not core.reconciler.new_end.reassemblies[reconfiguration_id].complete
+    assert core.drops == ["bad_path"]
+    assert not core.reconciler.new_end.reassemblies[reconfiguration_id].complete
 
 
 def activated(*only):

@@ -66,7 +66,9 @@ class Walk:
             reconciler = broker.core.reconciler
             for link in routing.links:
                 assert routing.table.filters_of(link) == self.expected_filters(link.other_end(node), node)
-            assert not (routing.overrides.held or routing.overrides.deferred or routing.overrides.assumed)
+            assert not routing.overrides.held
+            assert not routing.overrides.deferred
+            assert not routing.overrides.assumed
             for name in UNFINISHED:
                 assert not getattr(reconciler, name, None)
         twice = Counter((record["node"], record["event"]) for record in self.world.of_kind("delivered"))
@@ -84,7 +86,8 @@ def test_tables_are_correct_after_a_random_walk(reconcile, flush):
     dropped = Counter()
     for record in walk.world.of_kind("traffic"):
         dropped.update({one["reason"]: one["datagrams"] for one in record["dropped"]})
-    assert not dropped["misplaced"] and not dropped["bad_path"]
+    assert not dropped["misplaced"]
+    assert not dropped["bad_path"]
 
 
 def ring(reconcile, **config):
@@ -128,7 +131,8 @@ def test_path_completes_over_radio():
     assert len(world.of_kind("path_reserved")) == len(world.of_kind("path_done")) == 1
     assert world.of_kind("path_done")[0]["node"] in new
     path = world.of_kind("path_reserved")[0]["path"]
-    assert len(path) == 8 and {path[0], path[-1]} == set(cut)
+    assert len(path) == 8
+    assert {path[0], path[-1]} == set(cut)
     assert {record["cause"] for record in world.of_kind("unsubscriptions_processed")} == {"rec"}
 
 
@@ -149,7 +153,8 @@ def test_new_end_continues_if_the_old_end_has_crashed():
     assert set(causes(world)) & {"timeout", "no_path", "shared"}
     assert len(world.leaders()) == 1
     for broker in world.brokers.values():
-        assert len(broker.routing.table) == 5 and not broker.core.reconciler.new_end
+        assert len(broker.routing.table) == 5
+        assert not broker.core.reconciler.new_end
 
 
 def test_relayed_messages_are_counted_by_inner_type():
@@ -159,4 +164,5 @@ def test_relayed_messages_are_counted_by_inner_type():
     for record in world.of_kind("traffic"):
         sent.update({one["type"]: one["messages"] for one in record["sent"]})
     assert sent["INFORMED_ACTIVATE"] >= 6  # three hops each, or more
-    assert not sent["ROUTED"] and not sent["RELAY"]
+    assert not sent["ROUTED"]
+    assert not sent["RELAY"]

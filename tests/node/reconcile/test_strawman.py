@@ -54,7 +54,8 @@ def test_returning_neighbor_has_a_new_link():
     new = world.join(1, 2)
     world.settle()
     for core in world.cores[1:3]:
-        assert old not in core.routing.links and new in core.routing.links
+        assert old not in core.routing.links
+        assert new in core.routing.links
         assert not core.routing.table.filters_of(old)
     assert set(world.cores[1].routing.table.filters_of(new).values()) == {A, B}
     before = dict(world.cores[1].routing.table.filters_of(new))
@@ -74,7 +75,8 @@ def test_replacements_are_ignored():
     world = path()
     old = world.links[frozenset((1, 2))]
     reconciler = world.cores[1].reconciler
-    assert isinstance(reconciler, Strawman) and not reconciler.link_handlers
+    assert isinstance(reconciler, Strawman)
+    assert not reconciler.link_handlers
     reconciler.replaced(old, old, old._replace(link_token=77), (1, 2), "end")
     reconciler.abandoned(old)
     assert world.cores[1].take_sent() == []

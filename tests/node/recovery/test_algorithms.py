@@ -63,7 +63,8 @@ def test_push_gossips_to_a_random_nonempty_subset_of_subscribers():
         core.recovery.start_round()
         ((where, _),) = core.take_sent()
         to[where] += 1
-    assert {len(where) for where in to} == {1, 2, 3} and {n for where in to for n in where} == {1, 2, 3}
+    assert {len(where) for where in to} == {1, 2, 3}
+    assert {n for where in to for n in where} == {1, 2, 3}
 
 
 def test_push_sends_no_empty_digest():
@@ -71,7 +72,8 @@ def test_push_sends_no_empty_digest():
     assert not core.recovery.start_round()
     core.subscribe(1, "b").subscribe("c", "a")
     core.process(event(1), None, ["c"])
-    assert not core.recovery.start_round() and not core.take_sent()
+    assert not core.recovery.start_round()
+    assert not core.take_sent()
 
 
 def test_push_requests_missing_events():
@@ -129,7 +131,8 @@ def test_push_delivers_and_records_a_reply_once():
     assert core.is_cached(2)
     core.receive_routed((1, LOCAL), wire.GossipAnswer(0, event(2)))
     core.receive(1, wire.PushGossip((1,), A, digest(2)))
-    assert core.delivered == [event(2)._replace(hop_count=4)] and core.drops == ["late"]
+    assert core.delivered == [event(2)._replace(hop_count=4)]
+    assert core.drops == ["late"]
 
 
 def test_push_evicts_the_oldest_request():
@@ -143,7 +146,8 @@ def test_push_evicts_the_oldest_request():
     core.take_sent()
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, event(2)))
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, event(1)))
-    assert core.drops == ["unsolicited"] and core.delivered == [event(1)._replace(hop_count=3)]
+    assert core.drops == ["unsolicited"]
+    assert core.delivered == [event(1)._replace(hop_count=3)]
 
 
 def test_push_reaches_covered_subscribers():
@@ -196,7 +200,8 @@ def test_publisher_tags_events_for_remote_patterns(pull):
     core = RecoveryHarness(pull).subscribe(1, "a").subscribe("c", "a", "b")
     route = (LOCAL,) if pull is not SubscriberPull else ()
     first, clients = core.process(event(1, source=LOCAL), None, ["c"])
-    assert first == tagged(1, [("a", 1)], source=LOCAL, route=route) and clients == ["c"]
+    assert first == tagged(1, [("a", 1)], source=LOCAL, route=route)
+    assert clients == ["c"]
     assert core.process(event(2, "b", LOCAL), None)[0].counters == ()  # no other subscriber
     assert core.process(event(3, source=LOCAL), None)[0].counters == ((A, 2),)
 
@@ -279,7 +284,8 @@ def lose(core, *numbers, kind="a", source=9, route=()):
 
 def test_subscriber_pull_start_gossip_round():
     core = RecoveryHarness(SubscriberPull).subscribe("c", "a", "b").subscribe(2, "a")
-    assert not core.recovery.start_round() and not core.take_sent(), "nothing lost: nothing sent"
+    assert not core.recovery.start_round(), "nothing lost: nothing sent"
+    assert not core.take_sent(), "nothing lost: nothing sent"
     lose(core, 3, 5)
     assert core.recovery.start_round()
     assert core.take_sent() == [((2,), wire.SubscriberPull((LOCAL,), A, digest(5, 3)))]
@@ -289,13 +295,15 @@ def test_subscriber_pull_start_gossip_round():
     for _ in range(50):
         core.recovery.start_round()
         patterns[core.take_sent()[0][1].pattern] += 1
-    assert set(patterns) == {A, hash_of("b")} and min(patterns.values()) > 10
+    assert set(patterns) == {A, hash_of("b")}
+    assert min(patterns.values()) > 10
 
 
 def test_subscriber_pull_without_another_subscriber_has_nobody_to_ask():
     core = RecoveryHarness(SubscriberPull).subscribe("c", "a").subscribe(2, "b")
     lose(core, 3)
-    assert not core.recovery.start_round() and not core.take_sent()
+    assert not core.recovery.start_round()
+    assert not core.take_sent()
 
 
 def test_subscriber_pull_finds_an_event_by_any_tag():
@@ -337,12 +345,14 @@ def test_pull_delivers_and_records_a_reply_once(pull):
     core.time = 3.5
     answer = tagged(50, [("a", 3), ("b", 7)])
     core.receive_routed((7, 2, LOCAL), wire.GossipAnswer(0, answer))
-    assert core.delivered == [answer._replace(hop_count=4)] and len(core.recovery.lost) == 0
+    assert core.delivered == [answer._replace(hop_count=4)]
+    assert len(core.recovery.lost) == 0
     assert core.records == [
         ("event_recovered", {"event": "9.1.50", "published": 0.0, "received_from": 7, "rounds": 3, "seconds": 3.5})
     ]
     core.receive_routed((7, 2, LOCAL), wire.GossipAnswer(0, answer))
-    assert core.drops == ["late"] and len(core.delivered) == 1
+    assert core.drops == ["late"]
+    assert len(core.delivered) == 1
     assert core.recovery.cache.get_by_tag((hash_of("b"), 9, 1, 7)) == answer._replace(hop_count=4)
 
 
@@ -355,7 +365,8 @@ def test_events_record_their_route():
     assert onward.route == (9, 4, 1, LOCAL)
     assert core.recovery._routes == {9: (LOCAL, 1, 4, 9)}
     onward, _ = core.process(tagged(2, [("a", 2)], route=(9, *range(100, 162), 1)), 1)
-    assert onward.route == () and core.recovery._routes == {9: (LOCAL, 1, 4, 9)}, "longer than any route goes"
+    assert onward.route == (), "longer than any route goes"
+    assert core.recovery._routes == {9: (LOCAL, 1, 4, 9)}, "longer than any route goes"
     assert RecoveryHarness(SubscriberPull).process(tagged(1, route=()), 1)[0].route == ()
 
 
@@ -368,8 +379,10 @@ def test_publisher_pull_start_gossip_round():
     for _ in range(20):
         assert core.recovery.start_round()
         ((to, message),) = core.take_sent()
-        assert to == (LOCAL, 1) and message.route == (LOCAL, 1, 9), "the way of its last event"
-        assert message.epoch == 1 and sorted(message.lost) == sorted(((A, (5, 3)), (hash_of("b"), (2,))))
+        assert to == (LOCAL, 1), "the way of its last event"
+        assert message.route == (LOCAL, 1, 9), "the way of its last event"
+        assert message.epoch == 1
+        assert sorted(message.lost) == sorted(((A, (5, 3)), (hash_of("b"), (2,))))
 
 
 def test_publisher_pull_is_answered_by_the_first_cache():
@@ -419,10 +432,12 @@ def test_combined_draws_one_of_the_two_pulls_each_round(share):
 def test_combined_falls_back_to_the_other_pull():
     alone = RecoveryHarness(Combined, gossip_subscribers=1.0).subscribe("c", "a")
     lose(alone, 3, route=(9, 1))
-    assert alone.recovery.start_round() and alone.take_sent()[0][1].name == "PUBLISHER_PULL"
+    assert alone.recovery.start_round()
+    assert alone.take_sent()[0][1].name == "PUBLISHER_PULL"
     routeless = RecoveryHarness(Combined, gossip_subscribers=0.0).subscribe("c", "a").subscribe(2, "a")
     lose(routeless, 3)
-    assert routeless.recovery.start_round() and routeless.take_sent()[0][1].name == "SUBSCRIBER_PULL"
+    assert routeless.recovery.start_round()
+    assert routeless.take_sent()[0][1].name == "SUBSCRIBER_PULL"
 
 
 # ---- common behavior
@@ -437,7 +452,8 @@ def test_recovered_event_is_forwarded_but_not_delivered_again(name):
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, answer))
     assert len(core.delivered) == 1
     onward, clients = core.process(answer, 1, ["c"])
-    assert EventId(*onward[:3]) == (9, 1, 50) and clients == []
+    assert EventId(*onward[:3]) == (9, 1, 50)
+    assert clients == []
     assert core.records[-1] == ("duplicate", {"event": "9.1.50", "published": 0.0, "link": str(link(1))})
 
 
@@ -487,9 +503,11 @@ def test_interval_backs_off_and_resets():
     for _ in range(20):
         fixed.back_off()
         adaptive.back_off()
-    assert 2 * (1 - JITTER) <= fixed.next_delay() <= 2 * (1 + JITTER) and not fixed.reset()
+    assert 2 * (1 - JITTER) <= fixed.next_delay() <= 2 * (1 + JITTER)
+    assert not fixed.reset()
     assert 2 * MAX_BACKOFF * (1 - JITTER) <= adaptive.next_delay() <= 2 * MAX_BACKOFF * (1 + JITTER)
-    assert adaptive.reset() and not adaptive.reset()
+    assert adaptive.reset()
+    assert not adaptive.reset()
     assert adaptive.next_delay() <= 2 * (1 + JITTER)
     adaptive.back_off()
     assert adaptive.next_delay() >= 2 * BACKOFF_FACTOR * (1 - JITTER)

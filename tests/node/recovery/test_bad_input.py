@@ -58,7 +58,9 @@ def test_oversized_digest_is_dropped():
     core = RecoveryHarness(Push).subscribe("c", "a").subscribe(3, "a")
     core.receive(2, wire.PushGossip((2,), A, largest))
     core.receive_routed((2, LOCAL), wire.GossipRequest(largest))
-    assert core.drops == ["digest"] * 2 and not core.take_sent() and not core.recovery._requested
+    assert core.drops == ["digest"] * 2
+    assert not core.take_sent()
+    assert not core.recovery._requested
     pull = RecoveryHarness(Combined).subscribe(3, "a")
     pull.receive(2, wire.SubscriberPull((2,), A, largest))
     pull.receive_routed(
@@ -67,7 +69,8 @@ def test_oversized_digest_is_dropped():
     assert pull.drops == ["digest"] * 2
     assert [message.name for _, message in pull.take_sent()] == []
     core.receive(2, wire.PushGossip((2,), A, digest_of(MAX_IDENTIFIERS)))
-    assert core.drops == ["digest"] * 2 and len(core.recovery._requested) == MAX_IDENTIFIERS
+    assert core.drops == ["digest"] * 2
+    assert len(core.recovery._requested) == MAX_IDENTIFIERS
 
 
 # ---- routes
@@ -80,7 +83,8 @@ def test_gossip_with_an_invalid_route_is_dropped(route):
     push.receive(2, wire.PushGossip(route, A, digest_of(3)))
     pull = RecoveryHarness(SubscriberPull).subscribe(3, "a")
     pull.receive(2, wire.SubscriberPull(route, A, digest_of(3)))
-    assert push.drops == pull.drops == ["bad_route"] and not push.take_sent()
+    assert push.drops == pull.drops == ["bad_route"]
+    assert not push.take_sent()
     pull.run(2.0)
     assert {message.name for _, message in pull.take_sent()} <= {"COUNTERS"}
 
@@ -89,15 +93,18 @@ def test_gossip_with_an_invalid_route_is_dropped(route):
 def test_pull_with_an_invalid_route_is_dropped(route):
     core = RecoveryHarness(PublisherPull)
     core.receive_routed((2, LOCAL), wire.PublisherPull(route, 1, ((A, (1,)),)))
-    assert core.drops == ["bad_route"] and not core.take_sent()
+    assert core.drops == ["bad_route"]
+    assert not core.take_sent()
 
 
 @pytest.mark.parametrize("route", [(9, 4, 9, 1), (4, 1), (9, 1, 4), (9, LOCAL, 1), (1,)])
 def test_event_with_an_invalid_route_is_forwarded_without_it(route):
     core = RecoveryHarness(PublisherPull).subscribe("c", "a")
     onward, clients = core.process(tagged(1, [("a", 1)], route=route), 1, ["c"])
-    assert onward.route == () and clients == ["c"]
-    assert core.drops == ["bad_route"] and not core.recovery._routes
+    assert onward.route == ()
+    assert clients == ["c"]
+    assert core.drops == ["bad_route"]
+    assert not core.recovery._routes
 
 
 # ---- answers
@@ -110,7 +117,9 @@ def test_unsolicited_reply_is_dropped(name):
         core.receive_routed((2, LOCAL), wire.GossipAnswer(0, answer))
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, wire.GossipRequest(())))
     assert core.drops == ["unsolicited"] * 3 + ["misplaced"]
-    assert not core.delivered and not core.records and not len(core.recovery.cache)
+    assert not core.delivered
+    assert not core.records
+    assert not len(core.recovery.cache)
 
 
 def test_pull_drops_a_reply_after_the_timeout():
@@ -121,7 +130,8 @@ def test_pull_drops_a_reply_after_the_timeout():
     core.time = 6.0
     assert not core.recovery.start_round()
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, tagged(2, [("a", 2)])))
-    assert core.drops == ["unsolicited"] and not core.delivered
+    assert core.drops == ["unsolicited"]
+    assert not core.delivered
 
 
 def test_push_drops_a_reply_after_the_timeout():
@@ -129,7 +139,8 @@ def test_push_drops_a_reply_after_the_timeout():
     core.receive(2, wire.PushGossip((2,), A, digest_of(1)))
     core.time = 6.0
     core.receive_routed((2, LOCAL), wire.GossipAnswer(0, event(0)))
-    assert core.drops == ["unsolicited"] and not core.delivered
+    assert core.drops == ["unsolicited"]
+    assert not core.delivered
 
 
 # ---- floods
@@ -142,7 +153,8 @@ def test_replies_are_paced():
     for k in range(20 * MAX_MESSAGES):  # all at once, by the same neighbor
         core.receive_routed((100 + k, 2, LOCAL), wire.GossipRequest(digest_of(100)))
     assert len(core.recovery._replies._queue) == MAX_QUEUED_REPLIES
-    assert set(core.drops) == {"recovery_limit"} and core.drops.count("recovery_limit") > 18 * MAX_MESSAGES
+    assert set(core.drops) == {"recovery_limit"}
+    assert core.drops.count("recovery_limit") > 18 * MAX_MESSAGES
     core.run(1.0)
     assert len(core.relayed) <= 8 * 51, "8 in 20 ms"
     assert len(core.recovery._replies._replied_at) <= MAX_RECENT_REPLIES

@@ -74,7 +74,8 @@ def test_transit_events_are_evicted_first(eviction):
     cache.add(tagged_event(20, [(A, 20)]), local=False)
     assert cache.get(EventId(7, 1, 20)) is None, "a transit event evicts no local one"
     cache.add(tagged_event(21, [(A, 21)]), local=True)
-    assert cache.get(EventId(7, 1, 21)) and len(cache) == 10
+    assert cache.get(EventId(7, 1, 21))
+    assert len(cache) == 10
 
 
 def test_fifo_and_random_eviction():
@@ -86,14 +87,16 @@ def test_fifo_and_random_eviction():
             cache.add(tagged_event(k), True)
         gone[eviction] = [k for k in range(30) if cache.get(EventId(7, 1, k)) is None]
     assert gone["fifo"] == list(range(10))
-    assert gone["random"] != gone["fifo"] and len(gone["random"]) == 10
+    assert gone["random"] != gone["fifo"]
+    assert len(gone["random"]) == 10
 
 
 def test_oversized_event_is_not_cached():
     cache = make_cache(1000, 100.0, "fifo", Clock(), random.Random(1))
     cache.add(tagged_event(1), True)
     cache.add(tagged_event(2, payload=bytes(1000)), True)
-    assert cache.get(EventId(7, 1, 1)) and not cache.get(EventId(7, 1, 2))
+    assert cache.get(EventId(7, 1, 1))
+    assert not cache.get(EventId(7, 1, 2))
     nothing = make_cache(0, 100.0, "fifo", Clock(), random.Random(1))
     nothing.add(tagged_event(1), True)
     assert len(nothing) == 0

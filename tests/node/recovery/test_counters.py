@@ -94,7 +94,8 @@ def test_gaps_are_detected_after_the_baseline():
     numbers = CounterTable(Clock())
     counter = (A, 7, 1)
     assert list(numbers.update(counter, 50)) == []  # the baseline
-    assert numbers.update(counter, 50) is None and numbers.update(counter, 49) is None
+    assert numbers.update(counter, 50) is None
+    assert numbers.update(counter, 49) is None
     assert list(numbers.update(counter, 51)) == []
     assert list(numbers.update(counter, 55)) == [52, 53, 54]
     assert list(numbers.update((A, 7, 2), 9)) == []  # another incarnation of the source
@@ -102,15 +103,14 @@ def test_gaps_are_detected_after_the_baseline():
     assert list(numbers.update(counter, 56)) == []  # ... that does not silence the source
     assert list(numbers.update(counter, 58)) == [57]
     numbers.remove_pattern(A)
-    assert numbers.get(counter) is None and numbers.of_pattern(A) == {}
+    assert numbers.get(counter) is None
+    assert numbers.of_pattern(A) == {}
 
 
 def test_counter_table_is_bounded():
     numbers = CounterTable(Clock())
     for source in range(MAX_COUNTERS + 10):
         numbers.update((A, source, 1), 1)
-    assert (
-        len(numbers.of_pattern(A)) == MAX_COUNTERS
-        and numbers.get((A, 0, 1)) is None
-        and numbers.get((A, MAX_COUNTERS, 1)) == 1
-    )
+    assert len(numbers.of_pattern(A)) == MAX_COUNTERS
+    assert numbers.get((A, 0, 1)) is None
+    assert numbers.get((A, MAX_COUNTERS, 1)) == 1

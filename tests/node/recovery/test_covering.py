@@ -53,7 +53,8 @@ def watch_messages(world):
 def test_a_covered_subscriber_recovers_its_own_events_and_no_others(recovery):
     world = chain(recovery)
     publish_during_partition(world)
-    assert world.violations() == [] and world.missing() == []
+    assert world.violations() == []
+    assert world.missing() == []
     assert [record["node"] for record in world.of_kind("event_recovered")] == [3] * 5
 
 
@@ -63,15 +64,18 @@ def test_events_outside_a_covered_filter_are_not_mistaken_for_losses():
     for kind in KINDS * 5:
         world.publish(0, kind)
     world.run(5)
-    assert wire.TaggedEvent in types and not [one for one in types if one.family == "recovery"]
-    assert not world.of_kind("event_recovered") and not len(world.brokers[3].core.recovery.lost)
+    assert wire.TaggedEvent in types
+    assert not [one for one in types if one.family == "recovery"]
+    assert not world.of_kind("event_recovered")
+    assert not len(world.brokers[3].core.recovery.lost)
 
 
 def test_a_repair_compares_digests_and_repeats_no_pattern():
     world = chain()
     types = watch_messages(world)
     publish_during_partition(world)
-    assert wire.PatternDigest in types and wire.Patterns not in types
+    assert wire.PatternDigest in types
+    assert wire.Patterns not in types
 
 
 def test_a_restarted_publisher_learns_the_patterns_from_its_neighbor():
@@ -80,7 +84,8 @@ def test_a_restarted_publisher_learns_the_patterns_from_its_neighbor():
     world.boot(0).attach("c", print)
     world.run(SETTLED)
     publish_during_partition(world)
-    assert world.violations() == [] and world.missing() == []
+    assert world.violations() == []
+    assert world.missing() == []
 
 
 @pytest.mark.extended

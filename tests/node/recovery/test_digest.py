@@ -25,7 +25,8 @@ def test_pack_and_unpack(names):
     found = digest.pack(names)
     assert not digest.too_large(found)
     unpacked = list(digest.unpack(found))
-    assert len(unpacked) == len(set(unpacked)) and set(unpacked) <= set(names)
+    assert len(unpacked) == len(set(unpacked))
+    assert set(unpacked) <= set(names)
     if len(names) <= 20:
         assert sorted(unpacked) == sorted(names)
     message = wire.GossipRequest(found)

@@ -16,7 +16,8 @@ def test_loss_stays_until_resolved_or_expired():
     clock.time = 4.0
     lost.add((B, 8, 1, 9))
     lost.add((A, 7, 1, 3))  # already known, so its age is not reset
-    assert lost.patterns() == [A, B] and lost.publishers() == [(7, 1), (8, 1)]
+    assert lost.patterns() == [A, B]
+    assert lost.publishers() == [(7, 1), (8, 1)]
     lost.count_round([(A, 7, 1, 3)])
     lost.count_round([(A, 7, 1, 3), (B, 8, 1, 9)])
     assert lost.resolve([(A, 7, 1, 3), (B, 8, 1, 9), (B, 8, 1, 10)]) == Loss(0.0, 2)
@@ -40,7 +41,8 @@ def test_losses_are_bounded_and_removed_with_their_pattern():
     lost = LostBuffer(10.0, Clock())
     for number in range(MAX_LOSSES + 5):
         lost.add((A, 7, 1, number))
-    assert len(lost) == MAX_LOSSES and lost.of_pattern(A)[0] == (A, 7, 1, 5)
+    assert len(lost) == MAX_LOSSES
+    assert lost.of_pattern(A)[0] == (A, 7, 1, 5)
     lost.add((B, 7, 1, 1))
     lost.remove_pattern(A)
     assert lost.patterns() == [B]

@@ -144,7 +144,8 @@ def test_large_events_are_recovered():
     world.run(5.0)
     world.link(1, 2)
     world.run(30.0)
-    assert world.violations() == [] and world.missing() == []
+    assert world.violations() == []
+    assert world.missing() == []
     assert [event.payload for _, node, event in world.got if node == 3][-1] == bytes(range(256)) * 100
 
 
@@ -159,7 +160,8 @@ def test_a_client_gets_nothing_from_before_it_subscribed():
     world.run(5.0)
     world.subscribe(3, "a")
     world.run(30.0)
-    assert world.violations() == [] and not [event for _, node, event in world.got if node == 3]
+    assert world.violations() == []
+    assert not [event for _, node, event in world.got if node == 3]
 
 
 # ---- tests of the oracle
@@ -253,7 +255,8 @@ def slow_path(mutant=None) -> RecoveryWorld:
 
 def test_late_tree_copy_is_forwarded_but_not_delivered():
     world = slow_path()
-    assert world.violations() == [] and world.missing() == []
+    assert world.violations() == []
+    assert world.missing() == []
     assert [r for r in world.records if r["kind"] == "duplicate" and r["node"] == 1]
     assert slow_path(PushThatDeliversTwice).violations() != []
 

@@ -83,7 +83,8 @@ def test_a_wrong_token_is_refused():
     assert world.drops()["attach_identity"] == 1
     events = published(world, 5)
     world.run(1.0)
-    assert world.got(DEVICE) == events and broker_of(world) == 0
+    assert world.got(DEVICE) == events
+    assert broker_of(world) == 0
 
 
 def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_session():
@@ -93,10 +94,12 @@ def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_sessi
     fake.counter = 100_000
     fake.attach(attach_sequence=9, previous_brokers=[(0, world.sim.brokers[0].sessions.by_device[DEVICE].id, 0)])
     world.run(1.0)
-    assert last_record(world, "limit_reached", name="devices_per_id") and not world.kinds("session_closed")
+    assert last_record(world, "limit_reached", name="devices_per_id")
+    assert not world.kinds("session_closed")
     events = published(world, 5)
     world.run(1.0)
-    assert world.got(DEVICE) == events and broker_of(world) == 0
+    assert world.got(DEVICE) == events
+    assert broker_of(world) == 0
 
 
 def test_the_token_takes_over_a_session():
@@ -108,10 +111,12 @@ def test_the_token_takes_over_a_session():
     fake.counter = 100_000
     fake.attach(attach_sequence=9, previous_brokers=[(0, held, 0)], filters=['kind = "a"'])
     world.run(0.3)
-    assert last_record(world, "handed_over", to=3) and DEVICE in world.sim.brokers[3].sessions.by_device
+    assert last_record(world, "handed_over", to=3)
+    assert DEVICE in world.sim.brokers[3].sessions.by_device
     assert last_record(world, "device_detached", broker=0)["reason"] == "reset"
     world.run(3.0)
-    assert broker_of(world) == 0 and world.drops()["late"] >= 1
+    assert broker_of(world) == 0
+    assert world.drops()["late"] >= 1
     events = published(world, 5)
     assert len(world.sim.brokers[3].sessions.by_device[DEVICE].buffer) == 5  # the other session gets them too
     world.run(1.0)
@@ -125,7 +130,8 @@ def test_an_outsider_with_the_token_is_ignored():
     fake.host = DEVICE
     fake.counter = 100_000
     fake.attach(attach_sequence=9)
-    assert DEVICE not in world.sim.brokers[3].sessions.by_device and broker_of(world) == 0
+    assert DEVICE not in world.sim.brokers[3].sessions.by_device
+    assert broker_of(world) == 0
     assert world.drops()["unauthenticated"] >= 1
 
 
@@ -158,7 +164,8 @@ def test_a_neighboring_broker_cannot_attach():
     world.sim.sources[fake.radio] = world.sim.sources[1]
     fake.counter = 100_000
     fake.attach()
-    assert world.drops()["attach_identity"] == 1 and not world.sim.brokers[0].sessions.by_device
+    assert world.drops()["attach_identity"] == 1
+    assert not world.sim.brokers[0].sessions.by_device
 
 
 def test_a_device_cannot_publish_under_another_id():
@@ -169,7 +176,9 @@ def test_a_device_cannot_publish_under_another_id():
     for source, epoch, hops in ((3, 1, 0), (5, 2, 0), (5, 1, 3)):
         fake.send_on_channel(wire.Publish(wire.Event(source, epoch, 1, 0.0, hops, {"kind": "mine"}, b"")))
     fake.send_on_channel(wire.Publish(wire.Ready(False)))
-    assert world.drops()["wrong_publisher"] == 3 and world.drops()["misplaced"] == 1 and not world.got(3)
+    assert world.drops()["wrong_publisher"] == 3
+    assert world.drops()["misplaced"] == 1
+    assert not world.got(3)
 
 
 def test_a_flood_of_filters_is_bounded():
@@ -180,7 +189,8 @@ def test_a_flood_of_filters_is_bounded():
         fake.send_on_channel(wire.Want(tuple(parse(f"n = {64 * part + k}") for k in range(64))))
     assert len(world.sim.brokers[0].sessions.by_device[5].filters) == 1024
     assert world.drops()["too_many_filters"] == 4
-    assert last_record(world, "limit_reached")["limit"] == 1024 and len(world.kinds("limit_reached")) == 1
+    assert last_record(world, "limit_reached")["limit"] == 1024
+    assert len(world.kinds("limit_reached")) == 1
 
 
 def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
@@ -193,7 +203,8 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
             fake.attach(attach_sequence=2 + k, link_token=100 + k, filters=['kind = "a"'])
     world.run(8.0)
     session = world.sim.brokers[0].sessions.by_device[5]
-    assert session.link is None and session.buffer.bytes <= 8192
+    assert session.link is None
+    assert session.buffer.bytes <= 8192
     assert last_record(world, "session_suspended")["reason"] == "channel"
     dropped = {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")}
     assert len(dropped) + len(session.buffer) == 100
@@ -209,7 +220,8 @@ def test_an_unclaimed_session_is_closed():
     other.counter = 1000
     other.attach(attach_sequence=2, filters=['kind = "a"'])
     world.run(1.0)
-    assert 5 not in world.sim.brokers[0].sessions.by_device and 5 in world.sim.brokers[3].sessions.by_device
+    assert 5 not in world.sim.brokers[0].sessions.by_device
+    assert 5 in world.sim.brokers[3].sessions.by_device
     assert last_record(world, "session_closed")["reason"] == "unclaimed"
 
 
@@ -220,7 +232,8 @@ def test_conflicting_sessions_are_bounded_and_expire():
     other.counter = 1000
     other.attach(filters=['kind = "a"'], previous_brokers=[(0, 99, 0)])
     world.run(1.0)
-    assert world.drops()["late"] >= 1 and all(5 in world.sim.brokers[host].sessions.by_device for host in (0, 3))
+    assert world.drops()["late"] >= 1
+    assert all(5 in world.sim.brokers[host].sessions.by_device for host in (0, 3))
     for _ in range(100):
         world.sim.brokers[1].publish(APP, {"kind": "a"}, bytes(200))
     world.run(2.0)
@@ -243,7 +256,8 @@ def test_a_silent_session_does_not_lock_the_device_out(token):
     fake.token = token
     assert fake.attach(link_token=1)
     world.run(7.0)
-    assert 5 in world.sim.brokers[0].sessions.by_device and fake.attach(link_token=2) == ""
+    assert 5 in world.sim.brokers[0].sessions.by_device
+    assert fake.attach(link_token=2) == ""
 
 
 @pytest.mark.parametrize(("limit", "value"), [("entries", 3), ("encoded_bytes", 3 * len(parse("n = 1").key))])
@@ -256,9 +270,11 @@ def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeyp
     world.subscribe(DEVICE, "n = 4")
     world.run(0.2)
     held = world.sim.brokers[0].sessions.by_device
-    assert not held[DEVICE].filters and last_record(world, "limit_reached", limit=value)
+    assert not held[DEVICE].filters
+    assert last_record(world, "limit_reached", limit=value)
     world.run(12.0)
-    assert held[DEVICE].filters and last_record(world, "session_closed", device=5)["reason"] == "evicted"
+    assert held[DEVICE].filters
+    assert last_record(world, "session_closed", device=5)["reason"] == "evicted"
 
 
 def test_max_devices():
@@ -270,7 +286,8 @@ def test_max_devices():
         world.hear(device, [0])
     world.run(10.0)
     assert len(world.sim.brokers[0].sessions.by_device) == 2
-    assert last_record(world, "limit_reached", name="max_devices") and world.drops()["attach_full"] >= 1
+    assert last_record(world, "limit_reached", name="max_devices")
+    assert world.drops()["attach_full"] >= 1
     world.hear(2, [])  # an absent device gives way to a present one
     world.run(70.0)
     assert 2 not in world.sim.brokers[0].sessions.by_device
@@ -298,10 +315,8 @@ def test_unrequested_handed_is_dropped():
     broker.link_message(link, handed(asked, 1, events=[forged()]))
     assert world.drops()["unsolicited"] == 3
     # broker 3 has answered that it has no session; the handoff is over
-    assert (
-        last_record(world, "handoff")["outcome"] == "unknown"
-        and last_record(world, "handoff_wait_ended")["seconds"] < 0.5
-    )
+    assert last_record(world, "handoff")["outcome"] == "unknown"
+    assert last_record(world, "handoff_wait_ended")["seconds"] < 0.5
     assert not len(broker.sessions.by_device[5].buffer)
 
 
@@ -317,13 +332,15 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
     for route in ((), (0,), (1,), (2, 0), (1, 1, 0), (0, 1, 0)):
         broker.link_message(link, handed(asked, 1, events=[forged()])._replace(route=route))
     assert world.drops()["bad_route"] == 6
-    assert not broker.sessions.by_device[5].buffer and broker.sessions.handoffs._active[5].pending
+    assert not broker.sessions.by_device[5].buffer
+    assert broker.sessions.handoffs._active[5].pending
     # the broker stops accepting events beyond the capacity of a holder's buffer
     for serial in range(0, 3 * broker.config.client_buffer // 1000, 50):
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
         part = handed(asked, 1, events=events, serial=serial)._replace(last=False)
         broker.link_message(link, part)
-    assert world.drops()["handoff_too_large"] == 1 and last_record(world, "handoff_wait_ended")["previous_brokers"] == 1
+    assert world.drops()["handoff_too_large"] == 1
+    assert last_record(world, "handoff_wait_ended")["previous_brokers"] == 1
     assert broker.sessions.by_device[5].buffer.bytes <= broker.config.client_buffer
 
 
@@ -367,7 +384,8 @@ def test_broker_messages_from_a_device_are_dropped():
         handed(1, 1),
     ):
         fake.send_on_channel(message)
-    assert world.drops()["misplaced"] == 5 and not len(world.sim.brokers[0].routing.table)
+    assert world.drops()["misplaced"] == 5
+    assert not len(world.sim.brokers[0].routing.table)
 
 
 def test_sessions_draw_no_random_numbers_without_devices():

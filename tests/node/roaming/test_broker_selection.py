@@ -47,7 +47,8 @@ def test_an_unresponsive_broker_is_avoided():
         for row in fields["sent"]
         if row["type"] == "ATTACH"
     )
-    assert broker_of(world, 2) is None and 4 <= asked <= 4 * 6
+    assert broker_of(world, 2) is None
+    assert 4 <= asked <= 4 * 6
     world.hear(2, [0, 1])
     world.run(4.0)
     assert broker_of(world, 2) == 1
@@ -80,7 +81,8 @@ def test_backoff_doubles_and_replays_are_rejected():
     assert pauses == [MIN_BACKOFF * 2**tries for tries in range(5)] + [MAX_BACKOFF]
     peer = beacons._candidates[0].peer
     source = beacons._candidates[0].entry.source
-    assert beacons.accept(peer, 1 << 20, source) and not beacons.accept(peer, 1 << 20, source)
+    assert beacons.accept(peer, 1 << 20, source)
+    assert not beacons.accept(peer, 1 << 20, source)
 
 
 def test_a_device_leaves_a_restarted_broker_immediately():

@@ -22,7 +22,8 @@ def test_an_announced_move(monkeypatch):
     before = published(world, 5)
     world.sim.brokers[DEVICE].move_out()
     world.run(0.5)
-    assert broker_of(world) is None and last_record(world, "device_detached")["announced"]
+    assert broker_of(world) is None
+    assert last_record(world, "device_detached")["announced"]
     assert last_record(world, "session_suspended")["reason"] == "device_detached"
     during = published(world, 20)
     world.hear(DEVICE, [2])
@@ -30,7 +31,8 @@ def test_an_announced_move(monkeypatch):
     world.run(4.0)
     after = published(world, 5)
     world.run(1.0)
-    assert broker_of(world) == 2 and world.got(DEVICE) == [*before, *during, *after]
+    assert broker_of(world) == 2
+    assert world.got(DEVICE) == [*before, *during, *after]
     done = last_record(world, "handoff", device=DEVICE, previous_broker=0)
     assert (done["outcome"], done["events"], done["late"]) == ("fetched", 20, False)
     assert last_record(world, "handed_over", to=2)["events"] == 20
@@ -46,7 +48,8 @@ def test_a_session_is_resumed():
     world.hear(DEVICE, [0])
     world.run(5.0)
     assert world.got(DEVICE) == sorted(world.published)
-    assert last_record(world, "session_opened")["resumed"] and not world.kinds("handoff")
+    assert last_record(world, "session_opened")["resumed"]
+    assert not world.kinds("handoff")
 
 
 def test_a_restarted_broker_has_lost_its_buffer():
@@ -61,7 +64,8 @@ def test_a_restarted_broker_has_lost_its_buffer():
     world.run(6.0)
     world.hear(DEVICE, [0])
     world.run(5.0)
-    assert world.got(DEVICE)[:3] == first and broker_of(world) == 0
+    assert world.got(DEVICE)[:3] == first
+    assert broker_of(world) == 0
     after = published(world, 3)
     world.run(1.0)
     assert world.got(DEVICE) == [*first, *after]
@@ -81,13 +85,16 @@ def test_events_from_a_partitioned_broker_arrive_late():
     world.hear(DEVICE, [3])
     world.run(6.0)
     waited = last_record(world, "handoff_wait_ended")
-    assert waited["timed_out"] and waited["seconds"] == pytest.approx(1.5, abs=0.01)
+    assert waited["timed_out"]
+    assert waited["seconds"] == pytest.approx(1.5, abs=0.01)
     assert last_record(world, "device_admitted")["timed_out"]
     there = published(world, 5, host=3)
-    assert set(there[:4]) <= set(world.got(DEVICE)) and not set(kept) & set(world.got(DEVICE))
+    assert set(there[:4]) <= set(world.got(DEVICE))
+    assert not set(kept) & set(world.got(DEVICE))
     world.restore((1, 2))
     world.run(30.0)
-    assert set(kept) <= set(world.got(DEVICE)) and len(set(world.got(DEVICE))) == len(world.got(DEVICE))
+    assert set(kept) <= set(world.got(DEVICE))
+    assert len(set(world.got(DEVICE))) == len(world.got(DEVICE))
     assert last_record(world, "handoff", previous_broker=0)["late"]
     late = {
         fields["event"] for _, host, _, fields in world.kinds("delivered") if host == DEVICE and fields["recovered"]
@@ -115,7 +122,8 @@ def test_late_events_are_marked_recovered(options):
     published(world, 2, host=3)
     world.restore((1, 2))
     world.run(30.0)
-    assert [event[2] for event in late] == [event.sequence for event in kept] and len(usual) == 5
+    assert [event[2] for event in late] == [event.sequence for event in kept]
+    assert len(usual) == 5
 
 
 def test_a_handoff_gives_up_on_an_unreachable_old_broker():
@@ -146,7 +154,8 @@ def test_a_move_during_a_handoff():
     world.restore((1, 2))
     world.hear(DEVICE, [2])
     world.run(25.0)
-    assert set(world.got(DEVICE)) == {*at_0, *at_3} and len(world.got(DEVICE)) == 40
+    assert set(world.got(DEVICE)) == {*at_0, *at_3}
+    assert len(world.got(DEVICE)) == 40
     assert world.sim.brokers[DEVICE]._sessions == [world.sim.brokers[DEVICE]._attachment.remote]
 
 
@@ -161,10 +170,12 @@ def test_publications_wait_for_a_broker_and_go_out_once():
     for _ in range(20):
         mine.append(world.publish(DEVICE, kind="mine"))
         world.run(0.2)
-    assert device.unsent == 20 and world.got(3) == mine[:1]
+    assert device.unsent == 20
+    assert world.got(3) == mine[:1]
     world.hear(DEVICE, [2])
     world.run(5.0)
-    assert world.got(3) == mine and device.unsent == 0
+    assert world.got(3) == mine
+    assert device.unsent == 0
 
 
 def test_a_publication_resent_through_another_broker_is_delivered_once():
@@ -177,10 +188,13 @@ def test_a_publication_resent_through_another_broker_is_delivered_once():
     world.run(0.03)  # the frame takes 20 ms
     world.hear(DEVICE, [])
     world.run(4.0)
-    assert world.got(0) == [mine] and world.sim.brokers[DEVICE].unsent == 1
+    assert world.got(0) == [mine]
+    assert world.sim.brokers[DEVICE].unsent == 1
     world.hear(DEVICE, [2])
     world.run(5.0)
-    assert world.got(0) == [mine] and world.got(3) == [mine] and world.sim.brokers[DEVICE].unsent == 0
+    assert world.got(0) == [mine]
+    assert world.got(3) == [mine]
+    assert world.sim.brokers[DEVICE].unsent == 0
 
 
 @pytest.mark.parametrize("recovery", ["push", "subscriber_pull", "publisher_pull", "combined"])
@@ -198,7 +212,8 @@ def test_recovery_sees_no_gaps_in_events_of_a_device(recovery):
             mine.append(world.publish(DEVICE, kind="mine"))
             published(world, 1)
     world.run(1.0)
-    assert world.got(3) == others + mine and len(world.got(DEVICE)) == 15
+    assert world.got(3) == others + mine
+    assert len(world.got(DEVICE)) == 15
     if recovery != "push":
         assert not len(world.sim.brokers[3].core.recovery.lost)
 
@@ -214,7 +229,8 @@ def test_buffers_are_bounded_in_bytes_oldest_first():
     world.run(4.0)
     dropped = [fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")]
     assert {fields["reason"] for _, _, _, fields in world.kinds("buffer_dropped")} == {"bytes"}
-    assert dropped == list(map(str, events[: len(dropped)])) and world.got(DEVICE) == events[len(dropped) :]
+    assert dropped == list(map(str, events[: len(dropped)]))
+    assert world.got(DEVICE) == events[len(dropped) :]
     assert 5 <= len(world.got(DEVICE)) <= 8  # of about 530 bytes each
 
 
@@ -243,7 +259,8 @@ def test_a_device_that_stays_away_is_forgotten():
     world.run(20.0)
     assert last_record(world, "session_closed")["reason"] == "expired"
     assert {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")} == set(map(str, events))
-    assert not world.sim.brokers[0].sessions.by_device and not world.sim.brokers[3].routing.table.filters_of("@4")
+    assert not world.sim.brokers[0].sessions.by_device
+    assert not world.sim.brokers[3].routing.table.filters_of("@4")
 
 
 def test_a_clean_stop_ends_the_session():
@@ -266,7 +283,8 @@ def test_a_restarted_device_gets_a_new_session(place):
     world.hear(DEVICE, [place])
     world.start(DEVICE)
     world.run(6.0)
-    assert broker_of(world) == place and last_record(world, "session_closed")["reason"] == "restarted"
+    assert broker_of(world) == place
+    assert last_record(world, "session_closed")["reason"] == "restarted"
     after = published(world, 5)
     world.run(1.0)
     assert world.got(DEVICE) == [*first, *after]
@@ -279,7 +297,8 @@ def test_a_stopping_broker_resets_its_devices():
     first = broker_of(world)
     world.sim.stop(first)
     world.run(1.5)
-    assert last_record(world, "device_detached")["reason"] == "reset" and broker_of(world) == 1 - first
+    assert last_record(world, "device_detached")["reason"] == "reset"
+    assert broker_of(world) == 1 - first
 
 
 def test_a_link_with_held_filters_is_not_synchronized():
@@ -287,7 +306,8 @@ def test_a_link_with_held_filters_is_not_synchronized():
     broker = world.sim.brokers[1]
     link = next(iter(broker.routing.links))
     broker.routing.overrides.hold(link, [b"12345678"])
-    assert link not in broker.routing.synchronized_links() and len(broker.routing.synchronized_links()) == 1
+    assert link not in broker.routing.synchronized_links()
+    assert len(broker.routing.synchronized_links()) == 1
     broker.routing.release(link)
     assert link in broker.routing.synchronized_links()
 
@@ -342,7 +362,9 @@ def test_a_merge_refreshes_the_duplicate_history():
     for event in events[:MAX_RECENT]:
         assert session.deliver(event)
     session.merge([Entry(BufferedEvent(events[0]))])
-    assert session.deliver(events[MAX_RECENT]) and not session.deliver(events[0]) and session.deliver(events[1])
+    assert session.deliver(events[MAX_RECENT])
+    assert not session.deliver(events[0])
+    assert session.deliver(events[1])
 
 
 @pytest.mark.parametrize(
@@ -388,9 +410,11 @@ def test_a_late_attached_is_ignored():
     at = device._attachment
     device.move_out()
     device._hop_handlers[wire.Attached](at.broker, wire.Attached(at.link_token, at.remote.session, "", ()))
-    assert device.broker is None and len(world.kinds("device_attached")) == 1
+    assert device.broker is None
+    assert len(world.kinds("device_attached")) == 1
     world.run(2.0)
-    assert device.broker is None and device._attachment is None
+    assert device.broker is None
+    assert device._attachment is None
 
 
 @pytest.mark.parametrize("then", ["moves on", "comes back", "leaves"])
@@ -403,7 +427,8 @@ def test_fetched_events_are_kept_while_another_broker_is_awaited(then):
     kept = published(world, 5)
     world.hear(DEVICE, [2])
     world.run(8.0)
-    assert last_record(world, "handed_over", to=2)["events"] == len(kept) and not world.got(DEVICE)
+    assert last_record(world, "handed_over", to=2)["events"] == len(kept)
+    assert not world.got(DEVICE)
     if then == "leaves":
         world.sim.brokers[DEVICE].stop()
         world.run(1.0)

@@ -25,7 +25,8 @@ def test_the_broker_answers_each_alive():
     world.run(60.0)
     asked = sent_by(world, DEVICE, "ALIVE")
     answered = sent_by(world, 0, "SERVED")
-    assert asked == answered and 28 <= asked <= 34  # every 2 s since it attached
+    assert asked == answered
+    assert 28 <= asked <= 34  # every 2 s since it attached
     assert not world.kinds("device_detached")
 
 
@@ -43,7 +44,8 @@ def test_a_device_promptly_leaves_a_broker_that_is_out_of_range(beacons):
     world.run(3.0)
     assert broker_of(world) == 1
     left = next(record for record in world.kinds("device_detached") if record[0] > gone)
-    assert left[3]["reason"] == "unanswered" and left[0] - gone < 0.5 * 1.35 + 0.25 + 1.0
+    assert left[3]["reason"] == "unanswered"
+    assert left[0] - gone < 0.5 * 1.35 + 0.25 + 1.0
 
 
 def test_a_device_leaves_a_broker_with_a_one_way_link():

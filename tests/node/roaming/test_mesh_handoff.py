@@ -18,6 +18,9 @@ def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
     world.hear(DEVICE, [2])
     events += published(world, 30, 0.2)
     world.run(3)
-    assert broker_of(world) == 2 and sorted(world.got(DEVICE)) == events and world.got(1) == [own]
+    assert broker_of(world) == 2
+    assert sorted(world.got(DEVICE)) == events
+    assert world.got(1) == [own]
     assert last_record(world, "handoff", outcome="fetched", late=False)["events"] >= missed
-    assert last_record(world, "handed_over")["to"] == 2 and not world.sim.brokers[0].routing.table
+    assert last_record(world, "handed_over")["to"] == 2
+    assert not world.sim.brokers[0].routing.table

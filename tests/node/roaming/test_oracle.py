@@ -198,7 +198,8 @@ ROUTINGS = [
 def test_handoffs_lose_nothing_with_other_routing(config):
     """The pauses are out of step with the lease, so the handoffs meet the wrapper in different phases."""
     world = play([(3.7, ("hear", {broker})) for broker in (3, 0, 2, 1)], **config)
-    assert violations(world, whole_tree=True) == [] and len(world.kinds("handoff")) >= 3
+    assert violations(world, whole_tree=True) == []
+    assert len(world.kinds("handoff")) >= 3
 
 
 @pytest.mark.slow

@@ -44,7 +44,8 @@ def test_own_events_are_skipped_and_delayed_events_marked():
     session = world_with_device(hears=(0,)).sim.brokers[0].sessions.by_device[DEVICE]
     session.link = None
     assert not session.deliver(EVENT._replace(source=DEVICE))
-    assert session.deliver(EVENT, published_at=5.0) and session.buffer._entries[-1].late
+    assert session.deliver(EVENT, published_at=5.0)
+    assert session.buffer._entries[-1].late
 
 
 def test_a_resumed_session_skips_received_events():
@@ -81,7 +82,8 @@ def test_the_longest_absent_device_is_evicted():
         world.hear(device, [])
     world.run(10.0)
     sessions = world.sim.brokers[0].sessions
-    assert set(sessions.by_device) == {DEVICE, other} and sessions._evict()
+    assert set(sessions.by_device) == {DEVICE, other}
+    assert sessions._evict()
     assert set(sessions.by_device) == {DEVICE}
 
 
@@ -175,7 +177,8 @@ def test_a_returning_device_reclaims_its_stopped_buffer():
     events = [Entry(held(1))]
     for epoch, found in ((device.epoch, events), (device.epoch + 1, [])):
         handoffs._stopped.put(DEVICE, StoppedBuffer(session.token, device.epoch, 2, list(events), 99.0))
-        assert handoffs.reclaim(device._replace(epoch=epoch), message) == found and DEVICE not in handoffs._stopped
+        assert handoffs.reclaim(device._replace(epoch=epoch), message) == found
+        assert DEVICE not in handoffs._stopped
 
 
 # ---- the device

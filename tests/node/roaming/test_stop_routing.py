@@ -36,7 +36,8 @@ def move_device(count: int, links=None, start=0, goal=2, meanwhile=lambda world,
     meanwhile(world, device)
     world.hear(device, [goal])
     world.run(5.0)
-    assert world.got(device) == kept and last_record(world, "handed_over", to=goal)["events"] == len(kept)
+    assert world.got(device) == kept
+    assert last_record(world, "handed_over", to=goal)["events"] == len(kept)
     return world, stops
 
 
@@ -50,7 +51,8 @@ TERNARY = [((n - 1) // 3, n) for n in range(1, 40)]
 @pytest.mark.extended_after(2)
 def test_stop_follows_the_tree_path(count, links, start, goal, way):
     world, stops = move_device(count, links, start, goal)
-    assert len(stops) == way and last_record(world, "handoff", previous_broker=start)["stop_requests"] == 1
+    assert len(stops) == way
+    assert last_record(world, "handoff", previous_broker=start)["stop_requests"] == 1
 
 
 def test_stop_is_flooded_without_a_path():
@@ -74,7 +76,8 @@ def test_stop_is_flooded_at_once_if_the_path_is_broken():
     world, stops = move_device(6, start=5, goal=3, meanwhile=rewired)
     assert [bool(stop.tree_path) for stop in stops] == [True] + [False] * 5
     done = last_record(world, "handoff", previous_broker=5)
-    assert done["stop_requests"] == 2 and done["seconds"] < world.sim.brokers[3].config.handoff_wait / 2
+    assert done["stop_requests"] == 2
+    assert done["seconds"] < world.sim.brokers[3].config.handoff_wait / 2
 
 
 def test_keepalives_update_the_root_path():
@@ -84,10 +87,12 @@ def test_keepalives_update_the_root_path():
     world.run(4.0)
     before = world.sim.brokers[6]._sessions[-1].path
     rewired(world, 6)
-    assert before == (5, 4, 3, 2, 1, 0) and world.sim.brokers[6]._sessions[-1].path == (5, 0)
+    assert before == (5, 4, 3, 2, 1, 0)
+    assert world.sim.brokers[6]._sessions[-1].path == (5, 0)
 
 
 def test_tree_path():
     assert tree_path((3, 2, 1, 0), (5, 4, 2, 1, 0)) == (3, 2, 4, 5)
-    assert tree_path((2, 1, 0), (5, 4, 2)) == (2, 4, 5) and tree_path((5, 4, 2), (2, 1, 0)) == (5, 4, 2)
+    assert tree_path((2, 1, 0), (5, 4, 2)) == (2, 4, 5)
+    assert tree_path((5, 4, 2), (2, 1, 0)) == (5, 4, 2)
     assert tree_path((1, 0), (9, 8)) == tree_path((1, 0), ()) == ()

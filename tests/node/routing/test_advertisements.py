@@ -143,7 +143,8 @@ def test_no_event_is_lost_while_the_tree_is_repaired(reconcile):
         world.brokers[0].publish("c", {"x": x})
         world.run(0.25)
     world.run(4)
-    assert world.of_kind("link_replaced") and sorted(received) == list(range(1, 17))
+    assert world.of_kind("link_replaced")
+    assert sorted(received) == list(range(1, 17))
     assert [len(broker.routing.table) for broker in world.brokers.values()] == [1, 0, 0, 1]
 
 
@@ -154,7 +155,8 @@ def test_the_digest_repairs_both_tables():
     right = tables(world)
     for node, broker in world.brokers.items():
         broker.routing.corrupt(Damage("tables", random.Random(node), 1.0))
-    assert tables(world)[::2] != right[::2] and tables(world)[1::2] != right[1::2]
+    assert tables(world)[::2] != right[::2]
+    assert tables(world)[1::2] != right[1::2]
     world.run(4)  # too short for the snapshot that a link without digests gets
     assert tables(world) == right
     world.brokers[0].publish("c", {"x": 1})
@@ -209,7 +211,8 @@ def test_advertising_nothing_is_refused():
         clients.advertise("c", "x < 1 and x > 2")
     with pytest.raises(ClientError, match="found no advertisement of this client"):
         clients.publish("c", {"x": 1})
-    assert not clients.unadvertise("c", "*") and not sent(world, "Adv")
+    assert not clients.unadvertise("c", "*")
+    assert not sent(world, "Adv")
 
 
 def test_a_repeated_advertisement_counts_once():
@@ -254,7 +257,8 @@ def test_a_neighbors_advertisements_are_bounded(monkeypatch):
 
 def test_advertisements_need_backfill():
     ((key, _, remedy),) = NodeConfig(advertisements="on", replay_window=0.0).errors()
-    assert key == "replay_window" and remedy.startswith("at least 1, because")
+    assert key == "replay_window"
+    assert remedy.startswith("at least 1, because")
 
 
 def test_devices_are_refused():
@@ -264,4 +268,5 @@ def test_devices_are_refused():
     world.link(0, 1)
     world.run(6)
     reasons = {drop["reason"] for record in world.of_kind("traffic", 0) for drop in record["dropped"]}
-    assert "attach_advertisements" in reasons and not world.brokers[0].sessions.by_device
+    assert "attach_advertisements" in reasons
+    assert not world.brokers[0].sessions.by_device

@@ -68,7 +68,8 @@ def test_events_older_than_the_window_are_not_sent():
     _, received = partition_and_merge(8.0, 0.0, replay_window=4)
     assert received == [(1, False)]
     world, received = partition_and_merge(4.0, 2.0, replay_window=0)
-    assert received == [(1, False)] and not world.of_kind("backfilled")
+    assert received == [(1, False)]
+    assert not world.of_kind("backfilled")
 
 
 def test_a_new_subscriber_gets_no_earlier_events():
@@ -81,7 +82,8 @@ def test_a_new_subscriber_gets_no_earlier_events():
     world.settle()
     world.cores[2].clients.subscribe("c", 'kind = "a"')
     world.settle()
-    assert not world.cores[2].delivered and not any(
+    assert not world.cores[2].delivered
+    assert not any(
         type(message) is wire.Late or getattr(message, "since", None) is not None
         for core in world.cores
         for _, message in core.sent
@@ -118,7 +120,8 @@ def test_a_request_stops_at_a_broker_that_has_the_events():
         core.take_sent()
     world.replace(world.cut(0, 1), (0, 0), (1, 1))
     world.settle()
-    assert not world.cores[3].take_sent() and not world.cores[4].take_sent()
+    assert not world.cores[3].take_sent()
+    assert not world.cores[4].take_sent()
 
 
 def test_a_repair_requests_less_backfill_than_a_merge():
@@ -171,10 +174,12 @@ def test_each_batch_waits_for_the_answer_to_its_offer():
     world, link = repaired_tree(200)
     core = world.cores[0]
     until(world, lambda world: batches(core))
-    assert batches(core) == [(backfill.MAX_OFFERED_EVENTS, 0)] and core.routing.is_backfilling(link)
+    assert batches(core) == [(backfill.MAX_OFFERED_EVENTS, 0)]
+    assert core.routing.is_backfilling(link)
     until(world, lambda world: False)
     sent = sent_sequences(core)
-    assert sent == list(range(1, 201)) and not core.routing.is_backfilling(link)
+    assert sent == list(range(1, 201))
+    assert not core.routing.is_backfilling(link)
     assert batches(core) == [(32, 0)] * 6 + [(8, 0)]
     assert sorted(event.sequence for _, event in world.cores[1].delivered) == sent
 
@@ -248,7 +253,8 @@ def test_hundreds_of_events_arrive_over_radio_after_a_long_outage():
         world.run(0.01)
     world.link(0, 1)
     world.run(10.0)
-    assert received == list(range(1, 301)) and sum(record["skipped"] for record in world.of_kind("backfilled")) == 0
+    assert received == list(range(1, 301))
+    assert sum(record["skipped"] for record in world.of_kind("backfilled")) == 0
 
 
 def test_the_cache_has_a_byte_limit():
@@ -256,7 +262,8 @@ def test_the_cache_has_a_byte_limit():
     for number in range(20):
         cache.add(event(number, size=30000), 0.0, 0.0, None, ())
     missed = cache.missed(LINK, [ALL], 0.0)
-    assert len(missed) == 262144 // missed[0].size and missed[-1].event.sequence == 19
+    assert len(missed) == 262144 // missed[0].size
+    assert missed[-1].event.sequence == 19
     assert not cache.missed(LINK, [ALL], 0.0), "it has gone over the link"
     assert len(cache.missed(OTHER, [ALL], 0.0)) == len(missed)
 

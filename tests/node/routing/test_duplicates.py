@@ -52,8 +52,10 @@ def test_delivery_recovers_from_any_forgery(forged, step):
     first = forged[step % len(forged)][0] if forged and step % 2 else step  # often an id that was forged
     for sequence in range(first, first + 40):
         time += 0.37
-        assert not seen.has(7, 1, sequence, time) and seen.add_if_new(7, 1, sequence, time)
-        assert seen.has(7, 1, sequence, time) and not seen.add_if_new(7, 1, sequence, time)
+        assert not seen.has(7, 1, sequence, time)
+        assert seen.add_if_new(7, 1, sequence, time)
+        assert seen.has(7, 1, sequence, time)
+        assert not seen.add_if_new(7, 1, sequence, time)
 
 
 def test_an_event_older_than_the_window_stays_rejected():
@@ -98,18 +100,23 @@ def test_checksums_follow_the_sliding_window(steps):
         accepted.add(sequence := max(accepted) + max(step, 1 - WINDOW))
         seen.add_if_new(7, 1, sequence, float(sequence))
         for one in (one for one in accepted if one > max(accepted) - WINDOW):
-            assert seen.has(7, 1, one, float(one)) and not seen.has(7, 1, one, one + 1.0)
+            assert seen.has(7, 1, one, float(one))
+            assert not seen.has(7, 1, one, one + 1.0)
 
 
 def test_seen_events_remember_a_window_of_each_source():
     seen = SeenEvents()
-    assert seen.add_if_new(1, 1, 10, 0.0) and not seen.add_if_new(1, 1, 10, 0.0)
+    assert seen.add_if_new(1, 1, 10, 0.0)
+    assert not seen.add_if_new(1, 1, 10, 0.0)
     assert seen.add_if_new(1, 2, 10, 0.0), "another epoch"
-    assert seen.add_if_new(1, 1, 8, 0.0) and not seen.add_if_new(1, 1, 8, 0.0) and seen.add_if_new(1, 1, 9, 0.0)
+    assert seen.add_if_new(1, 1, 8, 0.0)
+    assert not seen.add_if_new(1, 1, 8, 0.0)
+    assert seen.add_if_new(1, 1, 9, 0.0)
     assert seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
     assert not seen.add_if_new(1, 1, 10, 0.0), "too old to tell"
     assert seen.add_if_new(1, 1, 11, 0.0)
-    assert seen.add_if_new(1, 1, 2**32 - 1, 0.0) and not seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
+    assert seen.add_if_new(1, 1, 2**32 - 1, 0.0)
+    assert not seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
 
 
 def test_seen_events_evict_the_least_recently_heard_source():
@@ -125,9 +132,12 @@ def test_seen_events_evict_the_least_recently_heard_source():
 def test_an_event_that_left_the_window_after_a_jump_is_not_accepted_again():
     seen = SeenEvents()
     jump = 10 + WINDOW
-    assert seen.add_if_new(1, 1, 10, 0.0) and seen.add_if_new(1, 1, jump, 0.0) and seen.add_if_new(1, 1, 100, 0.0)
+    assert seen.add_if_new(1, 1, 10, 0.0)
+    assert seen.add_if_new(1, 1, jump, 0.0)
+    assert seen.add_if_new(1, 1, 100, 0.0)
     assert seen.add_if_new(1, 1, jump + 200, 0.0)
-    assert seen.contains(1, 1, 100) and not seen.add_if_new(1, 1, 100, 0.0)
+    assert seen.contains(1, 1, 100)
+    assert not seen.add_if_new(1, 1, 100, 0.0)
 
 
 @given(st.lists(st.one_of(st.integers(1, 40), st.integers(1, 4 * WINDOW)), max_size=60), st.integers(0, 4 * WINDOW))

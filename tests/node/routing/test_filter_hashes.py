@@ -72,7 +72,8 @@ def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
     world.run(12)
     world.brokers[0].publish("c", {"x": 5})
     world.run(0.5)
-    assert len(got) == 1 and world.of_kind("table_resynced", 0)
+    assert len(got) == 1
+    assert world.of_kind("table_resynced", 0)
 
 
 @pytest.mark.parametrize("count", [2048, MAX_FILTERS_PER_LINK - 1])
@@ -90,5 +91,7 @@ def test_the_hashes_of_a_full_link_cross_the_new_link_of_an_exchange(count, monk
     )
     outcome = world.exchange((0, 1, 2), 0)
     world.settle()
-    assert outcome == ["done"] and not world.drops and len(held) == count
+    assert outcome == ["done"]
+    assert not world.drops
+    assert len(held) == count
     assert all(wire.encode_message(message) for *_, message in world.sent if type(message) is wire.End)

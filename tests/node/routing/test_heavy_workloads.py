@@ -23,7 +23,8 @@ def test_many_subscriptions_over_a_slow_link(monkeypatch):
         for n in range(1024):
             world.brokers[1].subscribe(client, f"{client} = {n}")
     world.run(30)
-    assert not world.of_kind("link_lost") and len(world.brokers[0].routing.table) >= 2048
+    assert not world.of_kind("link_lost")
+    assert len(world.brokers[0].routing.table) >= 2048
 
 
 def test_large_events_over_a_slow_link():
@@ -47,7 +48,8 @@ def test_large_events_over_a_slow_link():
     for n in range(4):
         world.brokers[1].publish("program", {"n": n}, bytes(30_000))
         world.run(15.0)
-    assert len(got) == 4 and not world.of_kind("link_lost")
+    assert len(got) == 4
+    assert not world.of_kind("link_lost")
 
 
 def test_large_filters_on_a_new_link():
@@ -62,7 +64,8 @@ def test_large_filters_on_a_new_link():
     world.brokers[1].attach("p", got.append)
     world.brokers[1].publish("p", {"b": f"{199:01000}"})
     world.run(1.0)
-    assert len(got) == 1 and not world.of_kind("queue_overflow")
+    assert len(got) == 1
+    assert not world.of_kind("queue_overflow")
 
 
 @pytest.mark.parametrize(("events", "size"), [(7, 32_000), (100, 1400)])

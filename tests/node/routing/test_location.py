@@ -67,7 +67,8 @@ def test_a_publisher_that_has_left_the_area_is_still_found(world):
     world.brokers[3].publish("app", {"a": 1})
     world.brokers[3].set_position(Position(2000, 0))
     world.run(20)
-    assert hosts_with(world, "delivered") == [1] and holders(world) == [0, 1]
+    assert hosts_with(world, "delivered") == [1]
+    assert holders(world) == [0, 1]
 
 
 def test_gps_jitter_across_a_grid_line_sends_nothing(world):

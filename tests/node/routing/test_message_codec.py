@@ -29,7 +29,8 @@ SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_
 
 def test_a_message_arrives_equal_and_immutable():
     decoded = message_codec.decode(Everything, message_codec.encode(SAMPLE._replace(events=[(1, 2, 3)])))
-    assert decoded == SAMPLE and decoded.events[0].sequence == 3
+    assert decoded == SAMPLE
+    assert decoded.events[0].sequence == 3
     with pytest.raises(TypeError):
         decoded.weights[1] = 1.0
 
@@ -47,9 +48,8 @@ def test_a_receiver_gets_the_declared_types_or_nothing(index, value):
     fields = cbor2.loads(message_codec.encode(SAMPLE))
     fields[index] = value
     if (decoded := message_codec.decode(Everything, cbor2.dumps(fields))) is not None:
-        assert (
-            type(decoded.number) is int and message_codec.decode(Everything, message_codec.encode(decoded)) == decoded
-        )
+        assert type(decoded.number) is int
+        assert message_codec.decode(Everything, message_codec.encode(decoded)) == decoded
 
 
 def test_an_unsupported_type_is_reported():

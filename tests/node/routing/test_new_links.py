@@ -116,7 +116,8 @@ def test_a_repeated_sub_and_a_snapshot_trigger_backfill():
         core.clients.publish("c", {"kind": "a"})
         ask(core.routing, link)
         core.receive(link, wire.BackfillRequest(1))
-        assert len(core.env.of_kind("backfilled")) == 1 and len(sent(core, wire.Late)) == 1
+        assert len(core.env.of_kind("backfilled")) == 1
+        assert len(sent(core, wire.Late)) == 1
 
 
 def test_a_late_event_keeps_aging_in_the_cache():

@@ -106,7 +106,8 @@ def test_expired_events_are_not_sent():
     world.unlink(0, 1)
     publish_for_a_minute(world, 0, lifetime=28)
     world.meet(0, 1)
-    assert world.numbers(1) == [4, 5] and world.sent("LATE") == 2
+    assert world.numbers(1) == [4, 5]
+    assert world.sent("LATE") == 2
 
 
 def test_a_short_outage_offers_no_old_events():
@@ -115,7 +116,9 @@ def test_a_short_outage_offers_no_old_events():
     world.unlink(0, 1)
     world.run(4.0)
     world.meet(0, 1)
-    assert world.sent("HISTORY") == 2 and not world.sent("BACKFILL_OFFER") and not world.sent("OUTAGE")
+    assert world.sent("HISTORY") == 2
+    assert not world.sent("BACKFILL_OFFER")
+    assert not world.sent("OUTAGE")
 
 
 @pytest.mark.extended

@@ -96,7 +96,8 @@ def test_a_closed_link_leaves_no_state():
     routing.assume_subscribed(link, [GRAY], link)
     routing.remove_link(link)
     routing.confirm_assumed(link, link)
-    assert link not in routing._resync._links and not routing.has_unconfirmed(link)
+    assert link not in routing._resync._links
+    assert not routing.has_unconfirmed(link)
 
 
 def test_an_outdated_request_is_ignored():

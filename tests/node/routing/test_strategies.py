@@ -171,7 +171,8 @@ def test_flooding_takes_one_broadcast_per_node():
     sent = Counter()
     for record in world.of_kind("traffic"):
         sent.update({one["type"]: one["messages"] for one in record["sent"]})
-    assert sent.keys() == {"BEAT", "STRATEGY_EVENT"} and sent["STRATEGY_EVENT"] == 8
+    assert sent.keys() == {"BEAT", "STRATEGY_EVENT"}
+    assert sent["STRATEGY_EVENT"] == 8
     assert not world.of_kind("link_gained")
     assert {record["node"]: record["hops"] for record in world.of_kind("delivered")} == {
         node: min(node, 8 - node) for node in range(8)

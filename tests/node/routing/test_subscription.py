@@ -137,7 +137,8 @@ def test_a_link_that_is_lost_twice_leaves_no_filters_behind(between):
         if between:
             core.routing.withdraw_deferred(links[1])
     core.routing.withdraw_deferred(links[1])
-    assert not core.routing.links[links[2]].filters and not core.routing.table.quota.entries
+    assert not core.routing.links[links[2]].filters
+    assert not core.routing.table.quota.entries
 
 
 def test_messages_of_an_unknown_link_change_nothing():
@@ -151,7 +152,9 @@ def test_messages_of_an_unknown_link_change_nothing():
         wire.Event(1, 1, 1, 0.0, 1, {"kind": "gray"}, b""),
     ):
         core.receive(unknown, message)
-    assert len(core.routing.table) == 0 and not core.sent and not core.env.of_kind("forwarded")
+    assert len(core.routing.table) == 0
+    assert not core.sent
+    assert not core.env.of_kind("forwarded")
     assert core.drops == ["dead_link"] * 4
 
 
@@ -184,7 +187,8 @@ def test_an_event_goes_to_matching_links_except_the_one_it_came_from():
         {"event": "9.1.1", "from": str(links[1]), "to": [str(links[2])], "published": event().published}
     ]
     core.receive(links[2], event())
-    assert len(core.sent) == 1 and len(core.delivered) == 1
+    assert len(core.sent) == 1
+    assert len(core.delivered) == 1
     assert core.env.of_kind("duplicate") == [{"event": "9.1.1", "published": 0.0, "link": str(links[2])}]
 
 
@@ -205,7 +209,8 @@ def test_own_events_that_come_back_are_duplicates():
     core.clients.publish("c", {"kind": "gray"})
     assert len(core.delivered) == 1
     core.receive(links[1], core.delivered[0][1]._replace(hop_count=2))
-    assert len(core.delivered) == 1 and len(core.env.of_kind("duplicate")) == 1
+    assert len(core.delivered) == 1
+    assert len(core.env.of_kind("duplicate")) == 1
 
 
 # ---- bounds

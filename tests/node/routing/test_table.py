@@ -33,7 +33,9 @@ def test_the_table_digest_equals_the_digest_of_its_filter_set():
     assert table.digest("a") == table.digest("b")
     for f in filters:
         table.remove("a", f.hash)
-    assert table.digest("a") == table.digest("nobody") and not table.filters_of("a") and len(table) == 5
+    assert table.digest("a") == table.digest("nobody")
+    assert not table.filters_of("a")
+    assert len(table) == 5
 
 
 @given(st.lists(st.tuples(st.booleans(), st.integers(0, 5), st.sampled_from(["l", "m"])), max_size=40))

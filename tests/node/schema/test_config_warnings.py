@@ -100,7 +100,8 @@ def test_unused_keys_have_no_effect(chosen):
 def test_a_scenario_and_a_field_node_have_the_same_warnings(park, values, message):
     [of_scenario] = map(str, runner.warnings(topologies.load(park, prefix_keys("node", values))))
     [of_node] = map(": ".join, NodeConfig(**values).warnings())
-    assert of_node.startswith(message) and of_scenario.startswith(f"node.{of_node}")
+    assert of_node.startswith(message)
+    assert of_scenario.startswith(f"node.{of_node}")
 
 
 def test_an_unused_rate_gets_a_warning():
@@ -120,7 +121,8 @@ def test_neighbors_stay_up_if_the_beacon_interval_exceeds_its_wire_field():
     world = RadioWorld(2, **FLOOD, hello_interval=600.0, hello_losses=1, traffic_interval=3600.0)
     world.link(0, 1)
     world.run(60_000)
-    assert len(world.of_kind("neighbor_up")) == 2 and not world.of_kind("neighbor_down")
+    assert len(world.of_kind("neighbor_up")) == 2
+    assert not world.of_kind("neighbor_down")
 
 
 def test_a_root_given_by_name_is_refused(park):
@@ -143,7 +145,8 @@ def test_a_roaming_client_refuses_interface_with_address():
 )
 def test_a_secret_that_looks_like_a_reference(text, warned):
     message = dict(NodeConfig(secret=text).warnings()).get("secret", "")
-    assert bool(message) == warned and text not in message
+    assert bool(message) == warned
+    assert text not in message
 
 
 def test_reconcile_is_unused_without_tables():

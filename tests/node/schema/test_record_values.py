@@ -57,7 +57,8 @@ def test_values_in_the_nodes_source_are_known():
         for key in call.keywords
         if isinstance(kind, ast.Constant) and isinstance(key.value, ast.Constant) and (kind.value, key.arg) in FIELDS
     ]
-    assert len(entries) > 5 and [entry for entry in entries if entry[2] not in enumerations()[entry[0]][entry[1]]] == []
+    assert len(entries) > 5
+    assert [entry for entry in entries if entry[2] not in enumerations()[entry[0]][entry[1]]] == []
 
 
 @pytest.mark.parametrize(("kind", "field"), FIELDS)
@@ -71,4 +72,5 @@ def test_an_unknown_value_is_reported(kind, field):
         return entries
 
     message = f"{kind}.{field} 'n\\x1bo'"
-    assert list(unknown_values(record_with("n\x1bo"))) == [message] and not list(unknown_values(record_with(None)))
+    assert list(unknown_values(record_with("n\x1bo"))) == [message]
+    assert not list(unknown_values(record_with(None)))

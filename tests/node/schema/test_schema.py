@@ -31,7 +31,9 @@ def test_the_schema_files_load_completely():
 
 def test_every_message_and_field_is_documented():
     for message in schema.messages().values():
-        assert message.doc and message.family and all(field.doc for field in message.fields)
+        assert message.doc
+        assert message.family
+        assert all(field.doc for field in message.fields)
 
 
 @pytest.mark.parametrize(

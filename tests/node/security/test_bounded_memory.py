@@ -34,7 +34,8 @@ def assert_plateau_and_recovery(network, send):
         usage.append(memory.in_use())
         if usage[-1] - usage[-2] < PLATEAU:
             break
-    assert usage[-1] - usage[-2] < PLATEAU and usage[-1] - usage[0] < 64e6, [size - usage[0] for size in usage]
+    assert usage[-1] - usage[-2] < PLATEAU, [size - usage[0] for size in usage]
+    assert usage[-1] - usage[0] < 64e6, [size - usage[0] for size in usage]
     network.run_workload(RECOVERY_TIME)
     assert not network.delivery_errors()
 

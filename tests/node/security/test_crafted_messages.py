@@ -64,7 +64,8 @@ def test_oversized_event_fails_only_the_link_of_its_sender():
     world, got = tree_with_subscriber((0, 1), (1, 2))
     send_on_link(world, 0, 1, event_of(wire.MAX_MESSAGE))
     world.run(2)
-    assert not got and {(one["neighbor"], one["reason"]) for one in world.of_kind("link_lost", 1)} == {(0, "malformed")}
+    assert not got
+    assert {(one["neighbor"], one["reason"]) for one in world.of_kind("link_lost", 1)} == {(0, "malformed")}
 
 
 def test_largest_publishable_event_is_forwarded():
@@ -85,7 +86,8 @@ def test_oversized_outgoing_message_is_counted():
     too_long = wire.Late(1, event_of(wire.MAX_MESSAGE))
     send_on_link(world, 0, 1, too_long)
     world.brokers[0].source_router.send((0, 1), too_long)
-    assert [one["reason"] for one in world.of_kind("event_dropped")] == ["overflow"] and drops(world, "oversize") == 1
+    assert [one["reason"] for one in world.of_kind("event_dropped")] == ["overflow"]
+    assert drops(world, "oversize") == 1
 
 
 def test_largest_sub_during_an_exchange():
@@ -98,7 +100,9 @@ def test_largest_sub_during_an_exchange():
     assert world.brokers[1].core.exchange.participant.phase is Phase.RELAYED
     send_on_link(world, 2, 1, largest_message(lambda filters: wire.Sub(filters, None)))
     world.run(10)
-    assert not world.brokers[1].core.exchange.busy and not world.of_kind("link_lost") and drops(world, "oversize") == 1
+    assert not world.brokers[1].core.exchange.busy
+    assert not world.of_kind("link_lost")
+    assert drops(world, "oversize") == 1
 
 
 def test_largest_discovery_request():
@@ -108,7 +112,8 @@ def test_largest_discovery_request():
     world.run(3)
     send_on_link(world, 0, 1, largest_message(lambda filters: wire.Dreq(1, (0,), filters, (), 0.0, False)))
     world.run(2)
-    assert not world.of_kind("link_lost") and drops(world, "bad_discovery") == 1
+    assert not world.of_kind("link_lost")
+    assert drops(world, "bad_discovery") == 1
 
 
 def test_parent_lost_while_a_new_parent_is_activated():
@@ -148,7 +153,8 @@ def test_relayed_message_that_outgrows_its_bounds(what):
     sender = 1 if "offer" in what else 2
     unicast(world, sender, sender - 1, OUTGROWN[what]())
     world.run(3)
-    assert drops(world, "oversize") == 1 and not world.of_kind("link_lost")
+    assert drops(world, "oversize") == 1
+    assert not world.of_kind("link_lost")
 
 
 def test_flooded_event_that_outgrows_its_datagram():
@@ -175,7 +181,8 @@ def test_stop_with_a_long_route(invented):
     holders = tuple((node, 1, 0) for node in (1, 2, 3))
     send_on_link(world, 0, 1, wire.Stop(9, 1, 1, 1, bytes(16), holders, (*INVENTED_IDS[:invented], 0), ()))
     world.run(3)
-    assert not world.of_kind("link_lost") and drops(world, "bad_route") == (invented == 63)
+    assert not world.of_kind("link_lost")
+    assert drops(world, "bad_route") == (invented == 63)
 
 
 def test_fragment_nested_too_deeply_to_forward():
@@ -190,7 +197,8 @@ def test_fragment_nested_too_deeply_to_forward():
         world, 0, 1, wire.Fragment(((1, link.link_token, world.brokers[1].links.received_position(link)),), True, piece)
     )
     world.run(8)
-    assert not world.of_kind("link_lost", 2) and drops(world, "misplaced") == 1
+    assert not world.of_kind("link_lost", 2)
+    assert drops(world, "misplaced") == 1
 
 
 def test_rec_that_overtakes_its_reservation():
@@ -204,4 +212,5 @@ def test_rec_that_overtakes_its_reservation():
         wire.Rec(reconfiguration_id, (parse("x = 1"),), ()),
     )
     world.run(10)
-    assert not world.of_kind("link_lost") and not len(world.brokers[1].routing.table)
+    assert not world.of_kind("link_lost")
+    assert not len(world.brokers[1].routing.table)

@@ -18,7 +18,8 @@ NON_DEFAULT = [(name, value) for name, value in fuzzer.setting_choices() if valu
 @pytest.mark.extended_after(1)
 def test_round_finds_no_violation(role, seed):
     result = fuzzer.run_round(seed, role, datagrams=2000, seconds=2.0)
-    assert result.datagrams == 2000 and not result.violations
+    assert result.datagrams == 2000
+    assert not result.violations
     assert role == "outsider" or result.accepted > 400
 
 
@@ -26,7 +27,8 @@ def test_round_finds_no_violation(role, seed):
 def test_round_detects_a_missing_mac_check(monkeypatch):
     monkeypatch.setattr("roamcast.node.wire.datagram.compare_digest", lambda *_: True)
     accepted, records, *_ = fuzzer.run_round(1, "outsider", datagrams=500, seconds=1.0).violations
-    assert accepted.startswith("accepted") and records.startswith("records differ")
+    assert accepted.startswith("accepted")
+    assert records.startswith("records differ")
 
 
 def test_round_detects_a_leak_and_a_lasting_fault(monkeypatch):
@@ -40,7 +42,8 @@ def test_round_detects_a_leak_and_a_lasting_fault(monkeypatch):
 
     monkeypatch.setattr(Broker, "datagram_received", faulty_receive)
     growth, delivery = fuzzer.run_round(1, "no key", datagrams=500, seconds=1.0).violations
-    assert growth.startswith("memory") and delivery.startswith("wrong")
+    assert growth.startswith("memory")
+    assert delivery.startswith("wrong")
 
 
 @pytest.mark.extended

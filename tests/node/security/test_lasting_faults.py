@@ -63,7 +63,8 @@ def test_refused_colored_joins_leave_no_links():
     root.relay.set_handlers({**root.tree.relay_handlers, wire.AskPlace: tease})
     world.link(0, 1)
     world.run(8)
-    assert len(world.of_kind("link_gained", 1)) > 20 and len(seeker.routing.links) <= 1
+    assert len(world.of_kind("link_gained", 1)) > 20
+    assert len(seeker.routing.links) <= 1
 
 
 def by_a_session(intruder: Intruder) -> None:
@@ -160,7 +161,8 @@ def test_forged_window_does_not_block_a_publisher_later():
         assert seen.add_if_new(9, 1, sequence, 0.0)
     for sequence in range(2, 200):
         now += STALE_AFTER / 20
-        assert seen.add_if_new(9, 1, sequence, now) and not seen.add_if_new(9, 1, sequence, now)
+        assert seen.add_if_new(9, 1, sequence, now)
+        assert not seen.add_if_new(9, 1, sequence, now)
 
 
 def flooding() -> RadioWorld:

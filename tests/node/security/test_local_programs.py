@@ -49,7 +49,9 @@ def test_bad_request_gets_an_error_and_the_connection_survives(node, line):
         connection.connect(str(node.socket))
         connection.sendall(line + b'\n{"do": "subscribe", "filter": "x = 1"}\n')
         _greeting, bad, good = (json.loads(replies.readline()) for _ in range(3))
-    assert not bad["ok"] and bad["error"] and good["ok"]
+    assert not bad["ok"]
+    assert bad["error"]
+    assert good["ok"]
 
 
 def test_slow_reader_blocks_nobody_and_learns_of_its_losses(node):

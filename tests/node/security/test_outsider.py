@@ -52,9 +52,11 @@ def test_forged_datagram_is_rejected_and_changes_only_a_counter(key, reason, rec
         attacker.spoof(0, receiver, message)
         for sender in (Peer(0, 1), Peer(0, MAX_U32), Peer(99, 1)):
             attacker.send(sender, MAX_U32, receiver, message)
-    assert attacker.accepted == 0 and network.delivery_errors() == control.delivery_errors() == []
+    assert attacker.accepted == 0
+    assert network.delivery_errors() == control.delivery_errors() == []
     assert network.drops() - control.drops() == {reason: 16}
-    assert network.capture == control.capture and network.records.hash.digest() == control.records.hash.digest()
+    assert network.capture == control.capture
+    assert network.records.hash.digest() == control.records.hash.digest()
 
 
 @either_receiver

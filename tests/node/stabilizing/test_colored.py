@@ -23,7 +23,8 @@ def chain(brokers, **others):
     """Return the chain 0 - 1 - 2 - ... with maximum hop delays, just after a RECOLOR has reached every broker."""
     world = Overlay(brokers, config(brokers, **{"max_children": 1, "hop_delay_min": LONGEST} | others), 1)
     world.run(4 * world.config.lease + brokers * LONGEST)
-    assert world.path(0, brokers - 1) == tuple(range(brokers)) and world.flaw() is None
+    assert world.path(0, brokers - 1) == tuple(range(brokers))
+    assert world.flaw() is None
     world.dropped.clear()
     return world
 
@@ -64,7 +65,8 @@ def test_corrupt_colors_and_a_corrupt_parent_of_the_root_heal_without_a_join():
     world = chain(3)
     world.brokers[1].tree.color = (world.root.tree.color + 1) % 3
     world.root.tree.new.parent = LinkId(0, 2, 7)
-    assert 0 < layered.healing_time(world) <= bound(world.config) and not world.lost["no_leader"]
+    assert 0 < layered.healing_time(world) <= bound(world.config)
+    assert not world.lost["no_leader"]
 
 
 def with_a_silent_child():
@@ -93,7 +95,9 @@ def test_an_unresponsive_child_does_not_occupy_a_slot():
 def test_joins_respect_the_degree_limit_and_no_timer_expires(max_children):
     world = settled(12, config(12, max_children=max_children), max_children)
     world.run(3 * world.config.lease)
-    assert world.flaw() is None and not world.lost and not world.dropped
+    assert world.flaw() is None
+    assert not world.lost
+    assert not world.dropped
     assert max(len(broker.tree.new.children) for broker in world.brokers) == max_children
 
 
@@ -113,7 +117,8 @@ def test_a_broker_that_joins_again_is_served_before_the_next_recolor():
     world.brokers[2].tree.set_timer(0.0)
     recolors = world.sent["RECOLOR"]
     world.run(7 * LONGEST)
-    assert world.flaw() is None and world.sent["RECOLOR"] == recolors
+    assert world.flaw() is None
+    assert world.sent["RECOLOR"] == recolors
 
 
 def test_descendants_of_a_departing_broker_rejoin_without_a_timeout():
@@ -144,7 +149,8 @@ def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
     outcomes = []
     world.brokers[2].tree.exchange((2, 1, 0), 0, outcomes.append)
     world.run(world.config.lease)
-    assert outcomes == ["exchanged"] and [world.parents(age)[2].other_end(2) for age in (CURRENT, NEW)] == [1, 0]
+    assert outcomes == ["exchanged"]
+    assert [world.parents(age)[2].other_end(2) for age in (CURRENT, NEW)] == [1, 0]
     world.run(world.config.lease)
     assert world.parents(CURRENT)[2].other_end(2) == 0
 
@@ -168,7 +174,8 @@ def test_a_subscription_may_cross_the_new_link_before_the_far_end_is_recolored()
         world.run(0.001)
     world.brokers[4].subscribe(FILTERS[0])
     world.run(2 * world.config.lease)
-    assert not world.dropped and world.flaw() is None
+    assert not world.dropped
+    assert world.flaw() is None
 
 
 @pytest.mark.parametrize("order", ["fifo", "causal"])
@@ -191,7 +198,8 @@ def test_events_wait_only_after_an_exchange_and_not_beyond_the_limit(order):
     publish([1])
     assert got == [0]
     publish(range(2, 30))
-    assert got == list(range(30)) and world.records["limit_reached"] == 1
+    assert got == list(range(30))
+    assert world.records["limit_reached"] == 1
 
 
 def test_the_wait_at_a_new_link_allows_for_publishers_that_are_recolored_much_later():
@@ -203,7 +211,8 @@ def test_the_wait_at_a_new_link_allows_for_publishers_that_are_recolored_much_la
     for number in range(200):
         world.brokers[5].routing.publish(wire.Event(5, 1, number, 0.0, 0, {"x": 0}, b""))
         world.run(LONGEST / 3)
-    assert got[-150:] == list(range(got[-1] - 149, got[-1] + 1)) and world.lost == {"recolored": 2}
+    assert got[-150:] == list(range(got[-1] - 149, got[-1] + 1))
+    assert world.lost == {"recolored": 2}
 
 
 def test_a_subscription_takes_effect_at_once_and_the_old_table_originates_no_message():
@@ -248,7 +257,9 @@ def test_an_invalid_cycle_changes_nothing(cycle, old, outcome):
     before = world.parents(NEW)
     world.brokers[1].tree.exchange(cycle, old, outcomes.append)
     world.run(3 * world.config.lease)
-    assert outcomes == [outcome] and world.parents(CURRENT) == before and not world.lost
+    assert outcomes == [outcome]
+    assert world.parents(CURRENT) == before
+    assert not world.lost
 
 
 EVENT = wire.Event(3, 1, 1, 0.0, 0, {"x": 0}, b"")
@@ -284,7 +295,9 @@ def test_a_forged_message_is_counted_and_has_no_effect(name):
     else:
         world.send(sender, parent_link(world, max(sender, 1)), message)
     world.run(3 * LONGEST)
-    assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before and world.dropped == {reason: 1}
+    assert layered.healing_time(world, 3) == 0
+    assert world.parents(NEW) == before
+    assert world.dropped == {reason: 1}
 
 
 def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
@@ -292,8 +305,10 @@ def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
     before = world.parents(NEW)
     for link_token in range(MAX_EXCHANGES + 5):
         world.send(1, parent_link(world, 1), wire.Proposed(world.root.tree.color, link_token, True, 0))
-    assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before
-    assert world.dropped == {"no_exchange": 5} and not world.root.tree.proposals.ready
+    assert layered.healing_time(world, 3) == 0
+    assert world.parents(NEW) == before
+    assert world.dropped == {"no_exchange": 5}
+    assert not world.root.tree.proposals.ready
 
 
 def test_early_messages_are_limited(monkeypatch):
@@ -303,7 +318,8 @@ def test_early_messages_are_limited(monkeypatch):
     world.run(3 * LONGEST)
     for _ in range(100):
         world.root.receive(world.root.tree.proposals.role.towards_new, wire.ForTable(0, wire.Unsub(())))
-    assert 0 < len(world.root.routing._early) < 30 and world.records["limit_reached"] == 1
+    assert 0 < len(world.root.routing._early) < 30
+    assert world.records["limit_reached"] == 1
 
 
 def test_an_event_is_delivered_once_however_often_it_arrives():
@@ -314,7 +330,8 @@ def test_an_event_is_delivered_once_however_often_it_arrives():
     for color in range(3):
         world.root.receive(parent_link(world, 1), wire.InColor((world.root.tree.color - color) % 3, EVENT))
     world.root.routing.publish(EVENT)
-    assert got == [0] and world.records["duplicate"] == 2
+    assert got == [0]
+    assert world.records["duplicate"] == 2
 
 
 COLORED = {"tree": "colored", "strategy": "colored", "diameter": 5, "lease": 2.0, "refresh": 0.5, "hop_delay_max": 0.1}
@@ -399,7 +416,8 @@ def test_exchanges_over_a_lossy_radio_lose_nothing(forwarding):
     for period in range(4):
         world.at(world.time + 2 * period + 0.5, partial(propose, period))
     world.check_delivery(120)
-    assert outcomes == ["exchanged"] * 4 and not world.of_kind("duplicate")
+    assert outcomes == ["exchanged"] * 4
+    assert not world.of_kind("duplicate")
     assert [one["reason"] for one in world.of_kind("link_lost")] == ["recolored"] * 8
     assert "IN_COLOR" not in {row["type"] for one in world.of_kind("traffic") for row in one["sent"]}
 

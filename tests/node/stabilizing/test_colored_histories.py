@@ -66,7 +66,8 @@ def exchange(seed, order):
     load = Load(world)
     load.run(4, 60, 3)
     assert not flaws(load, order), f"seed {seed}"
-    assert not (world.records["limit_reached"] or world.dropped.keys() - {"no_exchange"}), f"seed {seed}"
+    assert not world.records["limit_reached"], f"seed {seed}"
+    assert not world.dropped.keys() - {"no_exchange"}, f"seed {seed}"
     world.run(world.config.lease)  # the last exchange's old link closes at the third RECOLOR
     assert all(len(broker.routing.links) == len(broker.tree.new.links()) for broker in world.brokers)
     return load.result()
@@ -88,4 +89,6 @@ def test_the_state_stays_legal_throughout_exchanges():
         load.propose()
         world.run(world.config.lease / 30)
         assert world.flaw() is None
-    assert load.outcomes["exchanged"] > 5 and load.outcomes["busy"] and load.outcomes["refused"]
+    assert load.outcomes["exchanged"] > 5
+    assert load.outcomes["busy"]
+    assert load.outcomes["refused"]

@@ -108,7 +108,8 @@ def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
     world = chain(2)
     near, far = world.brokers
     far.receive(far.neighbors[0], wire.Sub(tuple(parse(f"y = {number}") for number in range(30)), None))
-    assert len(far.routing.table) == 20 + 1 and [kind for kind, _ in far.records] == ["link_gained", "limit_reached"]
+    assert len(far.routing.table) == 20 + 1
+    assert [kind for kind, _ in far.records] == ["link_gained", "limit_reached"]
     near.subscribe("a", ONE, phase=0)
     assert not lost_events(world, 1, 2 * world.bound)  # the wrong entries expire, and then the wildcard
     world.assert_correct_for(3)
@@ -212,7 +213,8 @@ def test_messages_of_a_lost_link_are_counted_and_change_nothing():
     world.cut(1)
     broker.receive(link, wire.Sub((ONE,), None))
     broker.receive(link, wire.Unsub((ONE.hash,)))
-    assert broker.drops == ["dead_link"] * 2 and not len(broker.routing.table)
+    assert broker.drops == ["dead_link"] * 2
+    assert not len(broker.routing.table)
 
 
 # ---- the variants

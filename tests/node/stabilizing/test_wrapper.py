@@ -52,7 +52,8 @@ def test_the_bound_and_the_minimum_lease(advertisements, bound, least):
     values = config.defaults() | {"strategy": "wrapped", "advertisements": advertisements, "diameter": 4}
     assert stabilization.bound(values, 5) == bound
     ((key, found, remedy),) = NodeConfig(**values | {"lease": least}).conflicts()
-    assert (key, remedy) == ("lease", f"use at least {least}.001") and "before a table is rebuilt" in found
+    assert (key, remedy) == ("lease", f"use at least {least}.001")
+    assert "before a table is rebuilt" in found
     assert not list(NodeConfig(**values | {"lease": least + MS}).conflicts())
 
 
@@ -128,7 +129,8 @@ def test_a_message_for_a_discarded_table_does_not_enter_its_successor():
     old = wire.ForTable(root.routing.newer.tags[link], wire.Sub((ONE,), None))
     world.run(2 * world.config.lease)
     root.receive(link, old)
-    assert root.drops == ["unknown_table"] and not root.routing.snapshot()
+    assert root.drops == ["unknown_table"]
+    assert not root.routing.snapshot()
 
 
 @pytest.mark.parametrize("late", [0, 1])
@@ -153,7 +155,8 @@ def test_a_new_link_works_before_the_next_renewal():
     world.cut(3)
     world.join(0, 3)
     world.run(SLOW + MS)
-    assert arrives(world, 0) and len(world.brokers[2].routing.newer.tags) == 1
+    assert arrives(world, 0)
+    assert len(world.brokers[2].routing.newer.tags) == 1
 
 
 def test_a_new_root_switches_one_lease_after_the_last_switch():
@@ -201,7 +204,9 @@ def test_bad_messages_are_counted_and_change_nothing(sender, message, reason):
     broker = world.brokers[1]
     before = broker.routing.tables
     broker.receive(broker.neighbors[sender], message)
-    assert broker.drops == [reason] and broker.routing.tables == before and not world.sent
+    assert broker.drops == [reason]
+    assert broker.routing.tables == before
+    assert not world.sent
 
 
 # ---- any broker as the root
@@ -231,7 +236,8 @@ def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
         world.run(world.bound + MS)
         due = [one for broker in world.brokers for x in VALUES for one in world.publish(broker.node, x)]
         world.assert_correct_for(world.config.lease)
-        assert len(due) == len(world.brokers) ** 2 and world.delivered == Counter(due), (parents, root)
+        assert len(due) == len(world.brokers) ** 2, (parents, root)
+        assert world.delivered == Counter(due), (parents, root)
 
 
 # ---- random histories
@@ -261,7 +267,9 @@ def test_an_untouched_subscription_gets_every_event_once_while_tables_switch(for
             due += [one for one in world.publish(publisher.node, x) if one[2] == "untouched"]
             world.run(rng.uniform(0, 2 * SLOW))
         world.run(world.crossing + MS)
-        assert due and set(due) <= world.delivered.keys() and set(world.delivered.values()) == {1}, seed
+        assert due, seed
+        assert set(due) <= world.delivered.keys(), seed
+        assert set(world.delivered.values()) == {1}, seed
         crossings = Counter((to, one.sequence) for _, to, one in world.sent if type(one) is wire.Event)
         assert set(crossings.values()) == {1}, seed
 
@@ -294,7 +302,8 @@ class Radio(RadioWorld):
 @pytest.mark.parametrize(("forwarding", "shape"), list(zip(("simple", "merging", "identity"), SHAPES)))
 def test_brokers_heal_after_corruption_and_the_loss_of_the_root(forwarding, shape):
     world = Radio(forwarding=forwarding, replay_window=0.0, **shape)
-    assert world.delivers_all(4) and world.leaders() == {0}
+    assert world.delivers_all(4)
+    assert world.leaders() == {0}
     world.crash(0)
     world.run(5)
     assert len(world.leaders() - {0}) == 1
@@ -312,7 +321,8 @@ def test_events_published_during_a_repair_are_backfilled():
     world.link(0, 3)
     world.run(3)
     world.unlink(2, 3)
-    assert world.delivers_all(4) and world.of_kind("backfilled")
+    assert world.delivers_all(4)
+    assert world.of_kind("backfilled")
 
 
 def test_tables_heal_after_a_flood_of_switches():

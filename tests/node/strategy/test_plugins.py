@@ -67,7 +67,8 @@ def test_parameters_messages_timers_neighbors_and_seeds(tmp_path, base, tree, pa
         world.run(1)
         world.unlink(0, 1)
         world.run(6)
-        assert world.config.tree == tree and len(received) == 1
+        assert world.config.tree == tree
+        assert len(received) == 1
         return world.brokers[0].routing.log
 
     with plugin(tmp_path, "(MeshStrategy)", f"({base})"):

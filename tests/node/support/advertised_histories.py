@@ -94,9 +94,9 @@ class AdvertisedHistory(History):
             node = core.local.node
             layer = core.routing.advertisements
             assert set(layer.links) == set(core.routing.links), f"links of {node}"
-            assert not (layer.overrides.held or layer.overrides.deferred or layer.overrides.assumed), (
-                f"advertisements left over at {node}"
-            )
+            assert not layer.overrides.held, f"advertisements left over at {node}"
+            assert not layer.overrides.deferred, f"advertisements left over at {node}"
+            assert not layer.overrides.assumed, f"advertisements left over at {node}"
             for other, link in self.world.script.neighbors[node].items():
                 held = layer.table.filters_of(link)
                 due = self.advertised(other, node, core.config.forwarding)

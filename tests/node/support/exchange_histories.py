@@ -227,7 +227,8 @@ class History:
         for node in world.living():
             core = world.cores[node]
             links = world.script.neighbors[node]
-            assert not core.exchange.busy and core.routing.blocked_link is None, f"{node} is still locked"
+            assert not core.exchange.busy, f"{node} is still locked"
+            assert core.routing.blocked_link is None, f"{node} is still locked"
             assert set(core.routing.links) == set(core.channels) == set(links.values()), f"{node} has other links"
             assert {hop for hop in core.table.by_hop() if type(hop) is not str} <= set(links.values())
             for far, link in links.items():
@@ -253,7 +254,7 @@ class History:
         for sender, receiver, message in world.sent:
             if message.family == "recovery":
                 continue
-            if message.family == "exchange" or type(message) is wire.Gray or not churn and message.family != "events":
+            if message.family == "exchange" or type(message) is wire.Gray or (not churn and message.family != "events"):
                 assert any({sender, receiver} <= cycle for cycle in self.cycles), f"{message.name} left the cycle"
                 self.counts["on the cycle"] += 1
         recovered = {(record["node"], record["event"]) for record in world.of_kind("event_recovered")}
@@ -262,7 +263,8 @@ class History:
         if world.config.recovery != "none":  # surplus answers, and gossip whose route the exchange has changed
             for reason in ("late", "unsolicited", "exchanged", "bad_route"):
                 del world.drops[reason]
-        assert not world.of_kind("ordering_abandoned") and not world.drops, f"no fault, but {dict(world.drops)}"
+        assert not world.of_kind("ordering_abandoned"), f"no fault, but {dict(world.drops)}"
+        assert not world.drops, f"no fault, but {dict(world.drops)}"
         assert all(outcome[0] in ("done", "busy", "no_path") for outcome in self.outcomes)
 
 

@@ -143,7 +143,8 @@ class Host:
     def fails(self, *more: str) -> str:
         """Start the node, expect it to fail, and return its error message."""
         done = subprocess.run(self.command(*more), env=environment(), capture_output=True, text=True, timeout=PATIENCE)
-        assert done.returncode == 2 and done.stderr.count("\n") == 1, done.stderr
+        assert done.returncode == 2, done.stderr
+        assert done.stderr.count("\n") == 1, done.stderr
         return done.stderr
 
     def ready(self) -> None:

@@ -65,7 +65,7 @@ class History:
         links = list(world.script.links)
         broken = self.broken
         if what == "subscribe":
-            pool = c % 2 and self.contested() or list(range(self.filters))
+            pool = (c % 2 and self.contested()) or list(range(self.filters))
             self.do("subscribe", a % nodes, CLIENTS[b % 2], pool[c // 2 % len(pool)])
         elif what == "unsubscribe":
             own = [
@@ -291,9 +291,9 @@ class History:
                 assert far.as_sent() == held, f"{other} to {node}"
                 assert far.digest == core.routing.table.digest(link), f"{other} to {node}"
             routing = core.routing
-            assert not (routing.overrides.held or routing.overrides.deferred or routing.overrides.assumed), (
-                f"left over at {node}"
-            )
+            assert not routing.overrides.held, f"left over at {node}"
+            assert not routing.overrides.deferred, f"left over at {node}"
+            assert not routing.overrides.assumed, f"left over at {node}"
             for name in UNFINISHED:
                 assert not getattr(core.reconciler, name, None), f"{name} left over at {node}"
 

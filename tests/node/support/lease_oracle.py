@@ -288,7 +288,7 @@ class World(ClockedWorld):
     def forwarded(self, broker, to):
         """Return the filters that this neighbor must hold, by hash, and the hashes of all that they represent."""
         forwarding = self.config.forwarding
-        if forwarding == "flooding" or self.config.hierarchical and to != broker.tree.parent:
+        if forwarding == "flooding" or (self.config.hierarchical and to != broker.tree.parent):
             return {}, set()
         own = [
             broker.entry(client, one) for client, filters in broker.subscriptions.items() for one in filters.values()
@@ -323,9 +323,12 @@ class World(ClockedWorld):
         def check(broker):
             table = tables[broker.node]
             found = broker.routing.snapshot()
-            assert found.keys() == table.keys() and all(
-                least <= found[hop].keys() <= most for hop, (least, most) in table.items()
-            ), f"at {self.time:.3f} s, {broker.node} has {[(hop, *found[hop].values()) for hop in found]}"
+            assert found.keys() == table.keys(), (
+                f"at {self.time:.3f} s, {broker.node} has {[(hop, *found[hop].values()) for hop in found]}"
+            )
+            assert all(least <= found[hop].keys() <= most for hop, (least, most) in table.items()), (
+                f"at {self.time:.3f} s, {broker.node} has {[(hop, *found[hop].values()) for hop in found]}"
+            )
 
         for broker in self.brokers:
             check(broker)

@@ -139,7 +139,8 @@ class Member:
             self.optimizer.link_handlers[type(message)](link, message)
 
     def exchange(self, cycle, old, done=None):
-        assert cycle[0] == self.local.node and 0 <= old < len(cycle) - 1
+        assert cycle[0] == self.local.node
+        assert 0 <= old < len(cycle) - 1
         before = self.world.tree
         if all(edge(*pair) in before for pair in pairwise(cycle)):
             self.world.change(before - {edge(*cycle[old : old + 2])} | {edge(cycle[0], cycle[-1])})

@@ -96,7 +96,8 @@ class RecoveryHarness:
         self.sent.append((tuple(one.other_end(LOCAL) for one in links), message))
 
     def relay(self, route, message):
-        assert route[0] == LOCAL and len(set(route)) == len(route) > 1
+        assert route[0] == LOCAL
+        assert len(set(route)) == len(route) > 1
         self.relayed.append((tuple(route), message))
 
     def deliver_recovered(self, event, published_at):

@@ -90,17 +90,22 @@ class World(RadioWorld):
 
     def check_at_rest(self):
         """Assert one consistent tree, correct tables, no duplicate deliveries and no leftover exchange state."""
-        assert len(self.edges()) == len(self.brokers) - 1 and len(self.leaders()) == 1
+        assert len(self.edges()) == len(self.brokers) - 1
+        assert len(self.leaders()) == 1
         for node, broker in self.brokers.items():
             tree = broker.tree
             above = () if tree.parent is None else self.tree(tree.parent).root_path
-            assert tree.has_leader and tree.root_path == (node, *above)
+            assert tree.has_leader
+            assert tree.root_path == (node, *above)
             assert set(tree.links.values()) == set(broker.routing.links) == set(broker.links._links)
             for far, link in tree.links.items():
-                assert self.tree(far).links[node] == link and (far == tree.parent) != (node == self.tree(far).parent)
+                assert self.tree(far).links[node] == link
+                assert (far == tree.parent) != (node == self.tree(far).parent)
                 assert broker.routing.table.filters_of(link) == self.filters_behind(far, node)
                 assert not broker.links._links[link].queue
-            assert not broker.core.exchange.busy and not tree.join._blocked and tree._reroot._plan is None
+            assert not broker.core.exchange.busy
+            assert not tree.join._blocked
+            assert tree._reroot._plan is None
         assert max(self.deliveries().values(), default=1) == 1
 
     def deliveries(self):

@@ -107,7 +107,8 @@ class Core(RoutingCore):
             self.world.sent(self.local.node, link, message)
 
     def relay(self, route, message):
-        assert route[0] == self.local.node and len(route) > 1
+        assert route[0] == self.local.node
+        assert len(route) > 1
         self.world.relay(tuple(route), message)
 
     @cached_property

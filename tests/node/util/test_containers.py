@@ -16,13 +16,16 @@ def test_a_bounded_dict_evicts_the_oldest_entry(keys, capacity):
         evicted = entries.put(key, number)
         model = [one for one in model if one[0] != key] + [(key, number)]
         expected = model.pop(0) if len(model) > capacity else None
-        assert evicted == expected and list(entries.items()) == model
+        assert evicted == expected
+        assert list(entries.items()) == model
 
 
 def test_a_seen_set_detects_duplicates_until_eviction():
     seen = SeenSet(2)
     assert [seen.add_if_new(key) for key in "abab"] == [True, True, False, False]
-    assert seen.add_if_new("c") and not seen.add_if_new("b") and seen.add_if_new("a")
+    assert seen.add_if_new("c")
+    assert not seen.add_if_new("b")
+    assert seen.add_if_new("a")
 
 
 @given(st.lists(st.integers(0, 40), max_size=80), st.integers(2, 9))
@@ -46,7 +49,9 @@ def test_a_number_far_ahead_costs_no_memory():
 
 def test_an_expiring_set_keeps_no_expired_keys():
     seen = ExpiringSet(8)
-    assert seen.add_if_new("a", 0.0) and seen.add_if_new("b", 0.0) and seen.add_if_new("c", 1.0)
+    assert seen.add_if_new("a", 0.0)
+    assert seen.add_if_new("b", 0.0)
+    assert seen.add_if_new("c", 1.0)
     assert not seen.add_if_new("c", KEY_LIFETIME)
     assert seen.add_if_new("b", KEY_LIFETIME)
     assert list(seen) == ["c", "b"]

@@ -19,7 +19,9 @@ class Runtime:
 
 def test_a_bucket_refills_up_to_its_burst():
     bucket = TokenBucket(Rate(burst=4, per_second=2), now=0.0)
-    assert bucket.try_consume(4, 0.0) and not bucket.try_consume(1, 0.25) and bucket.try_consume(1, 0.5)
+    assert bucket.try_consume(4, 0.0)
+    assert not bucket.try_consume(1, 0.25)
+    assert bucket.try_consume(1, 0.5)
     assert bucket.available(100.0) == 4
 
 
@@ -53,5 +55,6 @@ def test_records_are_throttled_per_name():
 def test_fake_ids_use_bounded_memory():
     limiter = RateLimiter(Runtime())
     for node in range(2 * MAX_TRACKED):
-        assert limiter.allow("route_requests", node) and limiter.should_log(node)
+        assert limiter.allow("route_requests", node)
+        assert limiter.should_log(node)
     assert len(limiter._per_neighbor) == len(limiter._logged_at) == MAX_TRACKED

@@ -58,9 +58,8 @@ def test_punctual_timers_use_the_exact_interval(first, intervals, begins):
 def test_missed_runs_are_skipped():
     stops = iter([0.0, 30.0, *[0.0] * 100])
     found = firing_times(LateClock(lambda: next(stops)), 0.5, 0.5, 35.0)
-    assert (
-        found[:2] == [0.5, 31.0] and [round(b - a, 9) for a, b in zip(found[1:], found[2:], strict=False)] == [0.5] * 8
-    )
+    assert found[:2] == [0.5, 31.0]
+    assert [round(b - a, 9) for a, b in zip(found[1:], found[2:], strict=False)] == [0.5] * 8
 
 
 @pytest.mark.parametrize("late", [0.0, 0.01])

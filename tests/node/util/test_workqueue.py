@@ -42,7 +42,9 @@ def test_an_unlimited_queue_runs_jobs_at_once_without_timers_or_records():
     (env, queue) = queue_with(None)
     log = []
     Lane(queue).submit(job(log, range(HOST_BUDGET)))
-    assert len(log) == HOST_BUDGET and not env.timers and not env.records
+    assert len(log) == HOST_BUDGET
+    assert not env.timers
+    assert not env.records
 
 
 def test_lanes_keep_their_order_and_share_the_budget_round_robin():
@@ -54,7 +56,8 @@ def test_lanes_keep_their_order_and_share_the_budget_round_robin():
         lane.submit(job(log, steps))
     assert "".join(log) == "ab"
     run_slices(env)
-    assert "".join(log) == "abcd12ef34" and not env.timers
+    assert "".join(log) == "abcd12ef34"
+    assert not env.timers
     assert [record["name"] for record in env.of_kind("limit_reached")] == ["work_budget"]
 
 
@@ -83,7 +86,8 @@ def test_a_journal_is_replayed_with_its_budget(tmp_path):
         world.link(0, 1)
         world.run(5)
     kinds = [record["kind"] for record in world.records if record["node"] == 0]
-    assert "limit_reached" in kinds and [record["kind"] for record in replay(tmp_path / "journal")] == kinds
+    assert "limit_reached" in kinds
+    assert [record["kind"] for record in replay(tmp_path / "journal")] == kinds
 
 
 class ComputingWorld(RadioWorld):
@@ -168,7 +172,8 @@ def test_the_largest_documented_workload_causes_no_link_timeout(config, timed, r
     publisher.attach("p", print)
     publisher.publish("p", {"x": 2 * count - 2})
     world.run(2)
-    assert len(received) == 1 and not world.of_kind("link_lost"), world.longest
+    assert len(received) == 1, world.longest
+    assert not world.of_kind("link_lost"), world.longest
     world.stop(2)
     world.run(20)
     assert not publisher.routing.snapshot()

@@ -122,5 +122,6 @@ def test_the_cache_does_not_decrypt():
 def test_forwarding_patches_the_hop_count(source, epoch, sequence, hops, options):
     event = EVENT._replace(source=source, epoch=epoch, sequence=sequence, hop_count=hops, options=options)
     onward = wire.forwarded(wire.decode_message(wire.encode_message(event)))
-    assert onward == event._replace(hop_count=min(hops + 1, 255)) and bool(onward.encoded) == (hops < 23)
+    assert onward == event._replace(hop_count=min(hops + 1, 255))
+    assert bool(onward.encoded) == (hops < 23)
     assert wire.encode_message(onward) == cbor2.dumps(as_cbor(onward))

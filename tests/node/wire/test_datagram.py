@@ -62,7 +62,9 @@ def test_datagram_round_trip(sender, counter, messages, mac):
 def test_message_round_trip(message):
     encoded = wire.encode_message(message)
     found = wire.decode_message(encoded)
-    assert found == message and type(found) is type(message) and wire.encode_message(found) == encoded
+    assert found == message
+    assert type(found) is type(message)
+    assert wire.encode_message(found) == encoded
 
 
 def test_every_message_has_its_class_and_its_names():
@@ -74,21 +76,20 @@ def test_every_message_has_its_class_and_its_names():
             table.family,
             table.scope,
         )
-        assert cls._fields == tuple(field.name for field in table.fields) and issubclass(cls, wire.Message)
+        assert cls._fields == tuple(field.name for field in table.fields)
+        assert issubclass(cls, wire.Message)
         assert COMPILED or cls.__doc__ == table.doc  # mypyc drops docstrings
 
 
 def test_messages_have_value_semantics():
-    assert wire.Ack(1, 2, 3, 4, 0) == wire.Ack(1, 2, 3, 4, 0) and hash(wire.Ack(1, 2, 3, 4, 0)) == hash(
-        wire.Ack(1, 2, 3, 4, 0)
-    )
-    assert (
-        wire.Sub((), None) != wire.Unsub(())
-        and not wire.Sub((), None) == wire.Unsub(())
-        and wire.Sub((), None) != ((),)
-    )
+    assert wire.Ack(1, 2, 3, 4, 0) == wire.Ack(1, 2, 3, 4, 0)
+    assert hash(wire.Ack(1, 2, 3, 4, 0)) == hash(wire.Ack(1, 2, 3, 4, 0))
+    assert wire.Sub((), None) != wire.Unsub(())
+    assert not wire.Sub((), None) == wire.Unsub(())
+    assert wire.Sub((), None) != ((),)
     assert pickle.loads(pickle.dumps(HELLO)) == HELLO == copy.deepcopy(HELLO)
-    assert EVENT._replace(hop_count=1).hop_count == 1 and EVENT.hop_count == 0
+    assert EVENT._replace(hop_count=1).hop_count == 1
+    assert EVENT.hop_count == 0
     assert repr(wire.Reset(5)) == "Reset(link_token=5)"
     assert isinstance(HELLO, wire.Message)
 
@@ -99,7 +100,9 @@ def test_decoded_attributes_are_read_only():
     with pytest.raises((TypeError, AttributeError)):
         event.attributes["kind"] = "x"
     hello = wire.decode(wire.encode(LOCAL, 1, [HELLO])).messages[0]
-    assert hash(hello) == hash(HELLO) and type(hello.heard) is tuple and type(hello.heard[0]) is tuple
+    assert hash(hello) == hash(HELLO)
+    assert type(hello.heard) is tuple
+    assert type(hello.heard[0]) is tuple
 
 
 def test_value_types_are_preserved():
@@ -112,9 +115,8 @@ def test_value_types_are_preserved():
         "b": bytes,
     }
     assert list(found.attributes) == list(EVENT.attributes)
-    assert (
-        type(found.published) is float and type(wire.decode(wire.encode(LOCAL, 1, [HELLO])).messages[0].seeking) is bool
-    )
+    assert type(found.published) is float
+    assert type(wire.decode(wire.encode(LOCAL, 1, [HELLO])).messages[0].seeking) is bool
 
 
 @given(filters())
@@ -392,7 +394,8 @@ def test_lists_named_tuples_and_integer_seconds_can_be_sent():
         wire.Data(((3, 17, 99),) * 2, EVENT),
     )
     event = wire.decode(wire.encode(LOCAL, 1, [wire.Data((), EVENT._replace(published=3))])).messages[0].message
-    assert event.published == 3.0 and type(event.published) is float
+    assert event.published == 3.0
+    assert type(event.published) is float
 
 
 def test_a_message_too_large_for_fragments():
@@ -415,5 +418,6 @@ def test_the_largest_filter_fits_a_message():
 
 
 def test_reasons_are_slugs():
-    assert all(re.fullmatch("[a-z]+", one) for one in wire.REASONS) and len(set(wire.REASONS)) == len(wire.REASONS)
+    assert all(re.fullmatch("[a-z]+", one) for one in wire.REASONS)
+    assert len(set(wire.REASONS)) == len(wire.REASONS)
     assert str(wire.Malformed("field", "RESET.link_token is wrong")) == "field: RESET.link_token is wrong"

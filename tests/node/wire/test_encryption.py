@@ -39,7 +39,8 @@ def test_the_largest_message_fits_the_minimum_mtu_of_ipv6():
     size = 300 + wire.MAX_BODY - wire.encoded_size(data(bytes(300)))
     datagram = encrypted(data(bytes(size)))
     assert len(datagram) == wire.MAX_DATAGRAM + encryption.OVERHEAD <= 1280 - 48
-    assert b"alice" not in datagram and bytes(8) not in datagram
+    assert b"alice" not in datagram
+    assert bytes(8) not in datagram
     wire.verify(datagram, KEYS, b"source", 2)
     assert wire.decode(wire.decrypt(datagram, KEYS), True).messages == (data(bytes(size)),)
     with pytest.raises(wire.TooLong):
@@ -74,7 +75,8 @@ def test_an_encryption_mismatch_is_reported():
     world.link(0, 1)
     world.run(3)
     drops = {(record["node"], row["reason"]) for record in world.of_kind("traffic") for row in record["dropped"]}
-    assert drops == {(0, "unencrypted"), (1, "encrypted")} and not world.of_kind("neighbor_up")
+    assert drops == {(0, "unencrypted"), (1, "encrypted")}
+    assert not world.of_kind("neighbor_up")
 
 
 def test_a_key_change_keeps_the_link():
@@ -85,4 +87,5 @@ def test_a_key_change_keeps_the_link():
         for broker in world.brokers.values():
             broker.rekey(keyring)
             world.run(2)
-    assert world.of_kind("link_gained") and not world.of_kind("link_lost")
+    assert world.of_kind("link_gained")
+    assert not world.of_kind("link_lost")

@@ -234,7 +234,8 @@ def test_hostile_datagrams_cost_little_time_and_memory():
     gc.collect()
     kept, peak = tracemalloc.get_traced_memory()
     tracemalloc.stop()
-    assert kept < 100_000 and peak < 2_000_000
+    assert kept < 100_000
+    assert peak < 2_000_000
     assert cost(all_of_them) / len(datagrams) < 1000  # typically 10; catches only disproportionate costs
 
 

@@ -38,7 +38,8 @@ def test_nested_tables_are_found():
 @pytest.mark.parametrize("table", TABLES)
 def test_every_key_has_a_short_description_with_its_computed_default(table):
     for name, field in table.model_fields.items():
-        assert field.description and len(field.description) <= 200, name
+        assert field.description, name
+        assert len(field.description) <= 200, name
         assert "by default" in field.description or f"{table.__name__}.{name}" not in COMPUTED, name
 
 

@@ -22,7 +22,8 @@ def test_two_drifting_clocks_are_aligned():
     field.talk((0, 5), (1, 9))
     field.talk((1, 9), (0, 5))
     clocks = align(field.incarnations).clocks
-    assert clocks[0, 5].method == REFERENCE and clocks[1, 9].method == DATAGRAMS
+    assert clocks[0, 5].method == REFERENCE
+    assert clocks[1, 9].method == DATAGRAMS
     assert max(field.errors(clocks).values()) < min(0.02, clocks[1, 9].error + 0.005)
 
 
@@ -51,7 +52,8 @@ def test_one_way_and_isolated_nodes_are_aligned():
     clocks = align(field.incarnations).clocks
     assert [clocks[name].method for name in sorted(clocks)] == [REFERENCE, ONE_WAY, WALL]
     errors = field.errors(clocks)
-    assert errors[1, 1] < 0.02 and errors[2, 1] == pytest.approx(0.7, abs=0.02)
+    assert errors[1, 1] < 0.02
+    assert errors[2, 1] == pytest.approx(0.7, abs=0.02)
     assert math.isnan(clocks[2, 1].error)
 
 
@@ -63,7 +65,8 @@ def test_events_align_where_no_datagram_was_recorded():
                 (field.local_time(a, 10.0 + 25 * k), field.local_time(b, 10.004 + 25 * k))
             )
     clocks = align(field.incarnations).clocks
-    assert clocks[1, 1].method == DATAGRAMS and max(field.errors(clocks).values()) < 0.005
+    assert clocks[1, 1].method == DATAGRAMS
+    assert max(field.errors(clocks).values()) < 0.005
 
 
 @given(
@@ -119,7 +122,8 @@ def test_latency_errors_are_within_the_bounds_of_both_clocks(seeds):
             if {a, b} <= clocks.keys() and {clocks[a].method, clocks[b].method} <= {REFERENCE, DATAGRAMS}:
                 bounds.append(clocks[a].error + clocks[b].error)
                 assert abs(clocks[b].run_time(came) - clocks[a].run_time(published) - delay) <= bounds[-1], seed
-    assert len(bounds) > 1000 and sorted(bounds)[len(bounds) // 2] < 0.02  # and not because the bounds are useless
+    assert len(bounds) > 1000
+    assert sorted(bounds)[len(bounds) // 2] < 0.02  # and not because the bounds are useless
 
 
 def test_an_event_that_comes_long_after_the_last_meeting_widens_the_bound():
@@ -191,14 +195,17 @@ def test_a_single_outlier_does_not_shift_any_clock(error, who):
         assert all(abs(clock.run_time(t) - result.clocks[name].run_time(t)) < 0.02 for t in range(0, 600, 10))
     if -1000 < error < 0:  # late samples, and samples far from all others, contradict nothing
         ((pair, (count, worst)),) = result.outliers.items()
-        assert pair == ((0, 1), (1, 1)) and count == 1 and worst == pytest.approx(-error, abs=0.3)
+        assert pair == ((0, 1), (1, 1))
+        assert count == 1
+        assert worst == pytest.approx(-error, abs=0.3)
 
 
 @pytest.mark.parametrize("error", [-1e6, -30.0, -5.0])
 def test_a_one_way_outlier_moves_no_clock(error):
     sound = align(two_node_walk(both=False).incarnations).clocks
     result = align(corrupt_sample(two_node_walk(both=False), (1, 1), (0, 1), error).incarnations)
-    assert result.clocks[1, 1].method == ONE_WAY and result.outliers[(0, 1), (1, 1)][0] == 1
+    assert result.clocks[1, 1].method == ONE_WAY
+    assert result.outliers[(0, 1), (1, 1)][0] == 1
     assert result.clocks[1, 1].run_time(300.0) == pytest.approx(sound[1, 1].run_time(300.0), abs=0.02)
 
 
@@ -207,7 +214,8 @@ def test_a_minority_of_outliers_is_discarded():
     for share in (0.1, 0.3, 0.31, 0.6, 0.9):
         corrupt_sample(field, (1, 1), (0, 1), -30.0, share)
     result = align(field.incarnations)
-    assert result.outliers[(0, 1), (1, 1)][0] == 5 and max(field.errors(result.clocks).values()) < 0.03
+    assert result.outliers[(0, 1), (1, 1)][0] == 5
+    assert max(field.errors(result.clocks).values()) < 0.03
 
 
 def test_days_of_drift_produce_no_outliers():
@@ -215,7 +223,8 @@ def test_days_of_drift_produce_no_outliers():
     for a, b in (((0, 1), (1, 1)), ((1, 1), (0, 1))):
         field.talk(a, b, every=30.0)
     result = align(field.incarnations)
-    assert result.outliers == {} and max(field.errors(result.clocks).values()) < 0.05
+    assert result.outliers == {}
+    assert max(field.errors(result.clocks).values()) < 0.05
 
 
 # ---- incarnations that heard nobody
@@ -245,10 +254,8 @@ def with_isolated_node(wall: float | None, until: float = 600.0, first: float = 
 def test_an_isolated_node_with_an_implausible_clock_is_left_out(wall, says, until):
     incarnations = with_isolated_node(wall, until)
     result = align(incarnations)
-    assert (
-        result.clocks.keys() == {(0, 1), (1, 1)}
-        and result.clocks == align({n: incarnations[n] for n in result.clocks}).clocks
-    )
+    assert result.clocks.keys() == {(0, 1), (1, 1)}
+    assert result.clocks == align({n: incarnations[n] for n in result.clocks}).clocks
     if until == 600.0:
         assert result.excluded.keys() == {(2, 7)}
         assert re.match(
@@ -265,7 +272,8 @@ def test_an_isolated_node_is_excluded_even_if_it_ran_longest():
 
 def test_an_isolated_node_is_aligned_by_a_plausible_wall_clock():
     result = align(with_isolated_node(WALL_CLOCK + 60.0))
-    assert result.clocks[2, 7].method == WALL and result.excluded == {}
+    assert result.clocks[2, 7].method == WALL
+    assert result.excluded == {}
     assert result.clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.02)
 
 
@@ -280,7 +288,8 @@ def test_isolated_nodes_with_overlapping_wall_clocks_are_kept():
     result = align(
         {name: Observations(first=0.0, last=300.0, wall_offsets=[wall]) for name, wall in wall_offsets.items()}
     )
-    assert result.excluded.keys() == {(0, 1), (3, 1)} and result.clocks[2, 1].run_time(0.0) == 50.0
+    assert result.excluded.keys() == {(0, 1), (3, 1)}
+    assert result.clocks[2, 1].run_time(0.0) == 50.0
 
 
 def test_two_unset_wall_clocks_do_not_confirm_each_other():
@@ -337,7 +346,8 @@ def test_nodes_on_a_second_machine_drift_together():
     field.talk((1, 1), (0, 1))
     on_one_machine(field, (1, 1), (2, 1))
     clocks = align(field.incarnations).clocks
-    assert clocks[2, 1].method == DATAGRAMS and max(field.errors(clocks).values()) < 0.02
+    assert clocks[2, 1].method == DATAGRAMS
+    assert max(field.errors(clocks).values()) < 0.02
 
 
 def test_a_shared_clock_that_the_datagrams_contradict_is_ignored():
@@ -365,7 +375,8 @@ def test_a_single_delayed_event_does_not_shift_an_aligned_clock():
         (field.local_time(a, 209.0), field.local_time(b, 209.6))
     )  # it waited for a repair
     clocks = align(field.incarnations).clocks
-    assert max(field.errors(clocks).values()) < 0.01 and clocks[b].error < 0.02
+    assert max(field.errors(clocks).values()) < 0.01
+    assert clocks[b].error < 0.02
 
 
 def test_a_replayed_event_does_not_override_an_earlier_accurate_contact():
@@ -378,7 +389,8 @@ def test_a_replayed_event_does_not_override_an_earlier_accurate_contact():
     field.talk(c, b, jitter=0.001, span=(400, 415))
     field.incarnations[c].deliveries[b].append((field.local_time(b, 395.0), field.local_time(c, 399.4)))
     clocks = align(field.incarnations).clocks
-    assert max(field.errors(clocks).values()) < 0.02 and clocks[c].error < 0.05
+    assert max(field.errors(clocks).values()) < 0.02
+    assert clocks[c].error < 0.05
 
 
 def replay(field: Field, a, b, published: float, late: float) -> None:
@@ -398,7 +410,8 @@ def test_an_event_that_is_replayed_late_moves_no_clock(meetings, a, b):
     field.talk(a, b, span=(100, 170))
     field.talk(b, a, span=(250, 550))
     replay(field, a, b, 310, 195)
-    assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05 and not notes(field.incarnations)
+    assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05
+    assert not notes(field.incarnations)
 
 
 def test_a_receive_only_node_is_aligned_by_datagrams_rather_than_a_late_event():
@@ -409,8 +422,10 @@ def test_a_receive_only_node_is_aligned_by_datagrams_rather_than_a_late_event():
     assert note.startswith("node 2, epoch 1: aligned by events alone")
     field.talk(B, C, span=(400, 900))
     clocks = align(field.incarnations).clocks
-    assert field.errors(clocks)[C] < 0.05 and not notes(field.incarnations)
-    assert clocks[C].method == ONE_WAY and math.isnan(clocks[C].error), "nothing bounds its error"
+    assert field.errors(clocks)[C] < 0.05
+    assert not notes(field.incarnations)
+    assert clocks[C].method == ONE_WAY, "nothing bounds its error"
+    assert math.isnan(clocks[C].error), "nothing bounds its error"
 
 
 @pytest.mark.parametrize("step", [40, -40])
@@ -429,7 +444,8 @@ def test_a_host_that_stalls_and_then_reads_its_datagrams_has_a_consistent_clock(
     meet(field, A, B)
     heard = field.incarnations[B].heard[A]
     heard[:] = [(counter, 500.0 if 300 < t < 500 else t) for counter, t in heard]
-    assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05 and not notes(field.incarnations)
+    assert max(field.errors(align(field.incarnations).clocks).values()) < 0.05
+    assert not notes(field.incarnations)
 
 
 def test_a_whole_group_is_excluded_if_its_wall_clock_is_disproved():
@@ -439,7 +455,8 @@ def test_a_whole_group_is_excluded_if_its_wall_clock_is_disproved():
     for incarnation in field.incarnations.values():
         incarnation.wall_offsets = [WALL_CLOCK] * 2
     excluded = align(field.incarnations).excluded
-    assert excluded.keys() == {(0, 2), (3, 2)} and "node 0 would run twice" in excluded[3, 2]
+    assert excluded.keys() == {(0, 2), (3, 2)}
+    assert "node 0 would run twice" in excluded[3, 2]
 
 
 def test_consistent_walks_get_notes_only_for_alignment_by_events_alone():

@@ -40,7 +40,7 @@ def max_error(field: Field) -> float:
     result = align(field.incarnations)
     errors = field.errors(result.clocks)
     for name, clock in result.clocks.items():
-        assert errors[name] < 0.05 or result.conflicts and not errors[name] > clock.error, (
+        assert errors[name] < 0.05 or (result.conflicts and not errors[name] > clock.error), (
             name,
             errors[name],
             clock.error,
@@ -72,7 +72,8 @@ def test_consistent_samples_outweigh_forged_ones_that_replace_one_direction():
     field.talk(A, B, every=3.0)
     field.talk(B, A, every=20.0)
     forge(field, A, B, lambda: -field.rng.uniform(5, 60), instead=True)
-    assert max_error(field) < 0.05 and align(field.incarnations).conflicts.keys() == {(A, B)}
+    assert max_error(field) < 0.05
+    assert align(field.incarnations).conflicts.keys() == {(A, B)}
 
 
 @pytest.mark.parametrize("shift", [0.3, 20.0])
@@ -85,7 +86,8 @@ def test_a_self_consistent_forged_contact_widens_the_bound(shift, span):
     forge(field, B, A, lambda: shift, span)
     max_error(field)
     result = align(field.incarnations)
-    assert result.conflicts[A, B] >= shift and not result.clocks[B].error < shift
+    assert result.conflicts[A, B] >= shift
+    assert not result.clocks[B].error < shift
 
 
 @pytest.mark.parametrize("span", [(20, 200), (700, 900)], ids=["meanwhile", "long after"])
@@ -128,7 +130,9 @@ def test_one_wrong_record_among_many_true_ones_costs_no_accuracy():
     meet(field, A, B)
     field.incarnations[B].heard[A].append((40, field.incarnations[B].heard[A][39][1] - 30))
     result = align(field.incarnations)
-    assert not result.conflicts and result.clocks[B].method == DATAGRAMS and result.clocks[B].error < 0.05
+    assert not result.conflicts
+    assert result.clocks[B].method == DATAGRAMS
+    assert result.clocks[B].error < 0.05
 
 
 def test_consistent_walks_have_no_conflicts():

@@ -61,7 +61,7 @@ def walk(
     for t in range(7, until, 30):
         event = {"client": "a", "event": f"0.1.{t}"}
         add(0, t, "published", **event, bytes=0, attributes=[])
-        if awake(t, 0) and (near(0, 1, t) or len(incarnations) > 2 and near(0, 2, t) and near(1, 2, t)):
+        if awake(t, 0) and (near(0, 1, t) or (len(incarnations) > 2 and near(0, 2, t) and near(1, 2, t))):
             add(1, t + DELAY, "delivered", **event, hops=1, published=own(0, t), recovered=False)
     files = {f"n{node}": sorted(incarnation, key=lambda one: one["t"]) for node, incarnation in incarnations.items()}
     return collect([write(tmp_path / "in", **files)], tmp_path / "run", NodeConfig())
@@ -74,7 +74,8 @@ def delays(result: CollectResult) -> list[float]:
 @pytest.mark.parametrize("drift", [3e-5, -3e-5])
 def test_a_pair_that_separates_stays_aligned_through_its_relay(tmp_path, drift):
     result = walk(tmp_path, 1800, [1, 1 + drift, 1 - 1e-5], lambda a, b, t: (a, b) != (0, 1) or t < 100)
-    assert delays(result) == pytest.approx([DELAY] * 60, abs=0.002) and result.notes == []
+    assert delays(result) == pytest.approx([DELAY] * 60, abs=0.002)
+    assert result.notes == []
 
 
 @pytest.mark.parametrize(
@@ -107,7 +108,8 @@ def test_datagrams_measure_a_suspend_that_the_wall_clock_has_rounded(tmp_path, s
     relayed = lambda a, b, t: b == 2
     result = walk(tmp_path, 600, [1] * 3, relayed, asleep, lambda node, t: off * (node == sleeper and t >= 330))
     assert delays(result) == pytest.approx([DELAY] * len(delays(result)), abs=0.002)
-    assert len(result.notes) == 1 and max(clock.error for clock in result.clocks.values()) < 0.02
+    assert len(result.notes) == 1
+    assert max(clock.error for clock in result.clocks.values()) < 0.02
 
 
 @pytest.mark.parametrize("off", [-0.9, 0.5])

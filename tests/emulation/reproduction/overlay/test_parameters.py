@@ -60,4 +60,5 @@ def test_bad_parameters_are_reported(values, said):
 )
 def test_warnings(values, message, fix):
     [warning] = Parameters.of(values).warnings()
-    assert message in warning and not list(Parameters.of(values | fix).warnings())
+    assert message in warning
+    assert not list(Parameters.of(values | fix).warnings())

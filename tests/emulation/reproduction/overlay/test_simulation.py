@@ -74,7 +74,8 @@ def test_replacement_links_restore_a_tree_after_any_number_of_breaks(seed, rule,
             assert change.lost in graph.edges
             graph.remove(*change.lost)
             continue
-        assert (path[0], path[-1]) == change.lost and len(set(path)) == len(path)
+        assert (path[0], path[-1]) == change.lost
+        assert len(set(path)) == len(path)
         assert path[turn] not in graph.part(path[turn + 1])
         graph.add(path[turn], path[turn + 1])
         assert all(b in graph.near[a] for a, b in zip(path, path[1:]))
@@ -159,7 +160,8 @@ def test_event_losses_are_independent_of_other_random_draws():
     assert abs(lost.mean()) < 0.004  # 4 standard deviations
     for other in (np.roll(lost, 1, 0), np.roll(lost, 1, 1), np.roll(lost, (1, 1), (0, 1))):
         assert abs((lost * other).mean()) / 0.09 < 0.012
-    assert not any(loses(salt, 1, 0.0) for salt in salts) and all(loses(salt, 1, 1.0) for salt in salts)
+    assert not any(loses(salt, 1, 0.0) for salt in salts)
+    assert all(loses(salt, 1, 1.0) for salt in salts)
     often = {salt for salt in salts if loses(salt, 3, 0.3)}
     assert {salt for salt in salts if loses(salt, 3, 0.2)} < often  # a better link loses no other events
 
@@ -252,7 +254,8 @@ def test_outside_the_core_subscriptions_change():
     busy = write(Parameters(seed=3, core=0.5, subscribers=0.5))
     assert all(change.wanted and change.at < 2 for change in calm.subscriptions)
     late = [change for change in busy.subscriptions if change.at > 2]
-    assert late and not {change.node for change in late} & set(busy.core)
+    assert late
+    assert not {change.node for change in late} & set(busy.core)
     assert sum(change.wanted for change in late) * 2 == len(late)
 
 
@@ -277,16 +280,20 @@ LOSSY = {
 @pytest.mark.parametrize("algorithm", RECOVERIES)
 def test_recovery_restores_only_events_lost_on_lossy_links(algorithm):
     alone, result = (overlay.run(Parameters.of(LOSSY | {"recovery": name})) for name in ("none", algorithm))
-    assert result["published"] == alone["published"] and result["due"] == alone["due"]
+    assert result["published"] == alone["published"]
+    assert result["due"] == alone["due"]
     # each link loses the same events in both runs, so recovery only adds deliveries
     assert [made - came for made, came in zip(result["made"], result["recovered"])] == alone["made"]
     span = slice(10, 20)
     missing = sum(alone["due"][span]) - sum(alone["made"][span])
     assert missing > 100
     assert sum(result["recovered"][span]) > 0.25 * missing
-    assert result["wrong"] == 0 and result["late"][0] <= result["late"][1] <= result["late"][2] <= 4.0
+    assert result["wrong"] == 0
+    assert result["late"][0] <= result["late"][1] <= result["late"][2] <= 4.0
     assert result["recovery"]["GOSSIP_ANSWER"]["messages"] >= sum(result["recovered"][span])
-    assert alone["recovery"] == {} and sum(alone["recovered"]) == 0 and alone["late"] == []
+    assert alone["recovery"] == {}
+    assert sum(alone["recovered"]) == 0
+    assert alone["late"] == []
 
 
 @pytest.mark.extended
@@ -297,7 +304,8 @@ def test_recovery_works_across_link_breaks(algorithm):
     missing = sum(alone["due"][10:]) - sum(alone["made"][10:])
     assert missing > 20
     assert sum(result["due"][10:]) - sum(result["made"][10:]) < missing
-    assert sum(result["recovered"]) > 0 and result["wrong"] == 0
+    assert sum(result["recovered"]) > 0
+    assert result["wrong"] == 0
 
 
 @pytest.mark.extended
@@ -326,9 +334,11 @@ def test_a_recovered_event_goes_only_to_subscriptions_older_than_the_event():
     assert dispatcher.core.deliver_recovered(event, 0.5) == 0
     dispatcher.routing.subscribe("c", pattern(3))
     dispatcher.since[pattern(3).hash] = 0.6  # too late
-    assert dispatcher.core.deliver_recovered(event, 0.5) == 0 and event[5].got == event[5].recovered == 0
+    assert dispatcher.core.deliver_recovered(event, 0.5) == 0
+    assert event[5].got == event[5].recovered == 0
     dispatcher.since[pattern(3).hash] = 0.4
-    assert dispatcher.core.deliver_recovered(event, 0.5) == 1 and event[5].got == event[5].recovered == 1
+    assert dispatcher.core.deliver_recovered(event, 0.5) == 1
+    assert event[5].got == event[5].recovered == 1
 
 
 def test_every_message_of_recovery_has_a_size():

@@ -146,7 +146,8 @@ def test_every_event_is_delivered_after_convergence(protocol, reading, replaceme
     )
     settled = slice(52, 60)
     assert sum(result["due"][settled]) == sum(result["made"][settled]) > 0
-    assert sum(result["made"]) < sum(result["due"]) and result["wrong"] == 0
+    assert sum(result["made"]) < sum(result["due"])
+    assert result["wrong"] == 0
 
 
 @pytest.mark.extended
@@ -158,11 +159,9 @@ def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
         overlay.run(Parameters.of(SMALL | {"seed": seed, "rate": rate, "core": core, "memory": memory}))
         for memory in ("sent", "none")
     )
-    assert (
-        ours["sent"] == literal["sent"]
-        and ours["messages"] == literal["messages"]
-        and ours["wrong"] == literal["wrong"]
-    )
+    assert ours["sent"] == literal["sent"]
+    assert ours["messages"] == literal["messages"]
+    assert ours["wrong"] == literal["wrong"]
 
 
 @pytest.mark.extended
@@ -186,7 +185,8 @@ def test_links_between_any_two_partitions_also_restore_a_tree(seed, rule, rate):
         assert new[0] not in graph.part(new[1])
         assert change.reconnects == (new[0] in mine[0] and new[1] in mine[1])
         graph.add(*new)
-        assert max(map(len, graph.near)) <= 4 and all(b in graph.near[a] for a, b in zip(change.path, change.path[1:]))
+        assert max(map(len, graph.near)) <= 4
+        assert all(b in graph.near[a] for a, b in zip(change.path, change.path[1:]))
         if rule == "end_any" and all(len(graph.near[end]) < 4 for end in change.lost):
             assert set(new) & set(change.lost)  # both had room, also before
     assert len(graph.part(0)) == 25
@@ -208,7 +208,9 @@ def test_replacement_rules_differ_only_when_breaks_overlap(free, own):
 def test_random_trees_respect_the_degree_limit_and_are_numbered_from_a_root(count, degree, seed, grow):
     edges = grow(count, degree, random.Random(seed))
     graph = Graph(count, degree, edges)
-    assert len(edges) == count - 1 and len(graph.part(0)) == count and max(map(len, graph.near)) <= degree
+    assert len(edges) == count - 1
+    assert len(graph.part(0)) == count
+    assert max(map(len, graph.near)) <= degree
     far = graph.distances(0)
     assert far == sorted(far)
 

@@ -48,7 +48,7 @@ def test_weights_match_table_two_and_name_existing_messages():
     reconciling = {
         name
         for name, table in schema.messages().items()
-        if table.family == "reconcile" and table.scope == "link" or name == "INFORMED_ACTIVATE"
+        if (table.family == "reconcile" and table.scope == "link") or name == "INFORMED_ACTIVATE"
     }
     assert reconciling <= set(weights), "a message of a reconciler without a weight would be free"
 
@@ -104,9 +104,8 @@ def test_an_interpretation_changes_only_the_runs_that_it_affects():
     )
     assert len(literal) == len(as_nodes)
     read = [one for one in literal if one not in as_nodes]
-    assert {one["protocol"] for one in read} == {"timed", "notified", "informed"} and all(
-        one["memory"] == "none" for one in read
-    )
+    assert {one["protocol"] for one in read} == {"timed", "notified", "informed"}
+    assert all(one["memory"] == "none" for one in read)
     assert not {one.get("protocol") for one in literal if one in as_nodes} & {"timed", "notified", "informed"}
     baseline = DYNAMIC_TOPOLOGY.baseline(
         {"protocol": "informed", "flush": "none", "memory": "none", "entries": "kept", "rate": 30}
@@ -158,10 +157,8 @@ def test_verdicts_on_interpretations_follow_the_data():
     beats = claims.never_above("18c", ("timed, kept",))
     assert beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 4.0}))[1] == "agrees"
     text, verdict = beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 6.0}))
-    assert (
-        verdict == "differs"
-        and text == "the smallest improvement is -20.0 %, for timed, kept at 400; at 400: strawman 5, timed, kept 6"
-    )
+    assert verdict == "differs"
+    assert text == "the smallest improvement is -20.0 %, for timed, kept at 400; at 400: strawman 5, timed, kept 6"
     totals = filled("24 totals", events={1.0: 1000.0}, strawman={1.0: 500.0}, informed={1.0: 300.0})
     assert claims.in_all("strawman", 2)(totals) == ("500 to 1000 messages in the run: 1:2.0", "agrees")
     assert claims.in_all("informed", 10)(totals)[1] == "differs"
@@ -189,7 +186,8 @@ def test_the_rec_claim_can_count_only_messages_with_patterns():
 def test_totals_count_all_events_and_the_overhead_after_the_first_break():
     one = result(SUB={"messages": 7, "patterns": 7})
     scalar = DYNAMIC_TOPOLOGY.quantities.scalar
-    assert scalar("good in all", one) == 80 * 10 - 80 and scalar("overhead in all", one) == 7 + 50
+    assert scalar("good in all", one) == 80 * 10 - 80
+    assert scalar("overhead in all", one) == 7 + 50
     assert scalar("good", one) == (40 * 10 - 40) / 4
 
 

@@ -134,9 +134,9 @@ def test_push_verdict_uses_recovered_fraction():
         patterns_delivery={"none": {18: 50, 280: 80}, "push": {18: 90, 280: 88}, "publisher_pull": {18: 75, 280: 90}}
     )
     one = verdict("push suffers", found)
-    assert (
-        one.verdict == "agrees" and "push 80 and 40 %" in one.measured and "publisher pull 50 and 50 %" in one.measured
-    )
+    assert one.verdict == "agrees"
+    assert "push 80 and 40 %" in one.measured
+    assert "publisher pull 50 and 50 %" in one.measured
     found.points["patterns-delivery", "push", 280] = Point(96, 96, 96, 3)
     assert verdict("push suffers", found).verdict == "differs"
 
@@ -156,7 +156,8 @@ def test_the_gap_over_radio_is_measured_against_the_physical_bound():
     )
     one = verdict("where they do not", found)
     assert one.verdict == "agrees"
-    assert "push 60 % for +100 B" in one.measured and "publisher pull -10 % for +300 B" in one.measured
+    assert "push 60 % for +100 B" in one.measured
+    assert "publisher pull -10 % for +300 B" in one.measured
     assert "combined 50 % for +400 B" in one.measured
 
 
@@ -203,8 +204,11 @@ def test_runs_of_both_simulators_produce_the_page(tmp_path):
         found.tables.at("once-delivery", "none", 0.1).mean <= found.tables.at("once-delivery", "bound", 0.1).mean <= 100
     )
     page = found.page.read_text()
-    assert 'id="figure-loss"' in page and 'id="figure-once"' in page and "Epidemic algorithms" in page
-    assert (tmp_path / "figure-once-delivery.svg").exists() and not (tmp_path / "figure-loss-said.svg").exists()
+    assert 'id="figure-loss"' in page
+    assert 'id="figure-once"' in page
+    assert "Epidemic algorithms" in page
+    assert (tmp_path / "figure-once-delivery.svg").exists()
+    assert not (tmp_path / "figure-loss-said.svg").exists()
     assert (tmp_path / "figure-loss-said.csv").read_text().startswith("series,loss,mean")  # the numbers of all panels
     torn = next(iter((tmp_path / "results").glob("*.json")))
     torn.write_bytes(torn.read_bytes()[:-9])

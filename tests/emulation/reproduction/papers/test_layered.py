@@ -17,7 +17,8 @@ def test_a_small_run_of_each_panel_has_its_quantity():
     for panel in LAYERED.panels:
         given = run_params(panel, panel.series[0], panel.sweep[1][-1], 1, {}) | {"brokers": 5, "periods": 2}
         result = results.get(str(given)) or results.setdefault(str(given), simulators.execute(given))
-        assert "failed" not in result and scalar(panel.quantity, result) >= 0
+        assert "failed" not in result
+        assert scalar(panel.quantity, result) >= 0
 
 
 def verdicts(**changed):

@@ -12,7 +12,8 @@ from roamcast.topologies.inheritance import override_layer
 
 def test_each_series_is_a_scenario_with_its_own_node():
     scenarios = [topologies.build(override_layer(run, {}, "")) for run in required_runs(MESH, MESH.panels, 1, {})]
-    assert len(scenarios) == 21 and len({scenario.node.model_dump_json() for scenario in scenarios}) == 7
+    assert len(scenarios) == 21
+    assert len({scenario.node.model_dump_json() for scenario in scenarios}) == 7
 
 
 @pytest.mark.parametrize(

@@ -68,8 +68,10 @@ def test_the_sweep_produces_the_page(tmp_path):
     )
     assert {name for name in SCALAR if SCALAR[name](one) is None} <= {"involved"}
     text = found.page.read_text()
-    assert "a link is replaced by" not in text and "subscription table matched the one" not in text
-    assert "nothing is delivered twice" in text and text.count("<svg") == len([p for p in SMALL.panels if p.drawn])
+    assert "a link is replaced by" not in text
+    assert "subscription table matched the one" not in text
+    assert "nothing is delivered twice" in text
+    assert text.count("<svg") == len([p for p in SMALL.panels if p.drawn])
     safety = next(verdict for verdict in found.verdicts if verdict.figure == "safety")
     assert safety.verdict == "agrees"  # based on the available runs, without the speed sweep
     assert all(name in safety.measured for name in ("strawman 0", "path 0", "flood 0"))

@@ -199,7 +199,8 @@ def test_real_runs_become_points_and_verdicts(tmp_path):
         store.write(tmp_path / f"{store.key(given)}.json", simulators.execute(given))
     found = aggregate.build(small, panels, 1, common, tmp_path)
     said = {one.says: one.verdict for one in verdicts.judge(small.claims, found)}
-    assert not found.missing and found.compared == 3
+    assert not found.missing
+    assert found.compared == 3
     assert said["the coordinated algorithm loses nothing"] == said["its losses are far from negligible"] == "agrees"
     aggregate.write_csv(small, panels[0], found, tmp_path / "figure.csv")
     assert (tmp_path / "figure.csv").read_text().startswith("series,length,mean")

@@ -119,7 +119,8 @@ def test_figures_share_their_runs():
 
     assert [runs("5.6"), runs("5.7"), runs("5.6", "5.7")] == [10, 35, 44]
     assert runs("5.10", "5.11", "5.13", "5.14") == 6
-    assert runs("5.12") == 3 and runs("5.12", "5.15", "5.16") == 3 + 2 * 4 * 3
+    assert runs("5.12") == 3
+    assert runs("5.12", "5.15", "5.16") == 3 + 2 * 4 * 3
 
 
 def test_curves_keep_their_labels_and_end_at_their_maximum_degree(ideal):
@@ -138,7 +139,8 @@ def test_the_evaluation_resumes(tmp_path):
     outcomes = [reproduce(evaluation, tmp_path, seeds=seeds) for seeds in (1, 2, 2)]
     assert [(one.done, one.tables.runs, one.tables.missing) for one in outcomes] == [(3, 3, []), (3, 6, []), (0, 6, [])]
     rows = list(csv.DictReader((tmp_path / "figure-5.8.csv").read_text().splitlines()))
-    assert len(rows) == 5 * 30 and {row["runs"] for row in rows} == {"2"}
+    assert len(rows) == 5 * 30
+    assert {row["runs"] for row in rows} == {"2"}
     assert {store.read(path)["parameters"][SEED] for path in (tmp_path / "results").iterdir()} == {1, 2}
 
 

@@ -124,14 +124,16 @@ def test_a_deviating_simulation_gets_the_verdict_differs(renewals, explained):
 
 def test_points_are_drawn_with_their_intervals():
     (axes,) = plots.chart(EVALUATION, EVALUATION.panels[1], ideal(half=0.1)).axes
-    assert axes.get_ylim() == (0, 3000) and len(axes.containers) == 6
+    assert axes.get_ylim() == (0, 3000)
+    assert len(axes.containers) == 6
     assert axes.containers[-1][2][0].get_segments()[0][:, 1] == approx([0.9 * 11_600, 1.1 * 11_600])
 
 
 @pytest.mark.extended
 def test_a_figure_of_the_analysis_needs_no_runs(tmp_path):
     done = here("reproduce", "self-stabilizing", "--figure", "3.10", "--out", "out", cwd=tmp_path)
-    assert done.returncode == 0 and done.stdout.startswith("0 runs")
+    assert done.returncode == 0
+    assert done.stdout.startswith("0 runs")
     assert "agrees     figure 3.10: x converges to 120,000" in done.stdout
     *_, last = csv.DictReader((tmp_path / "out" / "figure-3.10.csv").read_text().splitlines())
     assert float(last["mean"]) == approx(CompleteTree(500_000).entries, abs=1)

@@ -90,7 +90,8 @@ def test_the_defaults_are_tables_5_1_and_5_2():
     workload = Workload(Scenario(seed=1, ticks=10_000))
     config = Settings().config()
     _, costs, loads = workload.conditions[0]
-    assert workload.groups.shape == (50, 10) and all(len(set(one.group)) == 10 for one in workload.reassignments)
+    assert workload.groups.shape == (50, 10)
+    assert all(len(set(one.group)) == 10 for one in workload.reassignments)
     assert len(workload.event_times) == approx(50 * 10_000 / 5, rel=0.02)
     assert len(workload.reassignments) == approx(50 * 10_000 / 2500, rel=0.25)
     assert [costs.links.max(), costs.processing.max(), loads.min(), loads.max()] == approx([10, 10, 0.1, 1], rel=0.2)
@@ -117,19 +118,22 @@ def test_subscribers_are_placed_by_load_and_by_distance(locality):
 
 def test_gradual_change_reaches_the_result_of_abrupt_change_in_equal_steps():
     abrupt, slow = (Workload(SMALL._replace(change=change)).conditions for change in ("abrupt", "slow"))
-    assert list(abrupt) == [0, 25_000, 50_000] and list(slow) == [0, *range(26_000, 55_001, 1000)]
+    assert list(abrupt) == [0, 25_000, 50_000]
+    assert list(slow) == [0, *range(26_000, 55_001, 1000)]
     for part in (lambda now: now.loads, lambda now: now.costs.links, lambda now: now.costs.processing):
         assert not any(np.allclose(part(one), part(other)) for one, other in combinations(abrupt.values(), 2))
         assert np.allclose(list(map(part, slow.values())), np.linspace(part(abrupt[0]), part(abrupt[50_000]), 31))
     other_seed = Workload(SMALL._replace(change="abrupt", seed=2)).conditions[25_000]
-    assert (other_seed.delays == abrupt[25_000].delays).all() and (other_seed.loads != abrupt[25_000].loads).all()
+    assert (other_seed.delays == abrupt[25_000].delays).all()
+    assert (other_seed.loads != abrupt[25_000].loads).all()
 
 
 def test_all_initial_trees_are_equally_likely(monkeypatch):
     monkeypatch.setattr(jobs, "_delays", lambda seed, brokers: np.ones((brokers, brokers)))
     trees = [Workload(Scenario(seed, ticks=1, brokers=4, jobs=1, subscribers=1)).links for seed in range(160)]
     stars = sum(max(Tree(4, links).degrees) == 3 for links in trees)
-    assert len({frozenset(map(frozenset, links)) for links in trees}) == 16 and stars == approx(40, abs=15)
+    assert len({frozenset(map(frozenset, links)) for links in trees}) == 16
+    assert stars == approx(40, abs=15)
 
 
 # ---- the shortcuts ------------------------------------------------------------------------------------
@@ -202,7 +206,8 @@ def forwarded(scenario, settings, monkeypatch):
 def test_on_a_settled_tree_the_meter_equals_real_forwarding(monkeypatch):
     monkeypatch.setattr(jobs, "ABRUPT", (500, 900))
     sums, real = forwarded(SMALL._replace(reassigned=False, change="abrupt"), Settings("mst"), monkeypatch)
-    assert sums["exchanges"][1] > 3 and not sums["exchanges"][-1]
+    assert sums["exchanges"][1] > 3
+    assert not sums["exchanges"][-1]
     assert real[:, -1] == approx([sums["forwarding"][-1], sums["messages"][-1], 3 * sums["events"][-1]], rel=1e-9)
     assert sums["bound"][-1] < sums["forwarding"][-1] != sums["static forwarding"][-1]
 

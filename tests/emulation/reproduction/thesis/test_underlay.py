@@ -13,7 +13,9 @@ def test_the_thesis_underlay_has_two_links_per_node_on_both_levels():
     found = underlay.generate(np.random.default_rng(1))
     domains = found.links // 100
     across = domains[:, 0] != domains[:, 1]
-    assert found.places.shape == (10_000, 2) and 0 <= found.places.min() and found.places.max() < 1000
+    assert found.places.shape == (10_000, 2)
+    assert 0 <= found.places.min()
+    assert found.places.max() < 1000
     assert np.bincount(domains[~across, 0]).tolist() == [200] * 100
     assert len({frozenset(pair) for pair in domains[across].tolist()}) == across.sum() == 200
     assert len({(a, b) for a, b in np.sort(found.links).tolist() if a != b}) == 20_200
@@ -49,7 +51,9 @@ def test_the_nodes_in_a_square_follow_paretos_law():
 
 def test_delays_between_brokers_form_a_metric_and_depend_on_the_seed():
     delays = underlay.between_brokers(7, 30, 0.1, 6, 5)
-    assert delays.max() == 0.1 and (delays == delays.T).all() and ((delays == 0) == np.eye(30)).all()
+    assert delays.max() == 0.1
+    assert (delays == delays.T).all()
+    assert ((delays == 0) == np.eye(30)).all()
     assert (delays[:, None, :] <= delays[:, :, None] + delays[None] + 1e-12).all()
     assert (delays == underlay.between_brokers(7, 30, 0.1, 6, 5)).all()
     assert (delays != underlay.between_brokers(8, 30, 0.1, 6, 5)).any()

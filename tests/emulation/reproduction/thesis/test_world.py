@@ -35,8 +35,10 @@ def test_an_event_takes_the_delays_of_its_links_before_and_after_an_exchange():
     world.clock.run(2)
     publish(world, 2)
     world.clock.run(3)
-    assert outcomes == ["done"] and got == [(1.03, 2, 1), (2.005, 2, 2)]
-    assert sent[:3] == [("LOCK", 0, 1), ("LOCK", 1, 2), ("LOCK", 2, 0)] and world.messages == 2 + 3 + len(sent)
+    assert outcomes == ["done"]
+    assert got == [(1.03, 2, 1), (2.005, 2, 2)]
+    assert sent[:3] == [("LOCK", 0, 1), ("LOCK", 1, 2), ("LOCK", 2, 0)]
+    assert world.messages == 2 + 3 + len(sent)
     assert [sorted(link[:2] for link in one.routing.links) for one in world.brokers] == [
         [(0, 1), (0, 2)],
         [(0, 1)],

@@ -49,7 +49,8 @@ def from_kernel(data: bytes, flags: int = 3, cookie: int = 7, command: int = 2, 
 def fields(message: bytes) -> tuple[int, int, dict[int, bytes]]:
     """Parse one of our messages into (command, sequence, attributes), independently of the product code."""
     length, kind, _, sequence, _, command, _, _ = struct.unpack_from("=IHHIIBBH", message)
-    assert length == len(message) and kind == FAMILY
+    assert length == len(message)
+    assert kind == FAMILY
     found = {}
     at = 20
     while at < length:
@@ -99,7 +100,8 @@ def test_notifications_are_skipped_and_errors_identify_the_request():
 def test_a_received_frame_has_the_attributes_that_hwsim_requires(data, signal, rate):
     receiver = bytes.fromhex("060012345678")
     command, sequence, found = fields(frames.arrival(FAMILY, receiver, signal, frames.content(data, rate)))
-    assert command == 2 and sequence == frames.ARRIVAL
+    assert command == 2
+    assert sequence == frames.ARRIVAL
     assert found == {1: receiver, 3: data, 5: struct.pack("=I", rate), 6: struct.pack("=i", signal)}
 
 
@@ -108,8 +110,11 @@ def test_a_transmit_status_has_the_attributes_that_hwsim_requires(flags, rate, t
     sent = frames.Sent(bytes(30), flags, struct.pack("=Q", 99))
     sender = bytes.fromhex("060012345678")
     command, sequence, found = fields(frames.report(FAMILY, sender, sent, rate, tries, acknowledged, signal))
-    assert command == 3 and sequence == frames.REPORT
-    assert found[2] == sender and found[8] == struct.pack("=Q", 99) and found[6] == struct.pack("=i", signal)
+    assert command == 3
+    assert sequence == frames.REPORT
+    assert found[2] == sender
+    assert found[8] == struct.pack("=Q", 99)
+    assert found[6] == struct.pack("=i", signal)
     assert found[4] == struct.pack("=I", flags | 4 * acknowledged)
     assert found[7] == bytes([rate, min(tries, 255)]) + bytes([255, 0]) * 3  # index -1: not tried
 
@@ -120,7 +125,9 @@ def test_frames_convert_to_and_from_ethernet(both, kind, payload):
     data = frames.from_ethernet(ethernet)
     seen = RadioTap(radiotap.header(6_000_000, 5180) + data)
     assert bytes.fromhex(seen.addr1.replace(":", "")) + bytes.fromhex(seen.addr2.replace(":", "")) == both
-    assert seen.addr3 == frames.BSSID.hex(":") and seen.type == 2 and seen.subtype == 0
+    assert seen.addr3 == frames.BSSID.hex(":")
+    assert seen.type == 2
+    assert seen.subtype == 0
     assert frames.to_ethernet(data) == ethernet
     with_service = bytes([0x88]) + data[1:24] + b"\x05\0" + data[24:]
     assert frames.to_ethernet(with_service) == ethernet
@@ -130,10 +137,12 @@ def test_frames_convert_to_and_from_ethernet(both, kind, payload):
 def test_only_complete_data_frames_are_converted(data):
     assert frames.from_ethernet(data[:13]) is None
     if (ethernet := frames.to_ethernet(data)) is not None:
-        assert data[0] & 0x4C == 8 and ethernet[:12] == data[4:16]
+        assert data[0] & 0x4C == 8
+        assert ethernet[:12] == data[4:16]
     beacon = b"\x80" + bytes(60)
     nothing = b"\x48" + bytes(60)
-    assert frames.to_ethernet(beacon) is None and frames.to_ethernet(nothing) is None
+    assert frames.to_ethernet(beacon) is None
+    assert frames.to_ethernet(nothing) is None
 
 
 def test_rates_round_down_to_a_supported_rate():
@@ -156,9 +165,14 @@ def test_the_join_request_has_ssid_bssid_channel_and_rates():
         size, name = struct.unpack_from("=HH", whole, at)
         found[name] = whole[at + 4 : at + size]
         at += size + -size % 4
-    assert found[52] == b"roamcast" and len(found[6]) == 6 and found[6][0] & 3 == 2 and found[60] == b""
-    assert struct.unpack("=I", found[3]) == (5,) and struct.unpack("=I", found[38]) == (5180,)
-    assert found[36] == bytes([24, 72]) and struct.unpack("=I", found[107]) == (120,)  # in 500 and in 100 kbit/s
+    assert found[52] == b"roamcast"
+    assert len(found[6]) == 6
+    assert found[6][0] & 3 == 2
+    assert found[60] == b""
+    assert struct.unpack("=I", found[3]) == (5,)
+    assert struct.unpack("=I", found[38]) == (5180,)
+    assert found[36] == bytes([24, 72])
+    assert struct.unpack("=I", found[107]) == (120,)  # in 500 and in 100 kbit/s
 
 
 def test_generic_netlink_of_this_kernel_answers():
@@ -253,10 +267,12 @@ def test_signal_strengths_follow_the_model():
 @given(st.sampled_from(frames.RATES), st.sampled_from((2412, 5180)), st.none() | st.integers(-200, 200))
 def test_the_radiotap_header_is_read_by_scapy(rate, frequency, signal):
     seen = RadioTap(radiotap.header(rate, frequency, signal) + data_frame(0, 1))
-    assert seen.Rate == rate / 1e6 and seen.ChannelFrequency == frequency
+    assert seen.Rate == rate / 1e6
+    assert seen.ChannelFrequency == frequency
     assert ("5GHz" in seen.ChannelFlags) == (frequency > 5000)
     assert seen.dBm_AntSignal == (None if signal is None else max(-128, min(signal, 127)))
-    assert seen.addr2 == "02:00:00:00:00:00" and seen.len == 14 + (signal is not None)
+    assert seen.addr2 == "02:00:00:00:00:00"
+    assert seen.len == 14 + (signal is not None)
 
 
 def test_a_capture_of_radios_is_dissected_with_its_signals(tmp_path):
@@ -268,8 +284,11 @@ def test_a_capture_of_radios_is_dissected_with_its_signals(tmp_path):
     captures.flush()
     assert [data for _, data in pcap.read(tmp_path / "0.air.pcap")][1].endswith(body)
     heard, sent = dissect.lines(tmp_path / "0.air.pcap")
-    assert heard.startswith("00:00:01.500000 ") and "10.0.0.2" in heard and heard.endswith(" -61 dBm")
-    assert sent.startswith("00:00:01.750000 ") and not sent.endswith("dBm")
+    assert heard.startswith("00:00:01.500000 ")
+    assert "10.0.0.2" in heard
+    assert heard.endswith(" -61 dBm")
+    assert sent.startswith("00:00:01.750000 ")
+    assert not sent.endswith("dBm")
 
 
 def test_captures_of_other_worlds_stay_ethernet(tmp_path):

@@ -15,7 +15,8 @@ from tests.support.namespace import in_new_namespace
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to make a network namespace")
 def test_a_radio_that_never_joins_is_reported():
     output = in_new_namespace(lambda: radio.await_carrier("lo", 0.1))  # down, as it is in a new namespace
-    assert output.startswith("NotJoined: its radio lo did not join the ad hoc network in 0.1 s") and "netns" in output
+    assert output.startswith("NotJoined: its radio lo did not join the ad hoc network in 0.1 s")
+    assert "netns" in output
     radio.await_carrier("lo", 0.1)
 
 
@@ -43,5 +44,7 @@ def test_a_kernel_without_the_module_suggests_the_guest(tmp_path, monkeypatch, m
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     done = here("run", runs.LIBRARY / "chain-5.toml", "--world", "hwsim", "--no-analysis", "--out", "run", cwd=tmp_path)
-    assert done.returncode == 2 and not (tmp_path / "run").exists()
-    assert fragment in done.stderr and "`roamcast guest build`" in done.stderr
+    assert done.returncode == 2
+    assert not (tmp_path / "run").exists()
+    assert fragment in done.stderr
+    assert "`roamcast guest build`" in done.stderr

@@ -27,8 +27,10 @@ def test_ten_field_nodes_talk_over_ibss(tmp_path):
     found = json.loads((tmp_path / "field.json").read_text())
     print(json.dumps(found, indent=1))
     for name in ("all", "restarted", "interrupted"):
-        assert found[name].get("due") == 500 and found[name]["delivered"] == 500, (name, found)
-    assert found["exit"] == 0 and found["dead"] == []
+        assert found[name].get("due") == 500, (name, found)
+        assert found[name]["delivered"] == 500, (name, found)
+    assert found["exit"] == 0
+    assert found["dead"] == []
 
 
 @pytest.mark.needs("ip", "iw")
@@ -50,9 +52,11 @@ iw dev > left
     frames = (tmp_path / "frames").read_text().splitlines()
     print("\n".join(frames[:2]))
     others = [frame for frame in frames if "Beacon 02:00:00:00:01:00" in frame]  # the radio's own have no signal
-    assert others and all("manet" in frame and frame.endswith(" dBm") for frame in others)
+    assert others
+    assert all("manet" in frame and frame.endswith(" dBm") for frame in others)
     left = (tmp_path / "left").read_text()
-    assert left.count("Interface") == 1 and "type monitor" not in left
+    assert left.count("Interface") == 1
+    assert "type monitor" not in left
 
 
 def test_receptions_match_the_radio_model(tmp_path):
@@ -62,7 +66,8 @@ def test_receptions_match_the_radio_model(tmp_path):
     manifest = json.loads((run / "manifest.json").read_text())
     fidelity = manifest["fidelity"]
     print(output, json.dumps(fidelity, indent=1))
-    assert manifest["outcome"] == "complete" and manifest["world"] == "hwsim"
+    assert manifest["outcome"] == "complete"
+    assert manifest["world"] == "hwsim"
     assert fidelity["tap_drops"] == fidelity["tap_refused"] == fidelity["socket_drops"] == 0
     assert fidelity["valid"], fidelity["invalid_because"]
     found = reception.compare(run)
@@ -73,13 +78,15 @@ def test_receptions_match_the_radio_model(tmp_path):
     print("    m  pairs  heard   model")
     for span in found.bins:
         print(f"{span.least:5.0f} {span.pairs:6} {span.heard / span.pairs:6.3f} {span.expected / span.pairs:7.3f}")
-    assert found.decided > 2000 and found.lost == found.invented == 0
+    assert found.decided > 2000
+    assert found.lost == found.invented == 0
     # reception must vary with distance for the comparison to be meaningful
     assert len([span for span in found.bins if 0.05 < span.expected / span.pairs < 0.95]) >= 3
     for span in found.bins:
         assert abs(span.heard - span.expected) <= 4.0 * span.variance**0.5 + 1.0, span
     workload = manifest["workload"]
-    assert workload["published"] > 20 and workload["delivered"] > 50
+    assert workload["published"] > 20
+    assert workload["delivered"] > 50
 
 
 def test_nodes_read_the_signal_of_each_neighbor_from_the_radio(tmp_path):

@@ -26,8 +26,10 @@ def test_a_topology_script_needs_consent(scenario, tmp_path, capsys):
     assert main(["check", str(scenario)]) == 0
     assert main(["run", str(scenario), "--no-analysis", "--out", str(tmp_path / "run")]) == 2
     for output in capsys.readouterr():
-        assert str(tmp_path / "mine.py") in output and "--allow-commands" in output
-    assert not (tmp_path / "ran").exists() and not (tmp_path / "run").exists()
+        assert str(tmp_path / "mine.py") in output
+        assert "--allow-commands" in output
+    assert not (tmp_path / "ran").exists()
+    assert not (tmp_path / "run").exists()
 
 
 def test_the_script_of_a_base_is_found_next_to_the_base(scenario, tmp_path):

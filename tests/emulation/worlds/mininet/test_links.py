@@ -27,7 +27,8 @@ def test_a_frame_long_after_the_end_of_its_link_makes_the_links_unknown():
     now = 5.0
     links.follow(pair(500))
     links.heard(0, 1)
-    assert links.unknown is None and records == ["radio_up"] * 2 + ["radio_down"] * 2
+    assert links.unknown is None
+    assert records == ["radio_up"] * 2 + ["radio_down"] * 2
     now = 7.0
     links.heard(0, 1)
     assert "host b heard host a at 7.0 s" in links.unknown

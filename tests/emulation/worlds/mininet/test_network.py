@@ -84,7 +84,8 @@ def test_an_interface_that_cannot_move_is_reported():
             real_devices.move(3, "lo", space.fileno())
 
     output = in_new_namespace(job)
-    assert output.startswith("Failed: host 3: lo cannot be moved into its station") and "ip link" in output
+    assert output.startswith("Failed: host 3: lo cannot be moved into its station")
+    assert "ip link" in output
 
 
 @root
@@ -99,9 +100,8 @@ def test_a_station_that_never_joins_is_reported(monkeypatch):
         os.close(tap)
 
     output = in_new_namespace(job)
-    assert (
-        output.startswith("NotJoined: its radio wlan0 did not join the ad hoc network in 0.1 s") and "netns" in output
-    )
+    assert output.startswith("NotJoined: its radio wlan0 did not join the ad hoc network in 0.1 s")
+    assert "netns" in output
 
 
 def command(*words: str) -> list[str]:
@@ -134,16 +134,22 @@ def test_a_run_moves_captures_and_injects_its_faults(tmp_path):
     fidelity = manifest["fidelity"]
     (note,) = fidelity["notes"]  # none about the radio, which the scenario's own faults switch
     assert "no 802.11 capture for 3 of the hosts" in note
-    assert manifest["world"] == "mininet" and fidelity["valid"] and fidelity["medium"]["samples"] == 0
+    assert manifest["world"] == "mininet"
+    assert fidelity["valid"]
+    assert fidelity["medium"]["samples"] == 0
     assert fidelity["tap_drops"] == 0  # the crash drops a frame, and that is not the machine's fault
-    assert 0 < fidelity["positions"]["samples"] <= 46 and fidelity["receptions"] > 50
+    assert 0 < fidelity["positions"]["samples"] <= 46
+    assert fidelity["receptions"] > 50
     assert {(r["from"], r["to"]) for r in runs.of_kind(out, "radio_down")} == {(0, 2), (2, 0), (1, 2), (2, 1)}
     delivered = runs.of_kind(out, "delivered")
-    assert {r["node"] for r in delivered} == {0, 2} and len([r for r in delivered if r["node"] == 0]) > 8
+    assert {r["node"] for r in delivered} == {0, 2}
+    assert len([r for r in delivered if r["node"] == 0]) > 8
     assert any(r["t"] > 2.7 for r in delivered if r["node"] == 2)  # it is on the air again
     for host in range(3):
         stamps = [at / 1e9 - manifest["epoch"] for at, _ in pcap.read(out / "captures" / f"{host}.pcap")]
-        assert len(stamps) > 20 and 0.0 <= min(stamps) and max(stamps) < 5.0 + fidelity["nodes"]["worst"]
+        assert len(stamps) > 20
+        assert 0.0 <= min(stamps)
+        assert max(stamps) < 5.0 + fidelity["nodes"]["worst"]
     senders = {frame[6:12] for _, frame in pcap.read(out / "captures" / "0.pcap")}
     assert senders >= {addresses.mac(host) for host in range(3)}
 
@@ -157,7 +163,8 @@ def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     live = tmp_path / "run" / "live.json"
     end = time.monotonic() + TIMEOUT
     while not live.exists():
-        assert process.poll() is None and time.monotonic() < end
+        assert process.poll() is None
+        assert time.monotonic() < end
         time.sleep(0.05)
     supervisor = json.loads(live.read_text())["pid"]
     inside = members(supervisor)

@@ -63,7 +63,8 @@ def analysed(folder: Path, done: subprocess.CompletedProcess) -> RunResult:
     assert done.returncode == 0, done.stdout + done.stderr
     found = analyse_run(read(folder / "run"))
     print(found.numbers["ratio"], found.numbers["bound"], found.notes)
-    assert not any(one.deliveries for one in found.violations) and not found.run.invalid_because
+    assert not any(one.deliveries for one in found.violations)
+    assert not found.run.invalid_because
     return found
 
 
@@ -105,14 +106,17 @@ def test_an_ad_hoc_topology_has_its_own_links_and_bound(tmp_path, name):
     assert contacts(found) == expected
     assert found.numbers["bound"] == ((0, 2) in expected) == pytest.approx(found.numbers["ratio"], abs=0.2)
     copy = Path(topologies.load(tmp_path / "run" / "scenario.toml").topology)
-    assert copy.parent == tmp_path / "run" and body in copy.read_text()
+    assert copy.parent == tmp_path / "run"
+    assert body in copy.read_text()
 
 
 @pytest.mark.parametrize("name", UNKNOWN)
 def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name):
     body, reason = UNKNOWN[name]
     found = analysed(tmp_path, run_topology(tmp_path, body))
-    assert found.numbers["ratio"] > 0.8 and math.isnan(found.numbers["bound"]) and not contacts(found)
+    assert found.numbers["ratio"] > 0.8
+    assert math.isnan(found.numbers["bound"])
+    assert not contacts(found)
     assert any("no physical bound" in note and reason in note for note in found.notes)
     signals = found.tables.read("signals").to_pandas()
     assert signals.groupby(["sender", "receiver"])["signal"].nunique().eq(1).all()  # a relay's is not the source's
@@ -152,7 +156,9 @@ def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path,
 )
 def test_a_bad_topology_gives_a_one_line_error_and_leaves_nothing_behind(tmp_path, body, fragment):
     done = run_topology(tmp_path, body)
-    assert done.returncode == 2 and fragment in done.stderr.splitlines()[-1] and "Traceback" not in done.stderr
+    assert done.returncode == 2
+    assert fragment in done.stderr.splitlines()[-1]
+    assert "Traceback" not in done.stderr
     assert not (tmp_path / "run").exists()
 
 
@@ -165,7 +171,8 @@ def test_the_prompt_runs_commands_and_moves_stations(tmp_path):
         typed='sh ss -am -f netlink\npy sta2.setPosition("900,0,0")\nsta0 ping -c 1 sta1\n',
     )
     found = analysed(tmp_path, done)
-    assert "bytes from 10.0.0.2" in done.stdout and found.numbers["bound"] < 1
+    assert "bytes from 10.0.0.2" in done.stdout
+    assert found.numbers["bound"] < 1
     assert f"rb{2 * driver.RECEIVE_BUFFER}" in done.stdout  # wmediumd's socket; the kernel doubles the size
     assert any("moved a station" in note for note in found.notes)
 
@@ -199,11 +206,14 @@ def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, py
     done = start(tmp_path, *CLI, "guest", "run", "--", python, "example.py")
     found = analysed(tmp_path, done)
     output = done.stdout + done.stderr
-    assert contacts(found) == CHAIN and list(found.run.hosts.values()) == ["sta1", "sta2", "sta3"]
+    assert contacts(found) == CHAIN
+    assert list(found.run.hosts.values()) == ["sta1", "sta2", "sta3"]
     assert 0.1 < found.numbers["bound"] < 0.9
     assert found.numbers["ratio"] == pytest.approx(found.numbers["bound"], abs=0.05)
     movement = topologies.load(tmp_path / "run" / "scenario.toml").movement()
     assert [movement.positions(t)[2][0] for t in (0, 23)] == [90, 300]
     assert all((tmp_path / "run" / "captures" / f"{host}.pcap").stat().st_size > 1000 for host in range(3))
-    assert "another run in world mininet is active" in output and "second: the run did not start" in output
-    assert not (tmp_path / "second").exists() and "bytes from 10.0.0.2" in output
+    assert "another run in world mininet is active" in output
+    assert "second: the run did not start" in output
+    assert not (tmp_path / "second").exists()
+    assert "bytes from 10.0.0.2" in output

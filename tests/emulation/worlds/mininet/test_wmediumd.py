@@ -72,4 +72,5 @@ def test_reception_near_the_edge_of_the_range_is_undetermined():
     for share, certain in ((1.03, True), (1.01, False), (0.99, False), (0.97, True)):
         radio = UnitDiskRadio(range=float(distances) * share)
         found = probe.reception(movement, radio, propagation_of(radio, movement, 1), set(), edge=0.02)[0, 1]
-        assert math.isnan(found) != certain and (not certain or found == float(share > 1))
+        assert math.isnan(found) != certain
+        assert not certain or found == float(share > 1)

@@ -113,7 +113,8 @@ def started(folder: Path, text: str) -> subprocess.Popen:
     )
     end = time.monotonic() + TIMEOUT
     while not (folder / "run" / "live.json").exists():
-        assert process.poll() is None and time.monotonic() < end, process.communicate()
+        assert process.poll() is None, process.communicate()
+        assert time.monotonic() < end, process.communicate()
         time.sleep(0.1)
     return process
 
@@ -137,13 +138,18 @@ def test_ten_moving_stations_hear_exactly_those_in_range(tmp_path):
     fidelity = manifest["fidelity"]
     workload = manifest["workload"]
     print(json.dumps(fidelity, indent=1), workload)
-    assert manifest["outcome"] == "complete" and fidelity["valid"], fidelity["invalid_because"]
+    assert manifest["outcome"] == "complete", fidelity["invalid_because"]
+    assert fidelity["valid"], fidelity["invalid_because"]
     assert fidelity["tap_drops"] == fidelity["socket_drops"] == fidelity.get("capture_drops", 0) == 0
-    assert fidelity["positions"]["samples"] >= 199 and workload["published"] > 30 and workload["delivered"] > 30
+    assert fidelity["positions"]["samples"] >= 199
+    assert workload["published"] > 30
+    assert workload["delivered"] > 30
     near, far = _heard(out, manifest["epoch"])
     print("heard within 0.93 of the range:", near, "beyond 1.05:", far)
-    assert far[1] == 0 and far[0] > 100
-    assert near[0] > 500 and near[1] >= 0.97 * near[0]
+    assert far[1] == 0
+    assert far[0] > 100
+    assert near[0] > 500
+    assert near[1] >= 0.97 * near[0]
 
 
 def _heard(out: Path, epoch: float) -> tuple[list[int], list[int]]:
@@ -181,14 +187,16 @@ def test_a_station_that_crashes_is_off_the_air_and_joins_again(tmp_path):
     manifest = runs.manifest(out)
     assert manifest["fidelity"]["valid"], manifest["fidelity"]["invalid_because"]
     times = [record["t"] for record in runs.of_kind(out, "delivered") if record["node"] == 0]
-    assert any(t < 5.0 for t in times) and any(t > 12.0 for t in times)
+    assert any(t < 5.0 for t in times)
+    assert any(t > 12.0 for t in times)
     assert not any(6.0 < t < 9.0 for t in times)  # host 1 is the only way
     away = [
         at / 1e9 - manifest["epoch"]
         for at, frame in pcap.read(out / "captures" / "0.pcap")
         if frame[6:12] == addresses.mac(1)
     ]
-    assert not any(5.5 < t < 8.9 for t in away) and max(away) > 12.0
+    assert not any(5.5 < t < 8.9 for t in away)
+    assert max(away) > 12.0
 
 
 @pytest.mark.parametrize("victim", ["caller", "supervisor", "wmediumd"])
@@ -197,7 +205,8 @@ def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     supervisor = json.loads((tmp_path / "run" / "live.json").read_text())["pid"]
     inside = commands(supervisor)
     wmediumd = next(pid for pid, command in inside.items() if command.startswith("wmediumd"))
-    assert sum("mininet:sta" in command for command in inside.values()) == 3 and len(radios()) >= 3
+    assert sum("mininet:sta" in command for command in inside.values()) == 3
+    assert len(radios()) >= 3
     os.kill({"caller": process.pid, "supervisor": supervisor, "wmediumd": wmediumd}[victim], signal.SIGKILL)
     stdout, output = process.communicate(timeout=TIMEOUT)
     assert process.returncode == (-9 if victim == "caller" else 1), output
@@ -221,6 +230,7 @@ def test_a_real_device_replaces_a_station(tmp_path):
         "2": {"interface": port, "device": addresses.mac(2).hex(":"), "down_at": None}
     }
     delivered = [record for record in runs.of_kind(tmp_path / "run", "delivered") if record["node"] == 0]
-    assert len(delivered) >= 4 and {record["event"].partition(".")[0] for record in delivered} == {"2"}
+    assert len(delivered) >= 4
+    assert {record["event"].partition(".")[0] for record in delivered} == {"2"}
     at_port = {frame[6:12] for _, frame in pcap.read(tmp_path / "run" / "captures" / "2.pcap")}
     assert at_port == {addresses.mac(1), addresses.mac(2)}

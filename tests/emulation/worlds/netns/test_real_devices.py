@@ -95,9 +95,11 @@ def test_a_real_device_takes_part_like_any_other_host(tmp_path):
     assert sorted({r["node"] for r in runs.of_kind(ours, "node_started")}) == [0, 1]
     delivered = [r for r in runs.of_kind(ours, "delivered") if r["node"] == 0]
     # by way of host 1: 2 is out of 0's range
-    assert len(delivered) >= 4 and {r["event"].partition(".")[0] for r in delivered} == {"2"}
+    assert len(delivered) >= 4
+    assert {r["event"].partition(".")[0] for r in delivered} == {"2"}
     heard = {frame[6:12] for _, frame in pcap.read(ours / "captures" / "0.pcap")}
-    assert bytes.fromhex(address.replace(":", "")) not in heard and addresses.mac(1) in heard
+    assert bytes.fromhex(address.replace(":", "")) not in heard
+    assert addresses.mac(1) in heard
     at_port = [frame for _, frame in pcap.read(ours / "captures" / "2.pcap")]
     assert {frame[6:12] for frame in at_port} == {bytes.fromhex(address.replace(":", "")), addresses.mac(1)}
 
@@ -117,7 +119,8 @@ def test_a_port_that_goes_down_is_reported_and_the_run_goes_on(tmp_path):
         ours = runs.run(scenario, tmp_path / "run")
         os.waitpid(breaker, 0)
     because = runs.manifest(ours)["fidelity"]["invalid_because"]
-    assert len(because) == 1 and because[0].startswith(f"host 2's interface {PORT} went down at ")
+    assert len(because) == 1
+    assert because[0].startswith(f"host 2's interface {PORT} went down at ")
     assert runs.manifest(ours)["outcome"] == "complete"
 
 
@@ -131,7 +134,8 @@ def test_a_missing_interface_gives_a_one_line_error(tmp_path):
         text=True,
         timeout=TIMEOUT,
     )
-    assert done.returncode == 2 and not (tmp_path / "run").exists()
+    assert done.returncode == 2
+    assert not (tmp_path / "run").exists()
     assert done.stderr.splitlines()[-1].startswith(
         "roamcast: host 2: there is no interface rc-nothing for a host's radio; there are lo"
     )

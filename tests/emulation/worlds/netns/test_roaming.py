@@ -114,7 +114,8 @@ def check(came: list[str], *owed: list[str]) -> None:
     with safety():
         assert len(came) == len(set(came))
     for events in owed:
-        assert len(events) > 10 and [event for event in came if event in set(events)] == events
+        assert len(events) > 10
+        assert [event for event in came if event in set(events)] == events
 
 
 @pytest.mark.extended

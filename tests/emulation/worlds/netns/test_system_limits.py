@@ -51,7 +51,9 @@ def hide_path(path: str) -> tuple[str, ...]:
 
 def refused(done: subprocess.CompletedProcess, tmp_path: Path) -> str:
     """Assert that the run was refused and left nothing behind, and return its error message."""
-    assert done.returncode == 2 and done.stdout == "" and not (tmp_path / "run").exists(), done
+    assert done.returncode == 2, done
+    assert done.stdout == "", done
+    assert not (tmp_path / "run").exists(), done
     [sentence] = [line for line in done.stderr.splitlines() if not line.startswith("warning: ")]
     return sentence.removeprefix("roamcast: ")
 
@@ -127,10 +129,10 @@ def test_more_hosts_than_network_namespaces(tmp_path):
     assert sentence.startswith("no more network namespaces are allowed; raise the limit as root (sysctl user.max_net")
     done = run_command(tmp_path, preexec_fn=become_unprivileged({"max_net_namespaces": 2}))  # enough for the first two
     # host 2, or an earlier one where other tests have namespaces of this user just then
-    assert done.returncode == 2 and re.search(
-        r"host [012] cannot be created: no more network namespaces are allowed", done.stderr
-    ), done.stderr
-    assert "Traceback" not in done.stderr and runs.manifest(tmp_path / "run")["outcome"] == "failed"
+    assert done.returncode == 2, done.stderr
+    assert re.search(r"host [012] cannot be created: no more network namespaces are allowed", done.stderr), done.stderr
+    assert "Traceback" not in done.stderr
+    assert runs.manifest(tmp_path / "run")["outcome"] == "failed"
 
 
 @pytest.mark.extended
@@ -172,9 +174,11 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
     command = ["sh", "-c", "echo I cannot >&2; exit 3"]
     """,
     )
-    assert done.returncode == 3 and "Traceback" not in done.stderr
+    assert done.returncode == 3
+    assert "Traceback" not in done.stderr
     because = sorted(runs.manifest(tmp_path / "run")["fidelity"]["invalid_because"])
-    assert len(because) == 3 and all(f"- {reason}" in done.stderr for reason in because)
+    assert len(because) == 3
+    assert all(f"- {reason}" in done.stderr for reason in because)
     for host, (reason, why) in enumerate(
         zip(
             because,
@@ -186,7 +190,8 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
             strict=True,
         )
     ):
-        assert reason.startswith(f"host {host}'s command failed at 0.") and reason.endswith(f" s: {why}")
+        assert reason.startswith(f"host {host}'s command failed at 0.")
+        assert reason.endswith(f" s: {why}")
     assert (tmp_path / "run" / "programs" / "2.log").read_text() == "I cannot\n"
     assert {record["node"] for record in runs.of_kind(tmp_path / "run", "neighbor_up")} == {0, 1, 2}
 
@@ -209,10 +214,13 @@ def test_a_disk_that_fills(tmp_path):
     done = run_command(
         tmp_path, SHORT.replace("duration = 3", "duration = 120"), before=(*ROOT_OF_OWN, *on_it), out=small / "run"
     )
-    assert done.returncode == 1 and "Traceback" not in done.stderr, done
-    assert "The disk is full (" in done.stdout and f"its output is kept in {small}/run" in done.stdout
+    assert done.returncode == 1, done
+    assert "Traceback" not in done.stderr, done
+    assert "The disk is full (" in done.stdout
+    assert f"its output is kept in {small}/run" in done.stdout
     manifest = runs.manifest(kept)
-    assert manifest["outcome"] == "disk_full" and 1 < manifest["ended"] < 120
+    assert manifest["outcome"] == "disk_full"
+    assert 1 < manifest["ended"] < 120
     assert {record["node"] for record in runs.of_kind(kept, "neighbor_up")} == {0, 1, 2}
     assert (
         f"the run ended after {manifest['ended']:g} s of 120 s; later events do not count [incomplete-run]"

@@ -48,9 +48,10 @@ def test_hosts_in_namespaces_run_the_same_workload_as_in_the_simulator(tmp_path)
             ]
             for path in (ours, sim)
         ]
-        assert [[row[1:] for row in host] for host in found[0]] == [
-            [row[1:] for row in host] for host in found[1]
-        ] and any(found[1]), kind
+        assert [[row[1:] for row in host] for host in found[0]] == [[row[1:] for row in host] for host in found[1]], (
+            kind
+        )
+        assert any(found[1]), kind
         with safety():
             assert all(
                 late[0] >= due[0] - 0.001
@@ -58,9 +59,10 @@ def test_hosts_in_namespaces_run_the_same_workload_as_in_the_simulator(tmp_path)
                 for late, due in zip(mine, theirs, strict=True)
             ), kind
     published = runs.of_kind(sim, "published")
-    assert len(published) > 12 and sorted(
-        round(row["t"], 6) for row in published if "logged" in str(row["attributes"])
-    ) == pytest.approx([1.5, 3.25])
+    assert len(published) > 12
+    assert sorted(round(row["t"], 6) for row in published if "logged" in str(row["attributes"])) == pytest.approx(
+        [1.5, 3.25]
+    )
     assert (ours / "publications.csv").read_bytes() == (tmp_path / "log.csv").read_bytes()
 
 

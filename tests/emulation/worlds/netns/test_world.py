@@ -90,9 +90,12 @@ def test_a_run_produces_the_same_output_as_the_simulator(tmp_path):
     ours = run_on_time(scenario, tmp_path / "netns")
     sim = runs.run(scenario, tmp_path / "sim", run__world="sim")
     told = runs.manifest(ours)
-    assert told["outcome"] == "complete" and told["world"] == "netns"
-    assert told["fidelity"]["valid"] and told["fidelity"]["real_time"]
-    assert 5 <= told["seconds"] < 5 + TIMEOUT and told["ended"] == pytest.approx(5, abs=0.01)
+    assert told["outcome"] == "complete"
+    assert told["world"] == "netns"
+    assert told["fidelity"]["valid"]
+    assert told["fidelity"]["real_time"]
+    assert 5 <= told["seconds"] < 5 + TIMEOUT
+    assert told["ended"] == pytest.approx(5, abs=0.01)
 
     def events(directory: Path, kind: str) -> list[tuple]:
         return [(record["node"], record["event"]) for record in runs.of_kind(directory, kind)]
@@ -109,10 +112,12 @@ def test_a_run_produces_the_same_output_as_the_simulator(tmp_path):
             assert not schema.record_errors(record)
     truth = ("radio_up", "host_up")
     assert [{**r, "t": 0} for r in runs.of_kind(ours, *truth)] == [{**r, "t": 0} for r in runs.of_kind(sim, *truth)]
-    assert not (ours / "control").exists() and not (ours / "live.json").exists()
+    assert not (ours / "control").exists()
+    assert not (ours / "live.json").exists()
     for directory in (ours, sim):  # what was counted in the last second is recorded
         last = {record["node"]: record["t"] for record in runs.of_kind(directory, "traffic", "radio_traffic")}
-        assert sorted(last) == [-1, 0, 1, 2] and min(last.values()) >= 5
+        assert sorted(last) == [-1, 0, 1, 2]
+        assert min(last.values()) >= 5
     assert {"published": len(events(ours, "published")), "delivered": len(events(ours, "delivered"))} == told[
         "workload"
     ]
@@ -132,7 +137,8 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
     stamps = [at for at, _ in pcap.read(ours / "captures" / "1.pcap")]
     epoch = runs.manifest(ours)["epoch"]
     end = 5.1 + worst(runs.manifest(ours)["fidelity"])
-    assert all(0 <= at / 1e9 - epoch <= end for at in stamps) and any(at % 1000 for at in stamps)
+    assert all(0 <= at / 1e9 - epoch <= end for at in stamps)
+    assert any(at % 1000 for at in stamps)
     ports = {int.from_bytes(frame[34:36]) for frame in seen[1] if frame[12:14] == b"\x08\x00"}
     assert ports == {wire.PORT}
     for host, frames in enumerate(seen):
@@ -143,7 +149,8 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
         assert sources == {addresses.mac(other) for other in near}
     decided = [json.loads(line) for line in (ours / "captures" / "medium.jsonl").read_text().splitlines()]
     assert {"delivered", "lost", "collided"} <= set(decided[0])
-    assert any(line["lost"] for line in decided) and any(line["delivered"] for line in decided)
+    assert any(line["lost"] for line in decided)
+    assert any(line["delivered"] for line in decided)
     for host, frames in enumerate(seen):
         sent = sum(line["from"] == host and line["try"] == 1 for line in decided)
         assert sum(frame[6:12] == addresses.mac(host) for frame in frames) - sent in (0, 1)  # one on the air
@@ -175,7 +182,8 @@ def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     )
     ours = runs.run(runs.scenario_file(tmp_path, text), tmp_path / "run")
     fidelity = runs.manifest(ours)["fidelity"]
-    assert fidelity["invalid_because"] == [] and fidelity["nodes"]["worst"] < 1.4  # excludes the freeze of 1.5 s
+    assert fidelity["invalid_because"] == []
+    assert fidelity["nodes"]["worst"] < 1.4  # excludes the freeze of 1.5 s
     happened = [r for r in runs.of_kind(ours, "host_up", "host_down", "host_frozen", "host_thawed") if r["t"] > 0]
     assert [(r["kind"], r["host"], r.get("cause")) for r in happened] == [
         ("host_down", 0, "crash"),
@@ -200,7 +208,9 @@ def test_faults_occur_on_time_and_records_survive_a_crash(tmp_path):
     ]
     assert [r["node"] for r in runs.of_kind(ours, "node_stopped")] == [2]
     own = [r["t"] for r in runs.of_kind(ours, "published") if r["node"] == 0]
-    assert any(1.5 < t < 2.05 for t in own) and not any(crash + 0.1 < t < start for t in own) and own[-1] > 4.5
+    assert any(1.5 < t < 2.05 for t in own)
+    assert not any(crash + 0.1 < t < start for t in own)
+    assert own[-1] > 4.5
     frozen = [r["t"] for r in runs.of_kind(ours, "published") if r["node"] == 1]
     assert not any(freeze + 0.1 < t < thaw - 0.05 for t in frozen)
     assert sum(4.45 <= t for t in frozen) >= 5  # late, not left out
@@ -219,7 +229,8 @@ def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
         pid = supervisor(out)
         processes = family(pid)
         spaces = set(processes.values())
-        assert len(processes) == 5 and len(spaces) == 4  # supervisor, medium, three nodes; ours and theirs
+        assert len(processes) == 5
+        assert len(spaces) == 4  # supervisor, medium, three nodes; ours and theirs
         with safety():
             assert runs.interfaces() == before
         until(lambda: len(runs.of_kind(out, "node_started")) == 3, "the nodes do not start")
@@ -227,9 +238,11 @@ def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
         until(lambda: gone(processes), "processes that outlive the run")
         if victim != "caller":
             told, _ = process.communicate(timeout=TIMEOUT)
-            assert process.returncode == 1 and "killed" in told
+            assert process.returncode == 1
+            assert "killed" in told
             manifest = runs.manifest(out)
-            assert manifest["outcome"] == "failed" and "killed" in manifest["reason"]
+            assert manifest["outcome"] == "failed"
+            assert "killed" in manifest["reason"]
             assert not (out / "live.json").exists()
         else:
             until(lambda: not (out / "live.json").exists(), "the killed run still looks live")
@@ -250,12 +263,15 @@ def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
         for process, out in ((first, tmp_path / "a"), (second, tmp_path / "b")):
             process.send_signal(signal.SIGINT)
             told, _ = process.communicate(timeout=TIMEOUT)
-            assert process.returncode == 130 and "Interrupted" in told, told
+            assert process.returncode == 130, told
+            assert "Interrupted" in told, told
             manifest = runs.manifest(out)
-            assert manifest["outcome"] == "interrupted" and 1 < manifest["ended"] < 60
+            assert manifest["outcome"] == "interrupted"
+            assert 1 < manifest["ended"] < 60
             assert len(runs.of_kind(out, "node_started")) == 3
             last = {record["node"]: record["t"] for record in runs.of_kind(out, "traffic")}
-            assert len(last) == 3 and min(last.values()) > manifest["ended"] - 0.2
+            assert len(last) == 3
+            assert min(last.values()) > manifest["ended"] - 0.2
             heard = {frame[6:12] for _, frame in pcap.read(out / "captures" / "0.pcap")}
             with safety():
                 assert heard <= {addresses.mac(0), addresses.mac(1)}
@@ -272,10 +288,13 @@ def test_a_host_killed_from_outside_is_reported(tmp_path):
         victim = max(set(family(pid)) - strangers, key=runs.inner_pid)
         os.kill(victim, signal.SIGKILL)
         told, stderr = process.communicate(timeout=TIMEOUT)
-        assert process.returncode == 3 and "NOT VALID" in stderr and "killed externally (signal 9)" in stderr
+        assert process.returncode == 3
+        assert "NOT VALID" in stderr
+        assert "killed externally (signal 9)" in stderr
         assert re.search(r"^roamcast: expected load: about 0\.\d of", stderr, re.MULTILINE)
         watched = [line.split()[:2] for line in stderr.splitlines() if line.endswith(" 0")]
-        assert ["0", "up"] in watched and any(state == "down" for _, state in watched)
+        assert ["0", "up"] in watched
+        assert any(state == "down" for _, state in watched)
     assert [r["cause"] for r in runs.of_kind(out, "host_down")] == ["died"]
     assert not runs.manifest(out)["fidelity"]["valid"]
 
@@ -288,7 +307,8 @@ def test_exec_pub_and_sub_reach_a_host(tmp_path):
     text = CHAIN.replace("duration = 5", "duration = 300") + "[hosts]\nnames = ['ann', 'bob', 'carl']\n"
     with running(runs.scenario_file(tmp_path, text), out):
         shown = command("exec", str(out), "bob", "--", "ip", "-4", "-o", "address", "show", "wlan0")
-        assert shown.returncode == 0 and f"inet {addresses.ipv4(1)}/8" in shown.stdout
+        assert shown.returncode == 0
+        assert f"inet {addresses.ipv4(1)}/8" in shown.stdout
         assert command("exec", str(out), "1", "--", "sh", "-c", "exit 7").returncode == 7
         ask = (
             "import socket; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); "
@@ -322,7 +342,8 @@ def test_exec_pub_and_sub_reach_a_host(tmp_path):
         )
         assert "hello" in listener.communicate(timeout=TIMEOUT)[0]
         published = command("pub", "--run", str(out), "--host", "ann", "kind=x")
-        assert published.returncode == 0 and published.stdout.startswith("0.1."), published
+        assert published.returncode == 0, published
+        assert published.stdout.startswith("0.1."), published
         with heard.open("w") as file:
             subscriber = subprocess.Popen(
                 [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--run", str(out), "--host", "carl", 'kind = "x"'],
@@ -334,16 +355,14 @@ def test_exec_pub_and_sub_reach_a_host(tmp_path):
             "carl hears nothing of ann",
         )
         subscriber.terminate()
-        assert subscriber.wait(TIMEOUT) == 0 and json.loads(heard.read_text().splitlines()[0])["attributes"] == {
-            "kind": "x"
-        }
+        assert subscriber.wait(TIMEOUT) == 0
+        assert json.loads(heard.read_text().splitlines()[0])["attributes"] == {"kind": "x"}
         wrong = command("exec", str(out), "dora", "--", "true")
-        assert (
-            wrong.returncode == 2
-            and wrong.stderr == f'roamcast: {out}: found "dora", which is not a host; known: ann, bob, carl\n'
-        )
+        assert wrong.returncode == 2
+        assert wrong.stderr == f'roamcast: {out}: found "dora", which is not a host; known: ann, bob, carl\n'
     over = command("exec", str(out), "bob", "--", "true")
-    assert over.returncode == 2 and "over" in over.stderr
+    assert over.returncode == 2
+    assert "over" in over.stderr
 
 
 HELLO = """
@@ -400,7 +419,9 @@ def test_other_programs_beside_and_instead_of_the_node(tmp_path):
     assert sorted(r["node"] for r in runs.of_kind(ours, "node_started")) == [0, 2]
     assert (ours / "programs/0.log").read_text() == "I am 0 at 10.0.0.1\n"
     because = runs.manifest(ours)["fidelity"]["invalid_because"]
-    assert len(because) == 1 and "host 1's command failed" in because[0] and "exit code 4" in because[0]
+    assert len(because) == 1
+    assert "host 1's command failed" in because[0]
+    assert "exit code 4" in because[0]
     missing = text.replace('"sh", "-c"', '"no-such-program"', 1)
     with pytest.raises(WorldError, match="host 0's command no-such-program: there is no such program"):
         runs.run(runs.scenario_file(tmp_path, missing), tmp_path / "none")
@@ -438,10 +459,13 @@ def test_an_overloaded_run_is_reported(tmp_path):
             os.kill(medium, signal.SIGCONT)
             time.sleep(0.3)
         _, stderr = process.communicate(timeout=TIMEOUT)
-    assert process.returncode == 3 and "THIS RUN IS NOT VALID" in stderr
-    assert "how late the medium ran is" in stderr and "run.fidelity.medium = 10 ms" in stderr
+    assert process.returncode == 3
+    assert "THIS RUN IS NOT VALID" in stderr
+    assert "how late the medium ran is" in stderr
+    assert "run.fidelity.medium = 10 ms" in stderr
     fidelity = runs.manifest(out)["fidelity"]
-    assert not fidelity["valid"] and 0.3 < fidelity["medium"]["p99"] <= fidelity["medium"]["worst"]
+    assert not fidelity["valid"]
+    assert 0.3 < fidelity["medium"]["p99"] <= fidelity["medium"]["worst"]
 
 
 @pytest.mark.extended
@@ -459,9 +483,11 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
         check=False,
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)),
     )
-    assert done.returncode == 1 and "The disk is full (" in done.stdout, done
+    assert done.returncode == 1, done
+    assert "The disk is full (" in done.stdout, done
     manifest = runs.manifest(out)
-    assert manifest["outcome"] == "disk_full" and 0 < manifest["ended"] < 60
+    assert manifest["outcome"] == "disk_full"
+    assert 0 < manifest["ended"] < 60
     assert len(runs.of_kind(out, "node_started")) == 3
 
 
@@ -515,7 +541,8 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
         process.send_signal(signal.SIGINT)
         process.communicate(timeout=TIMEOUT)
     assert process.returncode == 130
-    assert not runs.of_kind(out, "node_started") and runs.of_kind(out, "host_up")
+    assert not runs.of_kind(out, "node_started")
+    assert runs.of_kind(out, "host_up")
 
 
 @pytest.mark.extended

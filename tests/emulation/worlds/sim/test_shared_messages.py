@@ -27,4 +27,5 @@ def test_records_and_captures_are_those_of_real_decoding(variant, tmp_path, monk
         self._decode = decode
 
     monkeypatch.setattr(Simulation, "__init__", without_cache)
-    assert digest("park-churn", SMALL | variant, tmp_path / "decoded") == shared and decoded
+    assert digest("park-churn", SMALL | variant, tmp_path / "decoded") == shared
+    assert decoded

@@ -28,7 +28,8 @@ def test_real_files_match_their_expected_values(path):
     facts = json.loads((TRACES / "expected.json").read_text())[path]
     trace = mobility.read(TRACES / path)
     links = trace.links
-    assert [*trace.names[:2], "...", trace.names[-1]] == facts["node_ids"] and not trace.warnings
+    assert [*trace.names[:2], "...", trace.names[-1]] == facts["node_ids"]
+    assert not trace.warnings
     assert (links.up[0], trace.duration, len(links)) == (facts["t_first"], facts["t_last"], facts["merged_contacts"])
     assert len(set(zip(links.i, links.j))) == facts["pairs_that_ever_meet"]
     assert (links.down - links.up).sum() == facts["total_contact_seconds"]
@@ -37,7 +38,8 @@ def test_real_files_match_their_expected_values(path):
 
 def test_the_haggle_file_has_the_closed_contacts_of_its_source():
     one, haggle = (mobility.read(TRACES / path).links.tolist() for path in (ONE, "derived/haggle_style.dat"))
-    assert set(haggle) <= set(one) and [down for *_, down in set(one) - set(haggle)] == [1768, 1768]
+    assert set(haggle) <= set(one)
+    assert [down for *_, down in set(one) - set(haggle)] == [1768, 1768]
 
 
 def test_a_link_dump_matches_its_movement_and_is_written_in_bonnmotion_style(tmp_path):
@@ -66,7 +68,8 @@ def test_a_link_dump_matches_its_movement_and_is_written_in_bonnmotion_style(tmp
 )
 def test_variants_are_recognized_read_and_summarized(tmp_path, text, options, spans, summary):
     trace = read(tmp_path, text, **options)
-    assert named_contacts(trace) == [("3", "7", *span) for span in spans] and summary in trace.summary()
+    assert named_contacts(trace) == [("3", "7", *span) for span in spans]
+    assert summary in trace.summary()
     for format in ("bonnmotion", "ns2"):
         with pytest.raises(TraceError, match="looks like .*; give format"):
             read(tmp_path, text, format)
@@ -130,8 +133,10 @@ def test_declarations_set_the_order_of_hosts_only_if_they_name_all(tmp_path, for
 def test_haggle_drops_devices_that_never_scan(tmp_path):
     text = "1 2 10 20 1 0\n1 9 15 30 1 0\n1 2 50 50 2 30\n2 1 15 25 1 0\n"
     trace = read(tmp_path, text, time_zero="file")
-    assert named_contacts(trace) == [("1", "2", 10, 25), ("1", "2", 50, 50)] and trace.names == ["1", "2"]
-    assert "external devices dropped (1)" in trace.summary() and not trace.warnings
+    assert named_contacts(trace) == [("1", "2", 10, 25), ("1", "2", 50, 50)]
+    assert trace.names == ["1", "2"]
+    assert "external devices dropped (1)" in trace.summary()
+    assert not trace.warnings
     assert read(tmp_path, text, "contacts").names == ["1", "2", "9"]
 
 

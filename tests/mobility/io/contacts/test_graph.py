@@ -39,7 +39,8 @@ CHAINS = {
 @pytest.mark.parametrize(("graph", "names"), CHAINS.values(), ids=CHAINS)
 def test_variants_give_links_that_last_for_any_duration(tmp_path, graph, names):
     movement = read(tmp_path, graph)
-    assert movement.names == names.split() and not movement.warnings
+    assert movement.names == names.split()
+    assert not movement.warnings
     assert movement.window(50, 1e7).contacts(1).tolist() == [(0, 1, 0, 1e7), (1, 2, 0, 1e7)]
 
 

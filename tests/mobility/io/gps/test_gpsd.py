@@ -24,12 +24,14 @@ def test_torn_repeated_and_empty_reports(tmp_path):
         "2024-01-01 00:00:05: " + tpv(5, alt=104),
     ]
     movement = read_log(tmp_path, "".join(lines), dimensions=3)
-    assert times_by_host(movement) == {"pi": [1, 3, 5]} and movement.trajectories[0].points[:, 2].tolist() == [
+    assert times_by_host(movement) == {"pi": [1, 3, 5]}
+    assert movement.trajectories[0].points[:, 2].tolist() == [
         100,
         102,
         104,
     ]
-    assert "damaged lines skipped (2)" in movement.assumptions and not movement.warnings
+    assert "damaged lines skipped (2)" in movement.assumptions
+    assert not movement.warnings
 
 
 def test_a_second_device_is_refused(tmp_path):

@@ -99,8 +99,10 @@ def test_tracks_with_one_name_are_numbered(tmp_path):
 
 @pytest.mark.parametrize("name", ["gpx/route.gpx", "gpx/constant_time.gpx", "gpx/sumo3.kml", "other/drive.geojson"])
 def test_a_track_without_times_gets_walking_speed_unless_a_step_is_given(name):
-    assert codes(sample(name)) == ["no-timestamps"] and "mean speed 1.4 m/s" in sample(name).summary()
-    assert not sample(name, step=10).warnings and set(np.diff(sample(name, step=10).trajectories[0].times)) == {10}
+    assert codes(sample(name)) == ["no-timestamps"]
+    assert "mean speed 1.4 m/s" in sample(name).summary()
+    assert not sample(name, step=10).warnings
+    assert set(np.diff(sample(name, step=10).trajectories[0].times)) == {10}
 
 
 def test_a_truncated_file_is_read_up_to_the_break(tmp_path):
@@ -135,10 +137,9 @@ def test_sumo_exports_agree():
     gpx = raw_sample("gpx/sumo3.gpx")
     kml = raw_sample("gpx/sumo3.kml")
     table = raw_sample("other/sumo3.gpsdat.txt", time_zero="first")
-    assert (
-        times_by_host(table) == times_by_host(gpx)
-        and sum(map(len, times_by_host(table).values())) == 56
-        and not table.warnings
-    )
-    assert table.positions(0)[0].tolist() == [5.06, 1.89] and table.present(0).sum() == 1
+    assert times_by_host(table) == times_by_host(gpx)
+    assert sum(map(len, times_by_host(table).values())) == 56
+    assert not table.warnings
+    assert table.positions(0)[0].tolist() == [5.06, 1.89]
+    assert table.present(0).sum() == 1
     assert all((a.points == b.points).all() for a, b in zip(gpx.trajectories, kml.trajectories, strict=True))

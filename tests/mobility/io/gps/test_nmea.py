@@ -28,7 +28,8 @@ def gga(clock: str) -> str:
 def test_the_sentences_of_one_epoch_are_joined(tmp_path):
     movement = read_log(tmp_path, gga("081437") + rmc("081437", "230808"), dimensions=3)
     assert times_by_host(movement) == {"pi": [datetime(2008, 8, 23, 8, 14, 37, tzinfo=UTC).timestamp()]}
-    assert movement.origin == (-33.5, -70.75) and movement.positions(0)[0, 2] == 520
+    assert movement.origin == (-33.5, -70.75)
+    assert movement.positions(0)[0, 2] == 520
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -53,7 +54,8 @@ def test_the_most_precise_sentence_of_an_epoch_is_used(tmp_path, order):
 )
 def test_dates_across_midnight_and_restarts(tmp_path, text, expected):
     movement = read_log(tmp_path, text)
-    assert times_by_host(movement) == {"pi": expected} and movement.origin == (-33.5, -70.75)
+    assert times_by_host(movement) == {"pi": expected}
+    assert movement.origin == (-33.5, -70.75)
 
 
 def test_a_noisy_serial_line(tmp_path):

@@ -34,7 +34,8 @@ def test_tcl_spellings_of_the_duration(tmp_path, params, packed):
         gzip.compress(params.encode()) if packed else params.encode()
     )
     movement = read(tmp_path, PLACED, "x.ns_movements")
-    assert movement.duration == 30 and not movement.warnings
+    assert movement.duration == 30
+    assert not movement.warnings
 
 
 @pytest.mark.parametrize(

@@ -101,7 +101,8 @@ def test_a_bonnmotion_export_is_the_same_movement_with_a_border(name):
 
 def test_a_node_without_a_position_starts_at_the_origin_if_it_moves(tmp_path):
     movement = read(tmp_path, PLACED + '$ns_ at 1 "$node_(1) setdest 4 5 6"\nset node_(4) [$ns_ node]\n')
-    assert movement.positions(0).tolist() == [[5, 6], [0, 0]] and codes(movement) == ["unplaced-hosts"]
+    assert movement.positions(0).tolist() == [[5, 6], [0, 0]]
+    assert codes(movement) == ["unplaced-hosts"]
     assert "unplaced hosts left out (1)" in movement.assumptions
 
 
@@ -152,7 +153,8 @@ def test_the_activity_file_is_found_if_mobility_occurs_twice_in_the_name(tmp_pat
 def test_the_activity_file_is_found_in_any_letter_case(tmp_path, name, side_file):
     write_files(tmp_path / name, {tmp_path / name: CARS, tmp_path / side_file: ACTIVITY})
     movement = mobility.read(tmp_path / name)
-    assert movement.present(20.0).tolist() == [False, False] and side_file in movement.summary()
+    assert movement.present(20.0).tolist() == [False, False]
+    assert side_file in movement.summary()
 
 
 @pytest.mark.parametrize(

@@ -135,7 +135,8 @@ def test_setup_commands_are_skipped(tmp_path, line):
 )
 def test_other_known_commands_are_counted(tmp_path, line):
     movement = read(tmp_path, PLACED + line + "\n")
-    assert "commands without movement skipped (1)" in movement.assumptions and not movement.warnings
+    assert "commands without movement skipped (1)" in movement.assumptions
+    assert not movement.warnings
     assert movement.positions(9.0).tolist() == [[5.0, 6.0]]
 
 

@@ -16,7 +16,8 @@ def test_both_formats_agree_with_the_mobility_script():
     assert new.names == old.names == ["1", "3", "4"]
     assert (new.positions(0) == old.positions(0)).all()
     assert (new.positions(0)[1:] == sample("ns2/core_patrol.scen").positions(0)).all()
-    assert "core_patrol.scen" in new.summary() and "core_patrol.scen" in old.summary()
+    assert "core_patrol.scen" in new.summary()
+    assert "core_patrol.scen" in old.summary()
 
 
 @pytest.mark.parametrize("script", ["file=walk.scen", "scriptfile\nwalk.scen"])

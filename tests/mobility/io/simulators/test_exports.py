@@ -39,7 +39,8 @@ def ansim(*moves: tuple[float, float, float]) -> str:
 )
 def test_an_export_moves_like_its_source(export, source, step, meters):
     movement = sample(export)
-    assert not movement.warnings and movement.duration > 20
+    assert not movement.warnings
+    assert movement.duration > 20
     times = np.arange(0, min(movement.duration, sample(source).duration), step)  # SUMO adds an empty last snapshot
     found, expected = ([one.positions(t)[: len(movement)] for t in times] for one in (movement, sample(source)))
     np.testing.assert_allclose(found, expected, rtol=0, atol=meters + 1e-9)

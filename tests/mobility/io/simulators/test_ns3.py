@@ -12,7 +12,8 @@ from tests.support.traces import (
 
 def test_a_node_keeps_its_course_until_it_is_moved(tmp_path):
     movement = read(tmp_path, "now=+0ns node=0 pos=0:0:0 vel=1:0:0\nnow=+1e+10ns node=0 pos=500:0:0 vel=0:0:0\n")
-    assert x_at(movement, 9, 10) == [9, 500] and not movement.warnings
+    assert x_at(movement, 9, 10) == [9, 500]
+    assert not movement.warnings
 
 
 def test_rounding_causes_no_jumps():

@@ -15,7 +15,9 @@ from tests.support.traces import (
 
 def test_the_header_declares_the_duration(tmp_path):
     short = sample("one/bm_static20_10s.one")
-    assert short.duration == 300 and short.present(299).all() and not short.warnings
+    assert short.duration == 300
+    assert short.present(299).all()
+    assert not short.warnings
     moved = sample("odd/static20_offset_names.one", time_zero="first")
     assert moved.duration == 300
     assert read(tmp_path, "0 1 0 9 0 9\n0 a 1 1\n5 a 2 1\n").duration == 5

@@ -38,7 +38,8 @@ def test_vehicles_exist_from_their_first_timestep_to_their_last():
 def test_a_vehicle_is_down_while_sumo_teleports_it(tmp_path):
     movement = read(tmp_path, fcd("", car(200), car(210), "", car(9000), ""), time_zero="file")
     assert x_at(movement, 0.5, 1.5, 2, 2.5, 3.5, 4, 4.5) == [None, 205, 210, None, None, 9000, None]
-    assert movement.duration == 5 and not movement.warnings
+    assert movement.duration == 5
+    assert not movement.warnings
 
 
 def test_a_person_and_a_vehicle_may_share_an_id(tmp_path):
@@ -74,7 +75,8 @@ def test_contradictory_statements_about_degrees_are_refused(tmp_path, words, x):
 def test_an_interrupted_simulation_is_read_up_to_its_last_timestep(tmp_path):
     assert codes(sample("odd/sumo30_truncated.fcd.xml.xz")) == ["incomplete-trace"]
     movement = sample("odd/sumo30_truncated.fcd.xml.xz", truncated="keep")
-    assert (len(movement), movement.duration) == (19, 149) and not movement.warnings
+    assert (len(movement), movement.duration) == (19, 149)
+    assert not movement.warnings
     np.testing.assert_allclose(movement.positions(149), sample(SUMO).positions(149)[:19])
     assert read(tmp_path, CSV + "0;a;200;0\n1;a;201;0\n2;a;202;0\n2;b;2", truncated="keep").duration == 1
 

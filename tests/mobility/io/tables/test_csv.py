@@ -100,7 +100,9 @@ def test_malformed_tables_are_refused(tmp_path, rows, options, problem):
 @pytest.mark.parametrize("flaw", ["time,lat,lon", "5,,", "5,NA,NA", ",50,7", ",,", "# restarted"])
 def test_rows_without_a_fix_are_skipped(tmp_path, flaw):
     movement = read(tmp_path, f"time,lat,lon\n0,50,7\n{flaw}\n9,50.0001,7\n")
-    assert times_by_host(movement) == {"trace": [0, 9]} and movement.present(6)[0] and not movement.warnings
+    assert times_by_host(movement) == {"trace": [0, 9]}
+    assert movement.present(6)[0]
+    assert not movement.warnings
 
 
 def test_a_column_can_mark_rows_as_having_no_fix(tmp_path):
@@ -134,7 +136,8 @@ def test_degrees_take_precedence_and_unused_columns_are_listed(tmp_path):
 def test_the_summary_is_short_and_printable(tmp_path):
     header = "t,x,y" + "".join(f",\x1b[2J{k}{'y' * 999}" for k in range(50))
     summary = read(tmp_path, header + "\n0,5,5" + ",1" * 50).summary()
-    assert summary.isprintable() and len(summary) < 300
+    assert summary.isprintable()
+    assert len(summary) < 300
 
 
 def test_a_heading_of_several_words_states_its_unit(tmp_path):
@@ -157,7 +160,8 @@ def test_a_folder_has_one_file_per_host_and_the_sweep_digest_covers_them(tmp_pat
         _file(tmp_path, f"t,x,y 0,0,0 9,1,{y}", name)
     _file(tmp_path, "hello", "README")
     movement = mobility.read(tmp_path)
-    assert movement.names == ["n2", "n10"] and "other than csv skipped (1)" in movement.summary()
+    assert movement.names == ["n2", "n10"]
+    assert "other than csv skipped (1)" in movement.summary()
     before = study._digest(str(tmp_path), True)
     _file(tmp_path, "t,x,y 0,0,0 9,one,1", "n10.csv")
     study._digest.cache_clear()

@@ -48,7 +48,8 @@ def test_a_time_zone_does_not_shift_the_times(tmp_path, zone, first, unit):
     times = pa.array([first, first + 20], pa.timestamp("s")).cast(pa.timestamp(unit)).view(pa.timestamp(unit, zone))
     pq.write_table(pa.table({"time": times, "node": [0, 0], "x_m": [0, 1], "y_m": [0, 0]}), tmp_path / "x.parquet")
     found = mobility.read(tmp_path / "x.parquet", time_zero="file")
-    assert found.trajectories[0].times.tolist() == [first, first + 20] and not found.warnings
+    assert found.trajectories[0].times.tolist() == [first, first + 20]
+    assert not found.warnings
 
 
 def test_an_error_names_the_row(tmp_path):

@@ -132,7 +132,8 @@ def test_requests_are_executed_after_a_disconnect(tmp_path, end):
 
 def test_a_half_closed_connection_gets_all_replies(tmp_path):
     count, answers = send_and_half_close(tmp_path / "node.sock", publications(1000) + b'{"do": "publ', reads=True)
-    assert count == 1000 and [answer["ok"] for answer in answers] == [True] * 1000 + [False]
+    assert count == 1000
+    assert [answer["ok"] for answer in answers] == [True] * 1000 + [False]
 
 
 def test_a_half_closed_connection_gets_its_loss_count(tmp_path):
@@ -205,7 +206,8 @@ def test_a_publisher_learns_of_congestion(tmp_path):
         with Client(tmp_path / "node.sock") as client:
             congested = [client.publish({"kind": "a"}, bytes(30000)) and client.congested for _ in range(5)]
         result = here("pub", "--control", tmp_path / "node.sock", "kind=a", cwd=tmp_path)
-        assert result.returncode == 0 and "congested" in result.stderr
+        assert result.returncode == 0
+        assert "congested" in result.stderr
         return congested
 
     async def serve() -> list[bool]:

@@ -30,9 +30,11 @@ def test_status_of_the_middle_node_of_a_chain():
     status = status_of(world, 1)
     assert [(one["node"], one["loss"], one["signal"]) for one in status["neighbors"]] == [(0, 0, None), (2, 0, -61)]
     assert (status["leader"], status["parent"], status["children"], status["uptime"]) == (0, 0, [2], 12)
-    assert status["counters"]["published"] == status["counters"]["delivered"] == 60 and status["congested"]
+    assert status["counters"]["published"] == status["counters"]["delivered"] == 60
+    assert status["congested"]
     [queue] = [queue for queue in status["queues"] if queue["filters"]]
-    assert queue["neighbor"] == 2 and queue["bytes"] // 30_000 + status["drops"]["events"]["overflow"] == 60
+    assert queue["neighbor"] == 2
+    assert queue["bytes"] // 30_000 + status["drops"]["events"]["overflow"] == 60
     assert status["drops"]["datagrams"]["short"] == 1
     text = "\n".join(format_status(status))
     assert all(part in text for part in ("parent 0, children 2", "-61 dBm", 'kind = "temp"', "(overflow "))

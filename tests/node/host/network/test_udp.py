@@ -55,7 +55,8 @@ def test_slow_datagrams_and_slow_timers_do_not_starve_each_other(radio):
             await port.run(SimpleNamespace(datagram_received=lambda *_: handle("datagram")))
 
     trio.run(run)
-    assert kinds.count("datagram") == 20 and max(len(list(same)) for _, same in itertools.groupby(kinds)) <= 2
+    assert kinds.count("datagram") == 20
+    assert max(len(list(same)) for _, same in itertools.groupby(kinds)) <= 2
 
 
 def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, monkeypatch, tmp_path):
@@ -72,7 +73,9 @@ def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, mo
 
     trio.run(run)
     record = json.loads(path.read_text())
-    assert received == [0, 1, 2] and record["name"] == "receive_queue" and is_host_record(record)
+    assert received == [0, 1, 2]
+    assert record["name"] == "receive_queue"
+    assert is_host_record(record)
 
 
 def test_echoes_of_own_broadcasts_are_ignored():

@@ -103,8 +103,10 @@ def test_modes_and_channels_of_old_and_new_iw():
     assert radio.modes == {"IBSS", "managed", "AP/VLAN", "mesh point", "P2P-device"}
     assert [c.number for c in radio.channels if not c.forbidden] == [1, 11, 36]
     assert [c.number for c in wifi_setup.parse_phy(PI).channels if not c.forbidden] == [1]
-    assert wifi_setup.parse_phy(OLD).channels[0].forbidden and wifi_setup.parse_phy(NEW).channels == ((1, 2412, ""),)
-    assert wifi_setup.parse_country(REG) == "US" and wifi_setup.parse_country("nothing") == "00"
+    assert wifi_setup.parse_phy(OLD).channels[0].forbidden
+    assert wifi_setup.parse_phy(NEW).channels == ((1, 2412, ""),)
+    assert wifi_setup.parse_country(REG) == "US"
+    assert wifi_setup.parse_country("nothing") == "00"
 
 
 @pytest.mark.parametrize(
@@ -226,10 +228,8 @@ def test_broadcasts_use_the_closest_rate_of_the_band(megahertz, base_rate, megab
 
 def test_the_mesh_plan_disables_layer_2_forwarding():
     commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, Network("mesh", "web", 6), 2437)]
-    assert (
-        "iw dev wlan0 set type mp" in commands
-        and "iw dev wlan0 mesh join web freq 2437 mcast-rate 6 mesh_fwding=0" in commands
-    )
+    assert "iw dev wlan0 set type mp" in commands
+    assert "iw dev wlan0 mesh join web freq 2437 mcast-rate 6 mesh_fwding=0" in commands
 
 
 @pytest.mark.parametrize(("type_", "leaves"), [("IBSS", "ibss"), ("mesh point", "mesh"), ("managed", None)])
@@ -311,18 +311,17 @@ esac
 
 def test_a_dry_run_only_prints(radio_command):
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--country", "DE", "--dry-run")
-    assert (
-        done.returncode == 0
-        and "iw reg set DE" in done.stdout
-        and "ibss join manet 2412 fixed-freq mcast-rate 6" in done.stdout
-    )
+    assert done.returncode == 0
+    assert "iw reg set DE" in done.stdout
+    assert "ibss join manet 2412 fixed-freq mcast-rate 6" in done.stdout
     assert not [line for line in done.asked if "set" in line or "join" in line or line.startswith("ip")]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="setting up a radio needs root")
 def test_joining_times_out(radio_command, tmp_path):
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--wait", "0.5", path=str(tmp_path))
-    assert done.returncode == 2 and "wlan0 has not joined manet on channel 1 in 0.5 s" in done.stderr
+    assert done.returncode == 2
+    assert "wlan0 has not joined manet on channel 1 in 0.5 s" in done.stderr
     assert "iw dev wlan0 set power_save off: not supported (-95); done without" in done.stdout
     assert [line for line in done.asked if "join" in line] == [
         "iw dev wlan0 ibss join manet 2412 fixed-freq mcast-rate 6"
@@ -339,9 +338,12 @@ def test_missing_arguments_and_tools(radio_command, tmp_path):
         (("up", "wlan0", "--mesh", "web", "--channel", "1", "--bssid", "02:00:00:00:00:01"), "no BSSID"),
     ):
         done = radio_command(*arguments)
-        assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1, done.stderr
+        assert done.returncode == 2, done.stderr
+        assert expected in done.stderr, done.stderr
+        assert done.stderr.count("\n") == 1, done.stderr
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", path=str(tmp_path / "empty"))
-    assert done.returncode == 2 and "iw is not installed here; `apt install iw` installs it" in done.stderr
+    assert done.returncode == 2
+    assert "iw is not installed here; `apt install iw` installs it" in done.stderr
 
 
 def test_root_is_required(monkeypatch, radio_command, tmp_path):
@@ -364,7 +366,8 @@ def test_a_file_without_a_radio_table_leaves_the_interface_unchanged(tmp_path):
         capture_output=True,
         text=True,
     )
-    assert done.returncode == 0 and "the interface stays as it is" in done.stdout
+    assert done.returncode == 0
+    assert "the interface stays as it is" in done.stdout
 
 
 def test_a_radio_is_not_given_the_broadcast_address_of_its_network():

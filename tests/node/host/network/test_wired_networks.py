@@ -113,4 +113,5 @@ def test_the_fixed_tree_spans_subnets_and_survives_its_root(four):
     assert_delivers_once(left, right, "after")
     assert right.kinds("adopted")[-1]["parent"] == left.node
     log = left.end()
-    assert "seed 10.78.1.1:4710 does not answer" in log and "answers now, as node 1" in log
+    assert "seed 10.78.1.1:4710 does not answer" in log
+    assert "answers now, as node 1" in log

@@ -71,10 +71,12 @@ def test_a_dead_seed_is_retried_and_logged_once_a_minute():
     world = FixedWorld(1, seed_nodes=(0, 1))
     world.run(70)
     first, second = world.of_kind("seed_unreachable")
-    assert (first["address"], first["attempts"]) == ("10.0.0.2:4710", 1) and second["attempts"] > 25
+    assert (first["address"], first["attempts"]) == ("10.0.0.2:4710", 1)
+    assert second["attempts"] > 25
     world.boot(1)
     world.run(3)
-    assert world.is_one_tree() and [record["peer"] for record in world.of_kind("seed_reached")] == [1]
+    assert world.is_one_tree()
+    assert [record["peer"] for record in world.of_kind("seed_reached")] == [1]
 
 
 @pytest.mark.extended
@@ -83,6 +85,7 @@ def test_a_quiet_network_with_long_round_trips_keeps_its_links():
     world.converge()
     world.records.clear()
     world.run(45)  # longer than a verification lasts
-    assert not world.of_kind("link_lost") and not world.of_kind("identity_conflict")
+    assert not world.of_kind("link_lost")
+    assert not world.of_kind("identity_conflict")
     assert all(broker.neighbors.two_way.keys() == broker.tree.links.keys() for broker in world.brokers.values())
     world.check_delivery()

@@ -105,7 +105,8 @@ def history(seed, forwarding, ads, limit, snapshots=False, may_wait=False):
     for _ in range(2000):
         if core.timers:
             one_slice()
-    assert not core.timers and set(routing.table.by_hop()) <= set(links), seed
+    assert not core.timers, seed
+    assert set(routing.table.by_hop()) <= set(links), seed
     for link in links:
         assert len(held[link]) <= limit + 1, seed
         expected = needed_on(link)
@@ -183,7 +184,8 @@ def test_the_wildcard_is_recorded_and_lasts_until_the_filters_fit(limit, record,
     for x in range(9):
         world.brokers[2].publish("p", {"x": x})
     world.run(1)
-    assert len(received) == 8 and limits_reached(world) == {record}
+    assert len(received) == 8
+    assert limits_reached(world) == {record}
     for one in filters[:6]:
         world.brokers[0].unsubscribe("c", one)
     world.run(25)
@@ -217,4 +219,5 @@ def test_changes_wait_on_a_congested_channel_and_cancel_out(strategy, monkeypatc
     last = broker.subscribe("c", "y = 1")
     world.run(1)
     assert broker.links.sent_position(link) - before < 30
-    assert world.brokers[2].routing.table.distinct() == [last] and limits_reached(world) == {"channel_flow_control"}
+    assert world.brokers[2].routing.table.distinct() == [last]
+    assert limits_reached(world) == {"channel_flow_control"}

@@ -65,7 +65,8 @@ def test_adding_a_filter_recomputes_only_its_own_merger():
     before = mergers(filters[1:], known)
     computed = dict(known)
     after = mergers(filters, known)
-    assert len(after) < len(filters) / 12 and len(before.keys() - after.keys()) == 1
+    assert len(after) < len(filters) / 12
+    assert len(before.keys() - after.keys()) == 1
     assert 1 <= sum(merged is not computed.get(group) for group, merged in known.items()) <= 2
 
 
@@ -124,7 +125,8 @@ def test_equal_subscriptions_keep_their_route_until_the_last_one_goes():
 def test_owners_that_do_not_match_their_message_are_dropped_and_counted(inner):
     core = TreeWorld(2, "simple", edges=[(0, 1)]).cores[0]
     core.receive(*core.routing.links, wire.Owned((b"somebody",), inner))
-    assert core.drops == ["misplaced"] and not len(core.routing.table)
+    assert core.drops == ["misplaced"]
+    assert not len(core.routing.table)
 
 
 def test_the_digest_follows_mergers_that_are_sent_after_a_beacon():
