@@ -22,6 +22,7 @@ def test_commands_and_their_options_exist():
         name: {flag for parser in arguments.walk(main.build_parser(name)) for flag in parser._option_string_actions}
         for name in main.commands()
     }
+    options["test"] |= set(re.findall(r'"(--\w+)"', (ROOT / "tests/mutants/__main__.py").read_text()))  # passed on
     text = "\n".join(page.read_text(encoding="utf-8") for page in [*pages.DOCS.rglob("*.md"), *ROOT.glob("*.md")])
     used = re.findall(r"(?m)(?:^ *|`|sudo )(?:\./)?roamcast ([a-z]+)([^`#|\n]*)", text)
     assert len(used) > 50

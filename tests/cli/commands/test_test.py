@@ -47,7 +47,8 @@ def run_suite(root: Path, *arguments: str) -> subprocess.CompletedProcess:
 def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
     done = run_suite(small_suite, "--seed", "7", "-n", "0")
     lines = done.stdout.strip().splitlines()
-    assert done.returncode == 1 and "seed 7" in lines[0]
+    assert done.returncode == 1
+    assert "seed 7" in lines[0]
     assert re.search(r"^1 failed, 1 passed, 1 skipped\b.* in ", lines[-1])
     assert "FAILED tests/test_small.py::test_bad" in done.stdout
     assert (
@@ -71,7 +72,8 @@ def test_skipped_tests_are_reported_with_their_reasons_in_one_line(small_suite, 
     )
     done = run_suite(small_suite, "-n", processes)
     printed = [line for line in done.stdout.splitlines() if line.startswith("not run here: ")]
-    assert len(printed) == 1 and sorted(printed[0].split("; ")) == [
+    assert len(printed) == 1
+    assert sorted(printed[0].split("; ")) == [
         "1 (needs namespaces)",
         "1 (no board)",
         "1 (wifi: roamcast test --wifi runs them)",
@@ -84,7 +86,8 @@ def test_an_empty_parameter_list_is_an_error(small_suite):
         "import pytest\n@pytest.mark.parametrize('case', [])\ndef test_each(case): pass\n"
     )
     done = run_suite(small_suite, "-n", "0")
-    assert done.returncode != 0 and "Empty parameter set in 'test_each'" in done.stdout
+    assert done.returncode != 0
+    assert "Empty parameter set in 'test_each'" in done.stdout
 
 
 def test_a_seed_repeats_the_order_and_the_examples(small_suite):
@@ -103,13 +106,16 @@ def test_a_seed_repeats_the_order_and_the_examples(small_suite):
         assert done.returncode == 0, done.stdout
         ran.append((small_suite / "log.txt").read_text().splitlines())
         (small_suite / "log.txt").unlink()
-    assert len(ran[0]) > 50 and ran[0] == ran[1] and ran[0] != ran[2]
+    assert len(ran[0]) > 50
+    assert ran[0] == ran[1]
+    assert ran[0] != ran[2]
     assert sorted(ran[3]) == sorted(ran[0]) != sorted(ran[2])
 
 
 def test_other_arguments_go_to_pytest_and_slow_ones_run_when_asked(small_suite):
     done = run_suite(small_suite, "--slow", "-k", "good or long", "-n0")
-    assert done.returncode == 0 and re.search(r"^2 passed\b.* in ", done.stdout.strip().splitlines()[-1])
+    assert done.returncode == 0
+    assert re.search(r"^2 passed\b.* in ", done.stdout.strip().splitlines()[-1])
     assert re.search(r"as root: apt-get install .*chromium chromium-driver .*tshark\n", done.stderr)
 
 
@@ -145,7 +151,8 @@ def test_a_layering_violation_fails_the_static_checks(small_suite):
     limit_static_checks(small_suite, "lint-imports")
     (small_suite / "node/planted.py").write_text("import roamcast.mobility\n")
     done = run_suite(small_suite, "--all", "-k", "good")
-    assert done.returncode == 1 and "roamcast.node.planted -> roamcast.mobility" in done.stdout
+    assert done.returncode == 1
+    assert "roamcast.node.planted -> roamcast.mobility" in done.stdout
 
 
 @pytest.mark.parametrize(("option", "expected", "code"), [("--extended", 1, 0), ("--coverage", 2, 1)])

@@ -105,7 +105,10 @@ def test_the_times_of_a_suspended_host_are_corrected(tmp_path, asleep):
 @pytest.mark.parametrize("off", [-0.9, 0.02, 0.5])
 def test_datagrams_measure_a_suspend_that_the_wall_clock_has_rounded(tmp_path, sleeper, off):
     asleep = {sleeper: [(300, 330)]}
-    relayed = lambda a, b, t: b == 2
+
+    def relayed(a, b, t):
+        return b == 2
+
     result = walk(tmp_path, 600, [1] * 3, relayed, asleep, lambda node, t: off * (node == sleeper and t >= 330))
     assert delays(result) == pytest.approx([DELAY] * len(delays(result)), abs=0.002)
     assert len(result.notes) == 1
