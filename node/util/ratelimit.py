@@ -126,7 +126,7 @@ class RateLimiter:
         rounded up.
         """
         if self.should_log(name):
-            self._env.record("limit_reached", name=name, limit=math.ceil(limit), detail=detail, event=None)
+            self._env.record("limit_reached", name=name, limit=math.ceil(limit), detail=detail)
 
     def should_log(self, key: Hashable) -> bool:
         """Return True at most once per LOG_INTERVAL for each key, such as `("identity_conflict", node)`."""

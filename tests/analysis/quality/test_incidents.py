@@ -21,11 +21,11 @@ def result(tmp_path_factory):
         log.add(0, t, "identity_conflict", peer=2, epochs=[1, 7])
     log.add(1, 3.5, "identity_conflict", peer=2, epochs=[1, 7])
     log.add(0, 5.6, "event_rejected", event="2.1.1", received_from=1, reason="unknown_signer")
-    log.add(3, 6.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None, event=None)
-    log.add(3, 7.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None, event=None)
-    log.add(1, 7.0, "limit_reached", name="neighbors", limit=64, detail=None, event=None)
-    log.add(1, 7.2, "limit_reached", name="relay_retries", limit=4, detail=None, event=None)  # no warning
-    log.add(2, 7.5, "limit_reached", name="flood_rate", limit=200, detail=None, event=None)
+    log.add(3, 6.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None)
+    log.add(3, 7.0, "limit_reached", name="broadcast_queue", limit=4096, detail=None)
+    log.add(1, 7.0, "limit_reached", name="neighbors", limit=64, detail=None)
+    log.add(1, 7.2, "limit_reached", name="relay_retries", limit=4, detail=None)  # no warning
+    log.add(2, 7.5, "limit_reached", name="flood_rate", limit=200, detail=None)
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(1, 8.0, "queue_overflow", link="1-2.00000001", message="SUB")

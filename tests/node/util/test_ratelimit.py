@@ -38,9 +38,7 @@ def test_both_rates_apply_and_a_refusal_charges_neither():
     assert [limiter.allow("pings", node) for node in (1, 1, 1, 2, 2)] == [True, True, False, True, False]
     env.time = 0.125
     assert limiter.allow("pings", 2)
-    assert env.records == [
-        {"kind": "limit_reached", "name": "pings", "limit": 1, "detail": "neighbor 1", "event": None}
-    ]
+    assert env.records == [{"kind": "limit_reached", "name": "pings", "limit": 1, "detail": "neighbor 1"}]
 
 
 def test_records_are_throttled_per_name():
