@@ -34,7 +34,12 @@ IO_MODULES = {
     "secrets",
     "uuid",
 }
-RECONCILER_VARIANTS = ("node/reconcile/*.py", "emulation/reproduction/**/*.py", "tests/node/reconcile/*.py")
+RECONCILER_VARIANTS = (
+    "node/reconcile/*.py",
+    "emulation/reproduction/**/*.py",
+    "tests/node/reconcile/*.py",
+    "tests/node/support/faulty_reconcilers.py",
+)
 
 
 def modules(package: str) -> list[Path]:
@@ -235,6 +240,19 @@ def test_subcommands_import_libraries_lazily():
 def test_the_set_up_needs_only_the_standard_library():
     used = {name.partition(".")[0] for path in modules("cli/bootstrap") for _, name in imports(parsed(path))}
     assert used - sys.stdlib_module_names == {"cli", "errors"}
+
+
+def test_no_module_imports_a_test_module():
+    """Shared helpers belong in a `support` package. A text search is much faster than parsing every test."""
+    statement = re.compile(r"(?:from|import) tests\b[\w.]*(?: import (?:\([^)]*|.*))?")
+    wrong = [
+        f"{relative(path)} imports {name}"
+        for path in modules("tests")
+        for found in statement.findall(path.read_text())
+        for name in re.findall(r"\btest_\w+", found)
+        if name != path.stem  # a test's subprocess may import the test's own module
+    ]
+    assert not wrong
 
 
 def test_generated_files_are_current():

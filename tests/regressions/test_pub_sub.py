@@ -13,8 +13,8 @@ import pytest
 from roamcast.node import filters
 from roamcast.node.client import Client
 from roamcast.node.host.control import protocol
-from tests.node.host.test_programs import node, nodes, roamcast
 from tests.node.support.field_hosts import PATIENCE, as_root, environment, hosts, joined, three, until
+from tests.node.support.loopback_node import node, nodes, roamcast
 
 __all__ = ["hosts", "node", "nodes", "three"]  # fixtures
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from roamcast.analysis.stats.confidence import estimate
 from tests.bench import measured
-from tests.node.optimize.test_associativity import VARIANTS, Network
+from tests.node.support.associativity_world import VARIANTS, Network
 from tests.node.support.optimize_world import paths_from
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -1,7 +1,7 @@
 """Inject each loss cause in isolation, and measure the share of losses that the analysis classifies correctly.
 
 Run by name: python -m tests.bench.protocols.bench_causes [--write] [--world netns] [--seeds N] [INJECTION ...]
-The default is all injections in sim; tests/analysis/delivery/test_injected_losses.py defines the right answers.
+The default is all injections in sim; tests/analysis/support/injections.py defines the right answers.
 --write puts the world's table into docs/results/losses.md. netns runs in real time, up to a minute and a half for each
 injection and seed.
 """

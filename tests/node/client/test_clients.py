@@ -13,8 +13,8 @@ import trio
 from roamcast import AsyncClient, Client, ClientError
 from roamcast.node import local_clients
 from roamcast.node.host.control import protocol
-from tests.node.filters.test_nested import READING
-from tests.node.host.test_programs import Node
+from tests.node.support.loopback_node import Node
+from tests.node.support.nested_event import READING
 from tests.support import pages
 from tests.support.command import ENVIRONMENT, here, start
 

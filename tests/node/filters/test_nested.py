@@ -8,18 +8,9 @@ from hypothesis import strategies as st
 
 from roamcast.node.filters import FilterError, check_attributes, parse
 from roamcast.node.filters.nested import flatten, unflatten
+from tests.node.support.nested_event import READING
 from tests.support.examples import examples
 
-READING = {
-    "id": "barn",
-    "time": 1_700_000_000_123_456_789,
-    "gps": {"lat": 52.5, "alt": None, "fix": False},
-    "tags": ["roof", {"floor": 0}],
-    "samples": list(range(1000)),
-    "a.b": 1,
-    "errors": [],
-    **{f"field{number}": number for number in range(60)},
-}
 NAMES = st.sampled_from(["a", "0", "1", "bytes", "é", "x" * 40])
 VALUES = st.recursive(
     st.sampled_from([None, 0, 0.0, False, True, "", "é", 1.5, -(2**63), [0] * 17]),

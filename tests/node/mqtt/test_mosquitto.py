@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from roamcast import Client
-from tests.node.host.test_programs import node, nodes
 from tests.node.support.field_hosts import own_port, serves
+from tests.node.support.loopback_node import node, nodes
 from tests.support import netns, runs
 from tests.support.command import ENVIRONMENT, here
 from tests.support.real_time import safety

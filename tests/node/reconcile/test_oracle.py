@@ -11,8 +11,8 @@ from hypothesis import given, settings
 
 from roamcast.node.core import RECONCILERS
 from roamcast.node.reconcile.strawman import Strawman
-from tests.node.reconcile.test_mutations import MUTANTS
 from tests.node.support import histories
+from tests.node.support.faulty_reconcilers import MUTANTS
 from tests.support.examples import examples
 
 

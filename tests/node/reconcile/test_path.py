@@ -10,8 +10,8 @@ from roamcast.node.reconcile import MAX_RECONFIGURATIONS, head_end_index
 from roamcast.node.reconcile.path import ReconfigurationPath
 from roamcast.node.reconcile.reservation import PathState
 from roamcast.node.types import LinkId
-from tests.node.reconcile.test_mutations import MUTANTS
 from tests.node.support import histories
+from tests.node.support.faulty_reconcilers import MUTANTS
 from tests.node.support.figure_6 import (
     BLACK,
     GRAY,

@@ -9,16 +9,16 @@ import pytest
 
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.filters import covers, parse
+from roamcast.node.filters import parse
 from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.schema.stabilization import Timing
 from roamcast.node.stabilizing.renewals import Renewals
 from tests.node.support import lease_oracle
+from tests.node.support.lease_histories import ONE, untouched_history
 from tests.node.support.lease_oracle import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
 from tests.support.examples import history_counts
 
-ONE = parse("x = 1")
 TWO = parse("x = 2")
 WIDE = parse("x > 0")
 TIMES = Timing(lease=100, refresh=30, diameter=4, hop_delay_min=0.5, hop_delay_max=2)
@@ -246,32 +246,6 @@ def test_a_wrong_cover_silences_an_intact_subscription_only_in_variant_2(forward
     near.inject("ghost", WIDE if forwarding == "covering" else parse("x in [1, 2]"))
     assert bool(lost_events(world, 1, world.bound)) == (variant == 2)
     assert not lost_events(world, 1, 3)
-
-
-def untouched_history(seed, faults, **config):
-    """One subscription stays while others come and go. Faults spare only the entries that cover it, and clocks."""
-    world = lease_oracle.drawn(seed, **config)
-    rng = world.rng
-    rng.choice(world.brokers).subscribe("steady", ONE)
-    world.run(world.crossing + EPSILON)
-
-    def damage_others(broker):
-        for hop, filters in list(broker.routing.snapshot().items()):
-            others = [key for key, one in filters.items() if not covers(one, ONE)]
-            for key in others:
-                if rng.random() < 0.5:
-                    broker.routing.leases.flip(hop, key)
-            kept = {key: one for key, one in filters.items() if key not in others or rng.random() < 0.5}
-            broker.routing.restore(hop, kept)
-
-    due = []
-    for _ in range(40):
-        if rng.random() < 0.25:
-            world.happen([world.toggle_subscription, *([world.add_entry, damage_others] if faults else [])])
-        due += [one for one in world.publish(rng.randrange(len(world.brokers)), 1) if one[2] == "steady"]
-        world.run(0.15)
-    world.run(world.crossing)
-    assert [world.delivered[one] for one in due] == [1] * 40, seed
 
 
 def test_a_merger_is_not_withdrawn_before_the_corrupt_entry_that_covers_it_is_announced():

@@ -16,8 +16,8 @@ from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import digest_of
 from roamcast.node.util.workqueue import SLICE_INTERVAL, WorkQueue
-from tests.node.stabilizing import test_leases
 from tests.node.support import histories, lease_oracle
+from tests.node.support.lease_histories import untouched_history
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
 
@@ -148,7 +148,7 @@ def test_reconcilers_converge_to_the_oracle_with_a_small_budget(reconcile, monke
 def test_leases_lose_no_event_at_a_limit(forwarding, variant, limit, monkeypatch):
     restrict(monkeypatch, 40, **{limit: 2})
     for seed in range(8):
-        test_leases.untouched_history(seed, faults=False, forwarding=forwarding, variant=variant, lease=1.6)
+        untouched_history(seed, faults=False, forwarding=forwarding, variant=variant, lease=1.6)
 
 
 def chain(budget=None, **config):

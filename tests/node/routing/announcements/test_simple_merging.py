@@ -10,9 +10,9 @@ from roamcast.node import wire
 from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import mergers, parse
 from roamcast.node.routing.table import digest_of
-from tests.node.routing.test_transient import exchange
 from tests.node.support import histories
 from tests.node.support.radio_world import RadioWorld
+from tests.node.support.transient_oracle import exchange
 from tests.node.support.tree_world import TreeWorld
 from tests.support.examples import history_counts
 
