@@ -55,10 +55,11 @@ def test_a_long_broadcast_goes_to_each_neighbor(count):
         assert receiver.inbox == [(None, SHORT), ((1, receiver.local.node), LONG)]
 
 
-def test_a_full_queue_refuses_a_message(monkeypatch):
-    monkeypatch.setattr("roamcast.node.link.source_route.MAX_PACED_FRAGMENTS", 3)
+def test_a_queue_of_4096_fragments_refuses_further_messages():
     _, sender, _ = cell(2)
-    assert [sender.transport.unicast(2, message, True) for message in (LONG, SHORT)] == [True, False]
+    large = event_of_size(256 * 750)
+    assert all(sender.transport.unicast(2, large, True) for _ in range(16))
+    assert not sender.transport.unicast(2, SHORT, True)
     assert [record["name"] for record in sender.recorded("limit_reached")] == ["source_route_queue"]
     assert sender.drops == {"not_relayed": 1}
 
