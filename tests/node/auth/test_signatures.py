@@ -310,7 +310,7 @@ def test_an_unsigned_event_omits_the_signature_field_and_has_one_encoding():
     head = wire.encode(Peer(1, 1), 1, [wire.Reset(1)])[: wire.overhead() - 1]
     for message, sent in ((event, items), (event._replace(signature=b"s"), [*items, b"s"])):
         datagram = wire.encode(Peer(1, 1), 1, [wire.StrategyEvent(b"", 0, message)])
-        assert datagram == head + cbor2.dumps([[50, sent]])
+        assert datagram == head + cbor2.dumps([[wire.StrategyEvent.code, b"", 0, sent]])
         assert wire.decode(datagram).messages[0].event == message
         assert wire.decode_message(cbor2.dumps(sent)) == message
     for wrong in (
