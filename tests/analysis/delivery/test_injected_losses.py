@@ -27,7 +27,12 @@ def test_every_cause_is_injected():
     assert {injection.reason for injection in INJECTIONS.values()} == set(REASONS)
 
 
-@pytest.mark.parametrize("name", INJECTIONS)
+# These read special evidence from the records. test_loss_causes_rules.py has the other rules in the default tier.
+DEFAULT_TIER = ("held back", "away", "rejected", "full radio", "full channel", "corrupted")
+
+
+@pytest.mark.extended_after(len(DEFAULT_TIER))
+@pytest.mark.parametrize("name", dict.fromkeys([*DEFAULT_TIER, *INJECTIONS]))
 def test_an_injected_cause_is_identified(tmp_path, monkeypatch, name):
     check(INJECTIONS[name], run_injection(INJECTIONS[name], tmp_path / "run", monkeypatch, TIMES))
 
