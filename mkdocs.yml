@@ -70,6 +70,7 @@ nav:
       - concepts/radio.md
       - concepts/mobility.md
       - concepts/protocols.md
+      - concepts/mpl.md
       - concepts/mesh.md
       - concepts/congestion.md
       - concepts/recovery.md

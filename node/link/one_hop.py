@@ -34,6 +34,15 @@ class OneHopTransport:
         )
         self._waiting_fragments = 0
 
+    @property
+    def last_fragment_at(self) -> float:
+        """The arrival time (s) of the latest fragment of a long unicast."""
+        return self._router.last_fragment_at
+
+    def is_sending(self, neighbor: NodeId) -> bool:
+        """Return whether unicasts for the neighbor are waiting in the queue."""
+        return self._router.is_sending(neighbor)
+
     def broadcast(self, message: wire.Message) -> bool:
         """Broadcast a message, or unicast a long one to each neighbor. Return whether any copy was accepted."""
         if not wire.fits(message):

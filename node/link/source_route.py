@@ -49,6 +49,10 @@ class SourceRouter(Component):
         fragments = self._split(route, message)
         return bool(fragments) and self._enqueue(fragments, MAX_PACED_FRAGMENTS)
 
+    def is_sending(self, neighbor: NodeId) -> bool:
+        """Return whether fragments are waiting for this first hop."""
+        return neighbor in self._waiting
+
     def _split(self, route: Route, message: wire.Message) -> list[wire.Routed]:
         try:
             return [wire.Routed(route, fragment) for fragment in self._fragmenter.split(message)]

@@ -126,6 +126,23 @@ class MeshStrategy(BaseStrategy):
         super().unsubscribe_all(client, keys)
         self.__schedule_change()
 
+    def _broadcast_together(self, events: Sequence[Event], header: Any) -> None:
+        """Broadcast one event of any size, or several that fit a datagram together."""
+        if len(events) == 1:
+            self.broadcast_event(events[0], header, retransmit=False)
+            return
+        envelopes = []
+        for event in events:
+            if envelope := self.__wrap(event, header):
+                envelopes.append(envelope)
+                self._env.record("event_sent", **record_fields(event.message), recipient=None)
+        if envelopes:
+            self._endpoint.broadcast(*envelopes)
+
+    def _deliver_received(self, event: Event, header: Any) -> None:
+        is_late = event.published_at < self.now() - LATE_AFTER
+        self._deliver_locally(event.message, event.published_at if is_late else None)
+
     def __schedule_change(self) -> None:
         if not self.__change_pending:
             self.__change_pending = True
@@ -159,7 +176,7 @@ class MeshStrategy(BaseStrategy):
         event = Event(message, self.now() - age)
         if self.__recent.add_if_new(version_of(message)) and self.__accept(event):
             self._env.record("event_received", **record_fields(event.message), sender=sender)
-            self._deliver_locally(message, event.published_at if age > LATE_AFTER else None)
+            self._deliver_received(event, header)
             self.on_event(event, sender, header)
         else:
             self.on_duplicate(event, sender, header)

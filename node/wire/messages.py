@@ -92,6 +92,8 @@ __all__ = [
     "StrategyControl",
     "StrategyEvent",
     "StrategyFragment",
+    "MplSummary",
+    "MplRequest",
     "TaggedEvent",
     "PushGossip",
     "GossipRequest",
@@ -1807,6 +1809,47 @@ class StrategyFragment(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.number, self.index, self.count, self.data)
+
+
+@final
+class MplSummary(Message):
+    """Events that the sender has, with the strategy mpl. Follows a beacon, or offers events that a neighbor probably lacks."""
+
+    __slots__ = ("span", "tags", "ages")
+    _fields: ClassVar = ("span", "tags", "ages")
+    code: ClassVar = 12
+    name: ClassVar = "MPL_SUMMARY"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, span: int, tags: bytes, ages: bytes) -> None:
+        self.span: Final = span  # ms: all events that the sender received within this time are listed; 0 in an offer
+        self.tags: Final = tags  # a 3-byte hash of each event's id and publication time
+        self.ages: Final = ages  # s: one byte for each event, rounded up
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.span, self.tags, self.ages)
+
+
+@final
+class MplRequest(Message):
+    """A broadcast request for events of an MPL_SUMMARY."""
+
+    __slots__ = ("recipient", "tags")
+    _fields: ClassVar = ("recipient", "tags")
+    code: ClassVar = 13
+    name: ClassVar = "MPL_REQUEST"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "hop"
+
+    def __init__(self, recipient: NodeId | None, tags: bytes) -> None:
+        self.recipient: Final = recipient  # the neighbor that should answer; null for any
+        self.tags: Final = tags  # as in MPL_SUMMARY
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.recipient, self.tags)
 
 
 @final

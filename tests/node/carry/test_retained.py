@@ -22,7 +22,7 @@ def chain(nodes=4, **config):
     "config",
     [
         *({}, {"recovery": "combined"}, {"carry": "spray_and_wait"}, {"strategy": "wrapped"}),
-        *({"strategy": name, "tree": "none"} for name in ("flood", "semi_probabilistic")),
+        *({"strategy": name, "tree": "none"} for name in ("flood", "semi_probabilistic", "mpl")),
         {"secret": "emulated", "signatures": True},
     ],
     ids=str,

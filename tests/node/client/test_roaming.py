@@ -33,7 +33,7 @@ def test_bad_interface_and_missing_id(tmp_path):
         RoamingClient("lo", state=tmp_path / "device.json")
 
 
-@pytest.mark.parametrize("strategy", ["flood", "structureless", "semi_probabilistic"])
+@pytest.mark.parametrize("strategy", ["flood", "structureless", "semi_probabilistic", "mpl"])
 def test_the_settings_of_a_network_without_a_tree_are_accepted(strategy):
     with pytest.raises(ClientError, match="there is no interface"):  # which is checked after the settings
         RoamingClient("nosuch0", config=NodeConfig(strategy=strategy))

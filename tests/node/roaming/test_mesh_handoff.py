@@ -6,7 +6,7 @@ from tests.node.support.roaming_world import DEVICE, broker_of, last_record, pub
 
 
 @pytest.mark.extended_after(1)
-@pytest.mark.parametrize("strategy", ["flood", "structureless", "semi_probabilistic", "mpr_flood"])
+@pytest.mark.parametrize("strategy", ["flood", "structureless", "semi_probabilistic", "mpl", "mpr_flood"])
 @pytest.mark.parametrize(("missed", "config"), [(3, {}), (100, {"secret": "emulated", "signatures": True})])
 def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
     world = world_with_device(strategy=strategy, delay=0.002, **config)

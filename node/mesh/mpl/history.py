@@ -1,0 +1,69 @@
+"""The recently received events: MPL's Buffered Message Set (RFC 7731, section 7.4), without the events' content.
+
+MPL summarizes this set by ranges of sequence numbers for each publisher. With a hundred publishers and few events from
+each, a list of short hashes is smaller.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from collections.abc import Iterator
+from hashlib import blake2s
+
+from roamcast.node.mesh.event import Event
+from roamcast.node.wire.events import version_of
+
+TAG_BYTES = 3  # in a full history, a collision hides one missing event in 4,096
+MAX_TAGS = 256  # in one message, as in schema/messages.toml
+MAX_ENTRIES = 4096
+
+Tag = bytes
+
+
+def tag_of(event: Event) -> Tag:
+    """Return a hash of the event's id and publication time."""
+    return blake2s(version_of(event.message), digest_size=TAG_BYTES).digest()
+
+
+def split_tags(data: bytes) -> list[Tag]:
+    """Return the concatenated tags of a message, without an incomplete one at the end."""
+    return [data[end - TAG_BYTES : end] for end in range(TAG_BYTES, len(data) + 1, TAG_BYTES)]
+
+
+class Entry:
+    """One received event. Times are in seconds on the local clock."""
+
+    __slots__ = ("heard_at", "id", "offered_at", "published_at", "received_at", "tag")
+
+    def __init__(self, event: Event, now: float) -> None:
+        self.tag = tag_of(event)
+        self.id = event.id
+        self.published_at = event.published_at
+        self.received_at = now
+        self.heard_at = now  # of the latest copy
+        self.offered_at = -math.inf  # by this node or a neighbor
+
+
+class History:
+    """The latest MAX_ENTRIES events. `entries` holds them in the order of their arrival."""
+
+    def __init__(self) -> None:
+        self.entries: deque[Entry] = deque()
+        self.by_tag: dict[Tag, Entry] = {}
+
+    def add(self, event: Event, now: float) -> Entry:
+        """Return a new entry for the event."""
+        if len(self.entries) == MAX_ENTRIES:
+            self.by_tag.pop(self.entries.popleft().tag, None)
+        entry = Entry(event, now)
+        self.entries.append(entry)
+        self.by_tag[entry.tag] = entry
+        return entry
+
+    def received_since(self, since: float) -> Iterator[Entry]:
+        """Yield the entries that arrived at or after `since` (s), latest first."""
+        for entry in reversed(self.entries):
+            if entry.received_at < since:
+                return
+            yield entry

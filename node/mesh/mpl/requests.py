@@ -1,0 +1,104 @@
+"""Requests for the events that the neighbors list and this node lacks. Times are in seconds.
+
+The first request names the neighbor that listed the event. That neighbor may have moved on, so every second attempt
+asks all neighbors. An overheard request postpones this node's own, as in SRM (Floyd et al., ToN 1997, section III-B).
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.interfaces import Broadcaster
+from roamcast.node.mesh.mpl.airtime import AirtimeBudget
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES, Tag
+from roamcast.node.types import NodeId
+
+JITTER = 0.04
+RETRY_TIMEOUT = 0.15  # doubles with each attempt
+MAX_ATTEMPTS = 5
+MAX_REQUESTED = 32  # tags in one request, as in schema/messages.toml
+
+
+@dataclass(slots=True)
+class _Missing:
+    holder: NodeId  # the latest neighbor that listed the event
+    due: float
+    attempts: int = 0
+
+    @property
+    def recipient(self) -> NodeId | None:
+        return None if self.attempts % 2 else self.holder
+
+
+class Requests:
+    """Sends requests within `budget`. `busy_for()` returns the time for which no further repairs are wanted."""
+
+    def __init__(self, node: Broadcaster, budget: AirtimeBudget, busy_for: Callable[[], float]) -> None:
+        self._node = node
+        self._env = node.env
+        self._budget = budget
+        self._busy_for = busy_for
+        self._missing: dict[Tag, _Missing] = {}
+        self._timer: Timer | None = None
+        self._due = math.inf  # of the timer, before its jitter
+
+    def add(self, holder: NodeId, tags: Iterable[Tag], delay: float) -> None:
+        """Request these events after `delay`, unless they arrive in the meantime."""
+        due = self._env.now() + delay
+        for tag in tags:
+            if missing := self._missing.get(tag):
+                missing.holder = holder
+            elif len(self._missing) < MAX_ENTRIES:
+                self._missing[tag] = _Missing(holder, due)
+                self._schedule(due)
+
+    def remove(self, tag: Tag) -> None:
+        """Stop requesting an event, because it has arrived."""
+        self._missing.pop(tag, None)
+
+    def overheard(self, tags: Iterable[Tag]) -> None:
+        """Postpone the requests for events that a neighbor has just requested."""
+        for tag in tags:
+            if missing := self._missing.get(tag):
+                missing.due = max(missing.due, self._env.now() + RETRY_TIMEOUT)
+
+    def _schedule(self, due: float) -> None:
+        if due < self._due:
+            if self._timer is not None:
+                self._timer.cancel()
+            self._due = due
+            delay = max(due - self._env.now(), 0.0) + JITTER * self._env.random.random()
+            self._timer = self._env.call_later(delay, self._on_timer)
+
+    def _on_timer(self) -> None:
+        self._due = math.inf
+        now = self._env.now()
+        if delay := max(self._budget.delay(), self._busy_for()):
+            self._schedule(now + delay)
+            return
+        self._send(now)
+        if self._missing:
+            self._schedule(max(min(missing.due for missing in self._missing.values()), now + JITTER))
+
+    def _send(self, now: float) -> None:
+        """Send one request, for the latest of the events that are due."""
+        tags: list[Tag] = []
+        recipient = None
+        for tag, missing in reversed(list(self._missing.items())):
+            if missing.due > now:
+                continue
+            if missing.attempts == MAX_ATTEMPTS:
+                del self._missing[tag]
+            elif not tags or (missing.recipient == recipient and len(tags) < MAX_REQUESTED):
+                recipient = missing.recipient
+                tags.append(tag)
+                missing.due = now + RETRY_TIMEOUT * 2**missing.attempts
+                missing.attempts += 1
+        if tags:
+            request = wire.MplRequest(recipient, b"".join(tags))
+            self._budget.sent(len(request.tags))
+            self._node.broadcast(request)

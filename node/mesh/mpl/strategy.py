@@ -1,0 +1,122 @@
+"""The strategy `mpl`, which passes events and messages between the node and the package's other modules."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from roamcast.node import wire
+from roamcast.node.mesh.base import MeshStrategy
+from roamcast.node.mesh.event import Event
+from roamcast.node.mesh.mpl.airtime import AirtimeBudget
+from roamcast.node.mesh.mpl.history import History, split_tags, tag_of
+from roamcast.node.mesh.mpl.requests import Requests
+from roamcast.node.mesh.mpl.summaries import AGE_ERROR, SETTLING_TIME, Summaries
+from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
+from roamcast.node.routing.strategy import Context
+from roamcast.node.types import Peer
+
+CONTROL_SHARE = 0.08  # of the airtime, for summaries and requests
+MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
+REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
+FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
+
+
+class Header(NamedTuple):
+    is_repair: bool
+
+
+class Mpl(MeshStrategy):
+    """Floods each event with suppression, and repairs losses from the neighbors' stores for `replay_window` seconds."""
+
+    header = Header
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        assert ctx.transport is not None
+        self._transport = ctx.transport
+        self._started_at = self.now()
+        self._history = History()
+        self._control_budget = AirtimeBudget(ctx.endpoint, CONTROL_SHARE)
+        self._transmitter = Transmitter(ctx.endpoint, self._broadcast)
+        self._summaries = Summaries(ctx.endpoint, self._history, ctx.store, self._control_budget)
+        self._requests = Requests(ctx.endpoint, self._control_budget, self._busy_for)
+        self.hop_handlers[wire.MplSummary] = self._summary_received
+        self.hop_handlers[wire.MplRequest] = self._request_received
+
+    # ---- events
+    def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
+        entry = self._history.add(event, self.now())
+        self.store_event(event, self.parameters.replay_window)
+        self._requests.remove(entry.tag)
+        self._summaries.trickle.reset()
+        size = wire_size(event)
+        if header is not None and header.is_repair:
+            self._repair_overheard(size)
+            self._summaries.offer([entry])
+            self._summaries.note_missing(entry)
+        elif size > MAX_FLOODED_BYTES:
+            self._summaries.offer([entry])
+        else:
+            delay = 0.0 if sender is None else self._transmitter.jitter(size)
+            self._transmitter.add_fresh(entry.tag, event, delay, self.parameters.flood_copies - 1)
+
+    def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
+        tag = tag_of(event)
+        entry = self._history.by_tag.get(tag) or self._history.add(event, self.now())
+        entry.heard_at = self.now()
+        self._requests.remove(tag)
+        self._transmitter.overheard(tag)
+        if header.is_repair:
+            self._repair_overheard(wire_size(event))
+
+    def _deliver_received(self, event: Event, header: Header) -> None:
+        if not header.is_repair:
+            super()._deliver_received(event, header)
+        elif event.published_at > self._started_at + AGE_ERROR:  # or the previous incarnation may have delivered it
+            self._deliver_locally(event.message, event.published_at)
+
+    def _broadcast(self, events: list[Event], is_repair: bool) -> None:
+        self._broadcast_together(events, Header(is_repair))
+
+    # ---- repair
+    def on_neighbor_up(self, neighbor: int) -> None:
+        self._summaries.trickle.reset()
+
+    def beacon_messages(self) -> tuple[wire.Message, ...]:
+        return self._summaries.for_beacon()
+
+    def _summary_received(self, sender: Peer, summary: wire.MplSummary) -> None:
+        self._control_budget.overheard(len(summary.tags) + len(summary.ages))
+        tags = split_tags(summary.tags)
+        self._summaries.received(summary.span / 1000, tags)
+        uptime = self.now() - self._started_at  # no client here was subscribed to older events
+        known = self._history.by_tag
+        missing = [tag for tag, age in zip(tags, summary.ages, strict=False) if tag not in known and age <= uptime]
+        self._requests.add(sender.node, reversed(missing), SETTLING_TIME if summary.span else 0.0)
+
+    def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:
+        self._control_budget.overheard(len(request.tags))
+        tags = split_tags(request.tags)
+        self._requests.overheard(tags)
+        if request.recipient not in (self.node, None):
+            return
+        may_unicast = request.recipient == self.node and not self._transport.is_sending(sender.node)
+        for tag in tags:
+            entry = self._history.by_tag.get(tag)
+            if entry is None or (event := self.stored_event(entry.id)) is None:
+                continue
+            self._summaries.note_missing(entry)
+            if (size := wire_size(event)) <= wire.MAX_BODY:
+                delay = REPLY_JITTERS * self._transmitter.jitter(size) if request.recipient is None else 0.0
+                self._transmitter.add_repair(tag, event, delay)
+            elif may_unicast:
+                self.send_event(sender.node, event, Header(is_repair=True))
+
+    def _repair_overheard(self, size: int) -> None:
+        if size <= wire.MAX_BODY:  # larger events come by unicast
+            self._transmitter.repair_budget.overheard(size)
+
+    def _busy_for(self) -> float:
+        """Return the seconds for which the repairs that are under way leave no room for further ones."""
+        transfer_end = self._transport.last_fragment_at + FRAGMENT_GAP
+        return max(self._transmitter.repair_budget.delay(), transfer_end - self.now())

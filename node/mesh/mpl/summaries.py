@@ -1,0 +1,128 @@
+"""Tells the neighbors which events this node has (RFC 7731, section 10). Times are in seconds.
+
+A beacon's summary lists all events of the last few seconds, so it also shows which events its sender lacks. An *offer*
+is a summary outside the beacons, and lists only events that a neighbor probably lacks.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from itertools import islice
+
+from roamcast.node import wire
+from roamcast.node.interfaces import Broadcaster
+from roamcast.node.mesh.mpl.airtime import AirtimeBudget
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
+from roamcast.node.mesh.mpl.trickle import Trickle
+from roamcast.node.store import EventStore
+from roamcast.node.wire.events import age_of
+
+SPAN = 4.0  # that a beacon's summary covers, times Trickle's interval: rare summaries can be longer
+OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outage
+REDUNDANCY = 2
+MAX_INTERVAL = 16  # beacons
+SETTLING_TIME = 0.1  # after a copy, during which the flood may still reach a neighbor
+AGE_ERROR = 0.5  # between two nodes' estimates of a publication time
+OFFER_JITTER = 0.05
+OFFER_INTERVAL = 2.0  # between two offers of an event after an outage
+MIN_OUTAGE = SPAN / 2  # the age of a missing event from which older ones are probably missing too
+
+
+class Summaries:
+    """Sends this node's summaries and offers, and compares the neighbors' with the history."""
+
+    def __init__(self, node: Broadcaster, history: History, store: EventStore, budget: AirtimeBudget) -> None:
+        self._node = node
+        self._env = node.env
+        self._history = history
+        self._store = store
+        self._budget = budget
+        self._started_at = node.env.now()
+        self._offers: dict[Tag, Entry] = {}
+        self._outage_start = math.inf  # of the events to add to the next offer
+        self._scheduled = False
+        self.trickle = Trickle(REDUNDANCY, MAX_INTERVAL)
+
+    def for_beacon(self) -> tuple[wire.Message, ...]:
+        """Return the summary for the next beacon, or nothing if Trickle or the budget suppresses the summary."""
+        span = SPAN * self.trickle.interval
+        if not self.trickle.tick() or self._budget.delay():
+            return ()
+        now = self._env.now()
+        entries = list(self._history.received_since(now - self._node.config.replay_window))
+        recent = [entry for entry in entries[: MAX_TAGS - OLDER_SAMPLES] if entry.received_at >= now - span]
+        older = entries[len(recent) :]
+        since = older[0].received_at if older else max(self._started_at, now - self._node.config.replay_window)
+        samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
+        return (self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)]),)
+
+    def received(self, span: float, tags: list[Tag]) -> None:
+        """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer."""
+        now = self._env.now()
+        by_tag = self._history.by_tag
+        if not span:
+            for tag in tags:
+                if entry := by_tag.get(tag):
+                    entry.offered_at = now
+                    self._offers.pop(tag, None)
+            return
+        listed = set(tags)
+        since = now - span + AGE_ERROR
+        lacking = [
+            entry
+            for entry in self._history.received_since(since)
+            if entry.tag not in listed and entry.published_at >= since and entry.heard_at < now - SETTLING_TIME
+        ]
+        if lacking:
+            self.offer(lacking)
+            self.trickle.reset()
+        elif listed <= by_tag.keys():
+            self.trickle.heard_consistent()
+
+    def offer(self, entries: Iterable[Entry]) -> None:
+        """Offer these events soon, unless a neighbor does so first."""
+        for entry in entries:
+            if len(self._offers) < MAX_ENTRIES and self._is_stored(entry):
+                self._offers[entry.tag] = entry
+        self._schedule()
+
+    def note_missing(self, entry: Entry) -> None:
+        """Note that this node or a neighbor has lacked an event. If the event is old, offer up to twice its age.
+
+        Each request for an older event doubles the reach again, until the offers cover the whole outage.
+        """
+        age = self._env.now() - entry.published_at
+        if age > MIN_OUTAGE:
+            self._outage_start = min(self._outage_start, entry.published_at - age)
+            self._schedule()
+
+    def _is_stored(self, entry: Entry) -> bool:
+        return self._store.get(entry.id) is not None
+
+    def _schedule(self) -> None:
+        if not self._scheduled:
+            self._scheduled = True
+            self._env.call_later(self._budget.delay() + OFFER_JITTER * self._env.random.random(), self._send_offer)
+
+    def _send_offer(self) -> None:
+        now = self._env.now()
+        during_outage = self._history.received_since(self._outage_start)
+        self.offer(entry for entry in during_outage if entry.offered_at < now - OFFER_INTERVAL)
+        self._outage_start = math.inf
+        if self._offers and not self._budget.delay():
+            entries = list(islice(self._offers.values(), MAX_TAGS))
+            for entry in entries:
+                entry.offered_at = now
+                del self._offers[entry.tag]
+            self._node.broadcast(self._summary(0, entries))
+        self._scheduled = False
+        if self._offers:
+            self._schedule()
+
+    def _summary(self, span_ms: int, entries: list[Entry]) -> wire.MplSummary:
+        tags = b"".join(entry.tag for entry in entries)
+        now = self._env.now()
+        ages = bytes(min(math.ceil(now - entry.published_at), 0xFF) for entry in entries)
+        self._budget.sent(len(tags) + len(ages))
+        return wire.MplSummary(span_ms, tags, ages)
