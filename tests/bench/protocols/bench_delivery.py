@@ -12,15 +12,12 @@ from __future__ import annotations
 
 import argparse
 import statistics
-import sys
 import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from roamcast.emulation.reproduction import simulators
-from roamcast.emulation.reproduction.runner import pending_runs
-from roamcast.emulation.studies import engine, store
 from tests.bench import measured
+from tests.bench.runs import measure_all
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "docs/results/protocols.md"
@@ -82,25 +79,9 @@ ROWS = {
 
 def measure(rows: list[Row], seeds: range, folder: Path) -> str:
     """Return the table's rows, after executing the runs that are missing from the folder."""
-
-    def file(given: dict[str, object]) -> Path:
-        return folder / f"{store.key(given)}.json"
-
-    def numbers(given: dict[str, object]) -> dict[str, float]:
-        result = store.read(file(given))
-        if "failed" in result:
-            sys.exit(f"{file(given)}: {result['failed']}")
-        return result["numbers"]
-
-    folder.mkdir(parents=True, exist_ok=True)
-    runs = [row.parameters(setting, seed) for seed in seeds for row in rows for setting in row.settings]
-    todo, _ = pending_runs(folder, runs)
-    engine.run_all(simulators.execute, todo, lambda given, result: store.write(file(given), result))
-    return "\n".join(
-        line(row, setting, [numbers(row.parameters(setting, seed)) for seed in seeds])
-        for row in rows
-        for setting in row.settings
-    )
+    cases = [(row, setting) for row in rows for setting in row.settings]
+    metrics = iter(measure_all([row.parameters(setting, seed) for row, setting in cases for seed in seeds], folder))
+    return "\n".join(line(row, setting, [next(metrics) for _ in seeds]) for row, setting in cases)
 
 
 def line(row: Row, setting: str, found: list[dict[str, float]]) -> str:

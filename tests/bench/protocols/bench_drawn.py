@@ -1,0 +1,85 @@
+"""The default node, `mpl` and counter-based flooding on ordinary scenarios that are drawn at random.
+
+Run by name: python -m tests.bench.protocols.bench_drawn [--write] [--keep FOLDER] [--draws FIRST LAST]
+Tune on draws 1 to 40, and report on others. --write puts the tables into docs/results/drawn-scenarios.md. A draw takes
+about a processor minute; with --keep, a second start does only the missing runs.
+"""
+
+from __future__ import annotations
+
+import argparse
+import tempfile
+from pathlib import Path
+from statistics import mean, median
+
+from tests.bench import measured
+from tests.bench.runs import Metrics, measure_all
+from tests.support.drawn_scenarios import draw
+
+PAGE = measured.ROOT / "docs/results/drawn-scenarios.md"
+COMMAND = "tests/bench/protocols/bench_drawn.py --write"
+BASELINE = "`counter_flood`"
+SETTINGS = {"default": {}, "`mpl`": {"node.strategy": "mpl"}, BASELINE: {"node.strategy": "counter_flood"}}
+MARGIN = 0.02  # of the bound
+
+Results = dict[str, list[Metrics]]  # by setting, in the order of the draws
+
+
+def table(head: list[str], rows: list[list[object]]) -> str:
+    lines = [head, ["---"] * len(head), *rows]
+    return "".join(f"| {' | '.join(map(str, cells))} |\n" for cells in lines)
+
+
+def summarize(runs: list[Metrics], baselines: list[Metrics]) -> dict[str, object]:
+    """Return one setting's column of the summary, by row label."""
+    pairs = list(zip(runs, baselines, strict=True))
+    ratios = [run["ratio_to_bound"] for run in runs]
+    behind = sum(run["ratio_to_bound"] < baseline["ratio_to_bound"] - MARGIN for run, baseline in pairs)
+    cost = median(run["bytes_per_delivery"] / baseline["bytes_per_delivery"] for run, baseline in pairs)
+    violations = sum(run[key] for run in runs for key in ("twice", "unpublished", "unsubscribed"))
+    return {
+        "mean share of the bound": f"{100 * mean(ratios):.1f} %",
+        "lowest share": f"{100 * min(ratios):.1f} %",
+        f"draws more than {100 * MARGIN:.0f} points below {BASELINE}": behind,
+        "median of the 95th percentiles of latency": f"{1000 * median(run['latency_p95'] for run in runs):,.0f} ms",
+        f"median of bytes per delivery, relative to {BASELINE}": f"{cost:.2f}",
+        "delivered twice, unpublished or unsubscribed": int(violations),
+    }
+
+
+def summary_table(numbers: range, results: Results) -> str:
+    columns = [summarize(runs, results[BASELINE]) for runs in results.values()]
+    rows = [[label, *(column[label] for column in columns)] for label in columns[0]]
+    return table([f"draws {numbers[0]} to {numbers[-1]}", *results], rows)
+
+
+def draw_table(numbers: range, results: Results) -> str:
+    def cell(run: Metrics) -> str:
+        return f"{100 * run['ratio_to_bound']:.1f} / {1000 * run['latency_p95']:.0f} / {run['bytes_per_delivery']:.0f}"
+
+    by_draw = zip(numbers, *results.values(), strict=True)
+    rows = [[number, draw(number).summary, *map(cell, runs)] for number, *runs in by_draw]
+    return table(["draw", "scenario", *results], rows)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the results here, and reuse them")
+    parser.add_argument("--draws", type=int, nargs=2, default=(1, 40), metavar=("FIRST", "LAST"))
+    args = parser.parse_args()
+    numbers = range(args.draws[0], args.draws[1] + 1)
+    stamp = measured.stamp(load=False)
+    runs = [draw(number).keys | setting for number in numbers for setting in SETTINGS.values()]
+    with tempfile.TemporaryDirectory() as scratch:
+        metrics = measure_all(runs, args.keep or Path(scratch))
+    results = {name: metrics[index :: len(SETTINGS)] for index, name in enumerate(SETTINGS)}
+    legend = "Each cell gives the percent of the bound, the 95th percentile of latency in ms, and bytes per delivery.\n"
+    text = "\n".join([stamp, summary_table(numbers, results), legend, draw_table(numbers, results)])
+    print(text)
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()
