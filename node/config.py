@@ -14,9 +14,19 @@ from roamcast.node.schema.config_types import Keys
 from roamcast.node.schema.key import Finding
 
 
+class _PresetMeta(type):
+    """Applies the preset before `__init__`, which cannot tell an omitted key from one that is set to its default."""
+
+    def __call__(cls, *args: Any, **given: Any) -> Any:
+        return super().__call__(*args, **config.preset_defaults(given) | given)
+
+
 @dataclass(frozen=True, slots=True)
-class NodeConfig(Keys):
-    """The `[node]` table of a scenario or node file."""
+class NodeConfig(Keys, metaclass=_PresetMeta):
+    """The `[node]` table of a scenario or node file.
+
+    `preset` applies to omitted keys. Give it to the constructor, because `dataclasses.replace` omits none.
+    """
 
     tree: str = ""  # empty: the strategy's default
     parameters: dict[str, Any] = field(default_factory=dict, hash=False)  # of plugins
@@ -55,7 +65,7 @@ class NodeConfig(Keys):
         """
         given = () if config.includes_defaults(given) else given
         values = asdict(self)
-        defaults = config.defaults()
+        defaults = config.defaults() | config.preset_defaults(values)
         chosen = {key for key in defaults if key in given or values[key] != defaults[key]}
         for names, without in config.unused_keys(values):
             yield from ((key, f"has no effect without {without}") for key in names if key in chosen)

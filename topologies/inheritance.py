@@ -34,8 +34,18 @@ def merge_layers(layers: Sequence[tuple[Path, Tables]]) -> Tables:
     """Return the tables that result from merging all layers."""
     tables: Tables = {}
     for _, layer_tables in reversed(layers):
-        tables = merge(tables, layer_tables)
+        tables = merge(tables, _without_preset_defaults(layer_tables))
     return tables
+
+
+def _without_preset_defaults(tables: Tables) -> Tables:
+    """Return a layer without the defaults that a run directory lists and that would override another node.preset."""
+    node = tables.get("node")
+    if not isinstance(node, dict) or not config.includes_defaults(node):
+        return tables
+    defaults = config.defaults() | config.preset_defaults(node)
+    implied = {name for preset in config.presets().values() for name in preset if node.get(name) == defaults[name]}
+    return tables | {"node": {name: value for name, value in node.items() if name not in implied}}
 
 
 def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tables:

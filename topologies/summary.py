@@ -23,7 +23,7 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
 
 
 def overridden_defaults(scenario: Scenario) -> Iterator[str]:
-    """Yield a line for each key of [node] that is on by default, but that another setting switches off."""
+    """Yield a line on node.preset, and one for each key that is on by default but that another switches off."""
     return config.overridden_defaults(scenario.node.model_dump(), scenario.node.model_fields_set)
 
 

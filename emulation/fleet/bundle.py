@@ -12,6 +12,7 @@ from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent, player
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import keyfile, roster, systemd
+from roamcast.node.schema.config import preset_defaults
 
 _CLIENT_UNIT = """\
 [Unit]
@@ -62,7 +63,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         keys["signing_key"] = "signing.key", _signing_key(fleet, device)
         keys["roster"] = "roster", fleet.keys.with_suffix(".roster")
     settings = fleet.scenario.node.model_dump(exclude={"secret"})
-    defaults = NodeConfig()
+    defaults = NodeConfig(**preset_defaults(settings))
     node_file = {
         "id": device.id,
         "control": root + str(agent.CONTROL),

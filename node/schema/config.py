@@ -219,6 +219,19 @@ def defaults() -> dict[str, Any]:
     return {name: key.default for name, key in keys().items()}
 
 
+def presets() -> dict[str, dict[str, Any]]:
+    """Return the defaults that each preset changes, by preset and key."""
+    return dict(_tables()["presets"])
+
+
+def preset_defaults(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the defaults that the preset of a [node] table changes. The table may be incomplete or invalid."""
+    changed = dict(presets().get(str(values.get("preset")), {}))
+    if values.get("advertisements") == "on" and "replay_window" in changed:  # a new publisher needs backfill
+        changed["replay_window"] = max(changed["replay_window"], MIN_BACKFILL)
+    return changed
+
+
 def includes_defaults(given: Collection[str]) -> bool:
     """Return whether a [node] table with these keys lists the defaults too, as in a run directory."""
     return 2 * len(given) > len(keys())
@@ -229,7 +242,7 @@ def keys_from(tables: Mapping[str, Any]) -> dict[str, Key]:
     found = {
         name: parse_key("config.toml", name, table)
         for name, table in tables.items()
-        if name not in ("supplies", "rules")
+        if name not in ("supplies", "rules", "presets")
     }
     for key in found.values():
         where = f"config.toml: [{key.name}]"
@@ -340,7 +353,16 @@ def switched_off(values: Mapping[str, Any]) -> dict[str, str]:
 
 
 def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> Iterator[str]:
-    """Yield a note for each key that is on by default but switched off. The keys in `given` get a warning instead."""
+    """Yield a note on the preset, and one for each key that is on by default but switched off.
+
+    The keys in `given` get a warning instead.
+    """
+    if preset := preset_defaults(values):
+        settings = (
+            f"{name} = {as_text(values[name])}" + ("" if values[name] == default else " (overridden)")
+            for name, default in preset.items()
+        )
+        yield f"node.preset = {quote(values['preset'])}: {', '.join(settings)}"
     if values["tree"] == "none":  # nobody expects the mechanisms of a tree here
         return
     for name, cause in switched_off(values).items():

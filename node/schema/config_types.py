@@ -104,3 +104,4 @@ class Keys:
     roam_margin: float = 0.3  # how much better a roaming client must hear another broker before it moves, as a share of beacons
     roam_dwell: float = 2.0  # s: how long the other broker must stay better by roam_margin before the client moves
     traffic_interval: float = 1.0  # s: interval between traffic records
+    preset: str = "none"  # changes the defaults of other keys; keys that you set take precedence

@@ -18,9 +18,10 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     for table, names, requirement in _unused_keys(scenario):
         section = getattr(scenario, table)
         fields = type(section).model_fields
+        preset = config.preset_defaults(vars(section)) if table == "node" else {}
         explicit = () if scenario.has_all_defaults else section.model_fields_set
         for name in names:
-            if name in explicit or getattr(section, name) != fields[name].default:
+            if name in explicit or getattr(section, name) != preset.get(name, fields[name].default):
                 yield Diagnostic("unused-key", f"{table}.{name}", f"has no effect without {requirement}")
     for key in scenario.replaced_lists:
         message = "this list replaces that of the base scenario"

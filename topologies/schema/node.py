@@ -24,6 +24,14 @@ def _field(key: Key) -> tuple[Any, Any]:
     return kind, Field(key.default, description=description, **bounds)
 
 
+class _PresetSection(Section):
+    def model_post_init(self, context: Any, /) -> None:
+        """Apply the preset. Its keys stay out of `model_fields_set`, which tells the warnings what the user gave."""
+        for name, value in config.preset_defaults(vars(self)).items():
+            if name not in self.model_fields_set:
+                vars(self)[name] = value
+
+
 if TYPE_CHECKING:
 
     class Node(Section, Keys):
@@ -33,7 +41,7 @@ if TYPE_CHECKING:
 else:
     Node = create_model(
         "Node",
-        __base__=Section,
+        __base__=_PresetSection,
         __module__=__name__,
         __doc__="The table [node].",
         **{key.name: _field(key) for key in config.keys().values()},

@@ -18,6 +18,19 @@ def load(folder, old="", new=""):
     return config.load(folder / "fleet.toml")
 
 
+def test_a_device_gets_the_preset_and_the_keys_that_override_it(tmp_path):
+    load(tmp_path)
+    path = tmp_path / "fleet.toml"
+    scenario = tmp_path / tomllib.loads(path.read_text())["scenario"]
+    scenario.write_text(scenario.read_text() + '\n[node]\npreset = "published"\ndigest = true\n')
+    fleet = config.load(path)
+    bundle.prepare_keys(fleet, create=True)
+    text = bundle.files(fleet, fleet.devices[0])[agent.NODE_FILE].decode()
+    file = settings.parse(agent.NODE_FILE, tomllib.loads(text))
+    assert (file.config.preset, file.config.digest, file.config.multicast) == ("published", True, False)
+    assert "multicast" not in file.given
+
+
 def test_a_device_overrides_shared_keys_and_encrypts_by_default(tmp_path):
     fleet = load(tmp_path, "id = 3,", 'id = 3, user = "ann", gpsd = "phone", radio.addresses = ["10.0.0.3/24"],')
     assert bundle.prepare_keys(fleet, create=True)

@@ -69,6 +69,7 @@ def setting_choices() -> list[tuple[str, Any]]:
     return [
         (name, value)
         for name, key in config.keys().items()
+        if name != "preset"  # it only sets other keys
         for value in ((False, True) if type(key.default) is bool else key.choices)
     ]
 
