@@ -30,8 +30,10 @@ AGGREGATION_TIME = 0.03  # s after a bundle that was less than half full
 # In multiples of the last bundle's airtime. The first applies at 50 % loss, and is divided by the number of links.
 LOSS_PAUSE = 24
 MAX_PAUSE = 16
-# A node cannot detect that its backfill collides with fresh events at a neighbor, so backfill gets a fixed share.
-BACKFILL_SHARE, BACKFILL_BURST = 0.04, 0.02  # the burst is in s of airtime
+# A node cannot detect that its backfill collides with fresh events at a neighbor, so backfill gets a fixed share
+# while fresh events are around.
+BACKFILL_SHARE = 0.04
+BACKFILL_BURST = 0.02  # s of airtime
 
 Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number
 
@@ -55,8 +57,14 @@ class Bundler:
         self._on_sent = on_sent
         self._max_bytes = aggregate_bytes(self._rate)
         self._backfill = TokenBucket(Rate(BACKFILL_BURST, BACKFILL_SHARE), self._env.now())
+        self._fresh_load = CongestionMonitor(self._rate)
         self._scheduled = False
         self._resume_at = 0.0
+
+    def count_fresh(self, size: int) -> None:
+        """Count a fresh event of `size` bytes that this node sends or hears."""
+        self._fresh_load.count(size)
+        self._fresh_load.is_busy(self._env.now())  # ends the measuring interval in time
 
     def schedule(self) -> None:
         """Send a bundle as soon as the pacing allows."""
@@ -91,7 +99,8 @@ class Bundler:
         taken: dict[Segment, Recipients] = {}
         served: dict[Channel, None] = {}
         size = 0
-        spare = self._backfill.available(now) > 0
+        competing = not self._fresh_load.was_quiet(now)
+        spare = not competing or self._backfill.available(now) > 0
         heads = {channel: head for channel in channels if (head := channel.peek(spare))}
         while heads:
             # A further recipient of a segment in the bundle costs almost nothing.
@@ -111,7 +120,7 @@ class Bundler:
                 served[channel] = None
                 size += added
             else:
-                if not channel.backlog.events:
+                if competing and not channel.backlog.events:
                     self._backfill.consume(8 * channel.backlog.backfill[0].size / self._rate, now)
                 channel.advance_backlog(now)
             if head := channel.peek(spare):

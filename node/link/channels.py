@@ -159,6 +159,8 @@ class ChannelManager(Component):
         backfill = kind in BACKFILL
         size = waiting.size
         last_position = SEQUENCE_SPACE - MAX_WINDOW - len(segments)
+        if self._may_bundle and first.droppable and not backfill:
+            self._bundler.count_fresh(size)
         unreliable = not self._config.retransmission and first.droppable and not first.is_fragment
         for link in links:
             channel = self._links.get(link)
@@ -422,6 +424,8 @@ class ChannelManager(Component):
 
     # ---- receiving --------------------------------------------------------------------------
     def _on_data(self, sender: Peer, message: DataMessage) -> None:
+        if self._may_bundle and type(message) is wire.Data and type(message.message) in wire.EVENTS:
+            self._bundler.count_fresh(wire.encoded_size(message))
         for node, link_token, sequence in message.recipients:
             if node != self._local:
                 continue

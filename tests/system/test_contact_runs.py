@@ -113,3 +113,19 @@ class TestInNamespaces:
         short = {"duration": 1, "deadline": 0.1, "world": "netns"}
         path = runner.run(contact_scenario(tmp_path, "0 1 0 5\n", run=short), tmp_path / "run")
         assert len(runs.of_kind(path, "node_started")) == 2
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("carry", ["epidemic", "none"])
+def test_waiting_events_use_the_whole_contact(tmp_path, carry):
+    """A bus stops for 30 s at a kiosk with 16 files, which take about 20 s at 2 Mbit/s."""
+    files = {"hosts": ["kiosk"], "at": 30, "every": 2, "until": 60.5, "payload": 250_000, "event": {"kind": "file"}}
+    scenario = contact_scenario(
+        tmp_path,
+        "# roamcast duration 200\nkiosk bus 100 130\n",
+        run={"duration": 200, "deadline": 135},
+        radio={"base_rate": 2e6, "data_rate": 2e6},
+        node={"carry": carry, "cache_bytes": 5_000_000},
+        workload={"subscribe": [{"hosts": ["bus"], "filter": 'kind = "file"'}], "publish": [files]},
+    )
+    assert backends.measure_scenario(scenario)["records"]["delivered"] == 16

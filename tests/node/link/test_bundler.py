@@ -120,14 +120,18 @@ def test_an_ack_is_broadcast_and_repeated_in_two_more_bundles():
     assert [sum(type(one) is wire.Ack for one in messages) for _, _, messages in host.sent] == [1, 1, 1, 0]
 
 
-def test_backfill_gets_four_percent_of_the_airtime_after_a_burst():
+@pytest.mark.parametrize(("fresh_events", "bundles"), [(20, (0.02 + 0.04 * 0.5) * 6e6 / 8000), (1, 50)])
+def test_backfill_gets_four_percent_of_the_airtime_only_beside_many_fresh_events(fresh_events, bundles):
     host, links = busy_host()
+    for n in range(fresh_events):
+        host.receive(2, wire.Data(((9, 7, n),), event_of_size(1000, n)))
+    host.wait(0.5)
     for n in range(50):
         host.links.send(links, wire.Late(0, event_of_size(1000, n)))
     for _ in range(100):
         host.wait(0.005)
         host.receive(2, wire.Ack(1, 7, len(host.sent), 0, 0))
-    assert len(host.sent) == pytest.approx((0.02 + 0.04 * 0.5) * 6e6 / 8000, abs=1)
+    assert len(host.sent) == pytest.approx(bundles, abs=1)
 
 
 def test_a_session_stays_out_of_bundles():
