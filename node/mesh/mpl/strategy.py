@@ -46,7 +46,7 @@ class Mpl(MeshStrategy):
     # ---- events
     def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
         entry = self._history.add(event, self.now())
-        self.store_event(event, self.parameters.replay_window)
+        self.store_event(event, self._summaries.window)
         self._requests.remove(entry.tag)
         self._summaries.trickle.reset()
         size = wire_size(event)

@@ -18,6 +18,7 @@ from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
 from roamcast.node.wire.events import age_of
 
+MIN_WINDOW = 10.0  # repair is part of the protocol, so turning the tree's backfill off must not stop it
 SPAN = 4.0  # that a beacon's summary covers, times Trickle's interval: rare summaries can be longer
 OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outage
 REDUNDANCY = 2
@@ -42,6 +43,7 @@ class Summaries:
         self._offers: dict[Tag, Entry] = {}
         self._outage_start = math.inf  # of the events to add to the next offer
         self._scheduled = False
+        self.window = max(node.config.replay_window, MIN_WINDOW)  # for which events are repaired
         self.trickle = Trickle(REDUNDANCY, MAX_INTERVAL)
 
     def for_beacon(self) -> tuple[wire.Message, ...]:
@@ -50,10 +52,10 @@ class Summaries:
         if not self.trickle.tick() or self._budget.delay():
             return ()
         now = self._env.now()
-        entries = list(self._history.received_since(now - self._node.config.replay_window))
+        entries = list(self._history.received_since(now - self.window))
         recent = [entry for entry in entries[: MAX_TAGS - OLDER_SAMPLES] if entry.received_at >= now - span]
         older = entries[len(recent) :]
-        since = older[0].received_at if older else max(self._started_at, now - self._node.config.replay_window)
+        since = older[0].received_at if older else max(self._started_at, now - self.window)
         samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
         return (self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)]),)
 

@@ -64,7 +64,7 @@ def cell(hosts, extra=0, **config):
 
 
 @pytest.mark.parametrize("size", [0, 1120, 3000, 20_000])
-@pytest.mark.parametrize("config", [{}, SIGNED], ids=["open", "signed"])
+@pytest.mark.parametrize("config", [{}, SIGNED, {"replay_window": 0.0}], ids=["open", "signed", "no backfill"])
 def test_all_events_cross_a_lossy_chain(size, config):
     network = Network(4, range(4), **config)
     network.loss = 0.3
