@@ -50,9 +50,9 @@ def check(config: NodeConfig) -> None:
             raise AttributeError(f"self.{name} belongs to the base class, so choose another name")
     except Exception as error:  # a plug-in may raise anything
         names = ", ".join(f"{plugin.source}: {plugin.name}" for plugin in plugins.values())
-        raise PluginError(
-            f"{names}: the node cannot start ({type(error).__name__}: {error}); fix the plug-in"
-        ) from None
+        lacks_tables = isinstance(error, AttributeError) and "_handlers" in str(error)
+        fix = "call super().__init__ in the constructor" if lacks_tables else "fix the plug-in"
+        raise PluginError(f"{names}: the node cannot start ({type(error).__name__}: {error}); {fix}") from None
 
 
 def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:

@@ -241,7 +241,7 @@ def _check_versions(result: RunResult) -> Iterator[Diagnostic]:
     if len(versions) > 1:
         yield Diagnostic("settings-mismatch", "", f"the nodes ran different versions: {enumerate_briefly(versions)}")
     elif versions and result.run.world == "field" and result.run.manifest.get("roamcast") not in (None, *versions):
-        message = f"the nodes ran version {versions[0]}; the run's version is only that of `collect`"
+        message = f"the nodes ran version {versions[0]}; the run's version is only that of `fleet collect`"
         yield Diagnostic("node-version", "", message)
 
 

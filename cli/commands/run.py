@@ -149,7 +149,7 @@ def _refuse_with(mode: str, args: Arguments, *names: str) -> None:
     for name in names:
         if (value := getattr(args, name)) is not False and value not in (None, []):  # 0 is a value
             option = "set" if name == "values" else name.replace("_", "-")
-            raise UserError(f"--{option}: found together with {mode}, where it changes nothing; leave it out")
+            raise UserError(f"--{option}: found together with {mode}, which does not support it; leave one out")
 
 
 def _load(args: Arguments, seed: int | None) -> Scenario:
@@ -226,7 +226,9 @@ def _run_seeds(args: Arguments, text: str) -> int:
         results = api.run(
             scenario, out, seeds=seeds, jobs=args.jobs, progress=report, master=args.master, remote=args.remote
         )
-    print(f"{len(results)} runs are in {out}")
+    print(f"The run is in {out}" if len(results) == 1 else f"{len(results)} runs are in {out}")
+    if (kept := sum(1 for _ in Path(out).glob("runs/*/manifest.json"))) > len(results):
+        print(f"The folder holds {kept} runs. The results cover only the seeds {text}; give all seeds to combine them.")
     return print_results(results, args.full)
 
 

@@ -221,7 +221,8 @@ class _Sweep:
         if stored and not any(run.key in stored for run in self._plan(self._study.seeds)):
             raise AnalysisError(
                 f"{self._out}: holds the results of {len(stored)} runs, but none belongs to this study: they come "
-                "from another one, or the scenario was changed; give another `out=`, or remove the folder"
+                "from another one, or the scenario or all seeds were changed. To add seeds, give the earlier ones too; "
+                "otherwise give another `out=`, or remove the folder"
             )
 
     def _execute(self, planned: list[PlannedRun]) -> None:

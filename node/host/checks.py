@@ -103,7 +103,7 @@ def check_clock() -> Check:
     # A zeroed struct makes the call read-only.
     if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) not in (-1, TIME_ERROR):
         return Check("clock", "ok", f"{now}, synchronized")
-    fix = "none is needed, because `collect` aligns the clocks; to correct the date: sudo date -s 'YYYY-MM-DD hh:mm'"
+    fix = "none is needed: `fleet collect` aligns the clocks; to correct the date: sudo date -s 'YYYY-MM-DD hh:mm'"
     return Check("clock", "note", f"{now}, not synchronized", fix)
 
 

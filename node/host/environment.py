@@ -94,7 +94,7 @@ class HostEnvironment:
     def tick(self) -> float:
         """Advance now() and return it. Call this before each input; time stands still while the input is handled."""
         self._now = time.monotonic() - self.origin
-        # `collect` uses this record to date a suspend, so it must precede the input's records
+        # `fleet collect` uses this record to date a suspend, so it must precede the input's records
         if self._wall_offset is not None and abs(time.time() - self._now - self._wall_offset) > CLOCK_TOLERANCE:
             self._record_clock()
         return self._now

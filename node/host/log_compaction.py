@@ -43,7 +43,7 @@ def _compacted(lines: Iterable[bytes]) -> Iterator[bytes]:
         kind = record["kind"].decode() if record else ""
         if record and kind == "neighbor_up":
             neighbors.add(record["peer"])
-        if carried or not record:  # `collect` needs the whole header, and reports damaged lines
+        if carried or not record:  # `fleet collect` needs the whole header, and reports damaged lines
             carried = max(carried - 1, 0)
             yield line
             continue

@@ -1,6 +1,6 @@
 """The values that record fields can hold: ranges, text patterns and enumerations. records.toml has the types.
 
-`collect` and the analysis use these to detect damaged logs. No range may be narrower than the values that a hostile
+`fleet collect` and the analysis use these to detect damaged logs. No range may be narrower than the values that a hostile
 datagram can make a node record.
 """
 

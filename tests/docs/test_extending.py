@@ -194,6 +194,8 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
             "hasty.py",
             "hasty.py: hasty: Hasty does not define abandoned; expected abandoned(reconfiguration_id)",
         ),
+        (("super().__init__()", "pass"), "hasty.py", "call super().__init__ in the constructor"),
+        (("Hasty(Reconciler)", "Hasty"), "hasty.py", "Hasty must derive from roamcast.node.reconcile.Reconciler"),
         (("ctx.endpoint.config", "ctx.config"), "hasty.py", "the node cannot start (AttributeError:"),
         (
             ('"needs": ["links"]', '"needs": ["links", "covered"]'),

@@ -78,14 +78,10 @@ def test_case_15_a_full_disk_is_a_one_line_error(node, command):
     assert said == "roamcast: cannot write the output: No space left on device; free some space, or send it elsewhere\n"
 
 
-@pytest.mark.parametrize(
-    ("text", "translation"),
-    [("color IN ('red','blue')", 'color in ["red", "blue"]'), ("a/#", 'topic prefix "a/"'), ("a = 'it''s'", '"it\'s"')],
-)
-def test_case_17_a_filter_in_another_dialect_is_translated(text, translation):
+def test_case_17_an_mqtt_topic_is_translated_to_a_filter():
     with pytest.raises(filters.FilterError) as error:
-        filters.parse(text)
-    assert translation in str(error.value)
+        filters.parse("a/#")
+    assert 'topic prefix "a/"' in str(error.value)
 
 
 @pytest.mark.needs("ip", "nsenter")

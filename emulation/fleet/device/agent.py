@@ -210,7 +210,7 @@ def set_start_time(run: dict[str, Any], schedule: dict[str, Any] | None) -> None
     if schedule:
         _write(SCHEDULE, json.dumps({"start": run["start"], **schedule}).encode())
     _write(RUN_FILE, json.dumps(run).encode())
-    if not (copy := CURRENT_RUN / RUN_FILE.name).exists():  # `collect` needs the node's first start
+    if not (copy := CURRENT_RUN / RUN_FILE.name).exists():  # `fleet collect` needs the node's first start
         _write(copy, RUN_FILE.read_bytes())
 
 
