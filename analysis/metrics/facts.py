@@ -211,7 +211,7 @@ class Outages(NamedTuple):
     prompt: float  # share that ended within outages.PROMPT
     noticed: float  # median from the loss until the first end closed its link
     censored: int  # of `counted`, those that did not end in one tree
-    apart: int  # not in `counted`: the ends were not connected by radio either
+    no_path: int  # not in `counted`: the ends were not connected by radio either
     returned: int  # not in `counted`: the radio came back before anyone closed the link
 
 

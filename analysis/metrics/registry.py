@@ -358,7 +358,7 @@ METRICS: list[Metric] = [
     Metric("outage_cut_short", "Tree", "waits cut short", "count", NEITHER, of(Outages, lambda f: f.censored),
            "the ends lost their last radio path, or the run ended", shown="some"),
     Metric("outage_disconnected", "Tree", "losses that parted the ends", "count", NEITHER,
-           of(Outages, lambda f: f.apart), "no other radio path existed; excluded from the waits", shown="some"),
+           of(Outages, lambda f: f.no_path), "no other radio path existed; excluded from the waits", shown="some"),
     Metric("outage_returned", "Tree", "losses that went by", "count", NEITHER,
            of(Outages, lambda f: f.returned), "radio contact returned before an end closed the link", shown="some"),
     Metric("merges", "Tree", "merges", "count", NEITHER, of(Tree, lambda f: f.merges),

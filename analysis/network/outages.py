@@ -17,7 +17,7 @@ from roamcast.analysis.metrics.facts import Outages
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.analysis.network.timeline import intersect, overlapping
 
-REPAIRABLE = ["joined", "parted", "ended"]  # outcomes of outages whose ends still had a radio path
+REPAIRABLE = ["joined", "path_lost", "ended"]  # outcomes of outages whose ends still had a radio path
 PROMPT = 2.0  # s; the target time for a repair
 _UP, _DOWN, _OUTAGE = range(3)  # the order within one instant, since intervals are closed
 
@@ -26,8 +26,8 @@ def find_outages(tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.Da
     """Return one row per outage: `link`, `i`, `j`, `lost` (s), `noticed` (s, by the first end), `seconds`, `outcome`.
 
         joined      the ends were in one tree again after `seconds`
-        apart       no radio path connected the ends at the time of the loss
-        parted      the last radio path broke after `seconds`
+        no_path     no radio path connected the ends at the time of the loss
+        path_lost   the last radio path broke after `seconds`
         ended       the run ended after `seconds`
         returned    the contact returned after `seconds`, before either end closed the link
 
@@ -82,7 +82,7 @@ def _follow(
             elif path := radio.path(i, j):
                 pending[row] = path
             else:
-                yield row, t, "apart"
+                yield row, t, "no_path"
             continue
         graph.update(i, j, 1 if change == _UP else -1)
         if change == _UP and graph is tree and pending:
@@ -95,7 +95,7 @@ def _follow(
                 pending[row] = radio.path(*ends[row])
                 if not pending[row]:
                     del pending[row]
-                    yield row, t, "parted"
+                    yield row, t, "path_lost"
     yield from ((row, end, "ended") for row in pending)
 
 
@@ -153,7 +153,7 @@ def outage_facts(outages: pd.DataFrame) -> Outages:
         prompt=1 - float(surviving[seconds <= PROMPT].min(initial=1.0)) if defined else np.nan,
         noticed=float((counted["noticed"] - counted["lost"]).dropna().median()),
         censored=int((~joined).sum()),
-        apart=outcomes["apart"],
+        no_path=outcomes["no_path"],
         returned=outcomes["returned"],
     )
 

@@ -1,7 +1,7 @@
 """The values that record fields can hold: ranges, text patterns and enumerations. records.toml has the types.
 
-`fleet collect` and the analysis use these to detect damaged logs. No range may be narrower than the values that a hostile
-datagram can make a node record.
+`fleet collect` and the analysis use these to detect damaged logs. No range may be narrower than the values that a
+hostile datagram can make a node record.
 """
 
 from __future__ import annotations

@@ -55,9 +55,9 @@ def test_a_tree_link_without_a_radio_link_does_not_end_an_outage():
 
 def test_a_radio_partition_excludes_or_censors_an_outage():
     tree = [("a", 0, 1, 1.0, 23.0)]
-    assert only(outages_of(tree, [(0, 1, 0.0, 20.0)]))[:2] == ("apart", 0.0)
+    assert only(outages_of(tree, [(0, 1, 0.0, 20.0)]))[:2] == ("no_path", 0.0)
     radio = [(0, 1, 0.0, 20.0), (0, 2, 0.0, 24.0), (1, 2, 0.0, END), (1, 2, 0.0, END)]
-    assert only(outages_of(tree, radio))[:2] == ("parted", 4.0)
+    assert only(outages_of(tree, radio))[:2] == ("path_lost", 4.0)
     radio += [(0, 3, 22.0, END), (2, 3, 22.0, END)]  # an alternative path appears in time
     assert only(outages_of(tree, radio))[:2] == ("ended", 80.0)
 
@@ -118,7 +118,7 @@ def test_random_cases_agree_with_brute_force(seed):
                 at = t
                 break
             if not connected(radio, t, row.i, row.j):
-                outcome = "parted" if t > row.lost else "apart"
+                outcome = "path_lost" if t > row.lost else "no_path"
                 at = t
                 break
         assert (row.outcome, row.seconds) == (outcome, at - row.lost)
@@ -148,10 +148,10 @@ def test_outage_facts():
         [
             ("a", 0, 1, 10.0, 10.5, 1.0, "joined"),
             ("b", 0, 1, 20.0, 21.5, 2.0, "joined"),
-            ("c", 0, 1, 30.0, 30.5, 3.0, "parted"),
+            ("c", 0, 1, 30.0, 30.5, 3.0, "path_lost"),
             ("d", 0, 1, 40.0, 41.0, 4.0, "joined"),
             ("e", 0, 1, 50.0, math.nan, 5.0, "ended"),
-            ("f", 0, 1, 60.0, 61.0, 0.0, "apart"),
+            ("f", 0, 1, 60.0, 61.0, 0.0, "no_path"),
             ("g", 0, 1, 70.0, math.nan, 0.5, "returned"),
         ],
         "link",
@@ -163,7 +163,7 @@ def test_outage_facts():
         "outcome",
     )
     result = outage_facts(outages)
-    assert (result.counted, result.censored, result.apart, result.returned) == (5, 2, 1, 1)
+    assert (result.counted, result.censored, result.no_path, result.returned) == (5, 2, 1, 1)
     assert result.median == 4.0
     assert math.isnan(result.p95)
     assert result.worst == 5.0
@@ -176,7 +176,7 @@ def test_outage_facts():
     assert math.isnan(nothing.worst)
 
 
-@pytest.mark.parametrize("last, prompt", [("parted", math.nan), ("ended", math.nan), ("joined", 1.0)])
+@pytest.mark.parametrize("last, prompt", [("path_lost", math.nan), ("ended", math.nan), ("joined", 1.0)])
 def test_the_prompt_share_is_undefined_after_early_censoring(last, prompt):
     outages = frame([(10.0, 10.1, 0.2, "joined"), (20.0, 20.1, 0.3, last)], "lost", "noticed", "seconds", "outcome")
     assert outage_facts(outages).prompt == pytest.approx(prompt, nan_ok=True)
@@ -185,5 +185,5 @@ def test_the_prompt_share_is_undefined_after_early_censoring(last, prompt):
 def test_an_end_that_goes_down_has_not_noticed_the_loss():
     radio = [(0, 1, 0.0, 20.0), (0, 2, 0.0, END), (1, 2, 0.0, 20.1)]
     result = outages_of([("a", 0, 1, 1.0, 20.1)], radio, [(0, 0.0, END), (1, 0.0, 20.1), (2, 0.0, END)])
-    assert only(result)[0] == "parted"
+    assert only(result)[0] == "path_lost"
     assert math.isnan(only(result)[3])
