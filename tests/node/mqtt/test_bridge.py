@@ -6,8 +6,6 @@ import signal
 import pytest
 import trio
 
-pytest.importorskip("paho")
-
 from roamcast.node.client.core import ClientError, Received
 from roamcast.node.host import DaemonError
 from roamcast.node.host.control.protocol import MAX_PAYLOAD

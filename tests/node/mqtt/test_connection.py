@@ -5,8 +5,6 @@ import contextlib
 import pytest
 import trio
 
-pytest.importorskip("paho")
-
 from roamcast.node.host import DaemonError
 from roamcast.node.mqtt.connection import BrokerAddress, Connection, Message
 from tests.support.trio_tests import trio_test

@@ -2,8 +2,6 @@
 
 import pytest
 
-pytest.importorskip("paho")
-
 from roamcast.node.mqtt.connection import Message
 from roamcast.node.mqtt.retained import RetainedValues
 
