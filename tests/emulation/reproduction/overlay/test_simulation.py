@@ -348,6 +348,7 @@ def test_every_message_of_recovery_has_a_size():
     unused = {"Part", "Patterns", "PatternDigest"}  # the overlay has neither fragments nor covering
     unused |= {"BackfillOffer", "BackfillRequest", "History", "Outage"}  # nor backfill
     unused |= {"Contact", "CarryOffer", "CarryRequest"}  # nor carrying
+    unused |= {"MplSummary", "MplRequest"}  # these need a radio
     assert recovering - unused | {"TaggedEvent"} == {kind.__name__ for kind in COUNTED}
     numbered = [(7, 1, (3, 4, 5)), (8, 1, (9,))]
     assert numbers(wire.PushGossip((1, 2), b"12345678", numbered)) == 2 + 2 + (2 + 3) + (2 + 1)
