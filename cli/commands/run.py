@@ -180,10 +180,10 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
         raise UserError("\n".join(f"{args.scenario}: {line}" for line in lines))
     if scenario.middleware and (extra := ADAPTER_EXTRAS.get(scenario.middleware.system)):
         extras.require(extra)
-    if not is_quiet() and (trace := scenario.trace()) is not None:
-        print(f"Trace: {trace.summary()}", file=sys.stderr if args.json else sys.stdout, flush=True)
-    for note in overridden_defaults(scenario):
-        info(note)
+    if not is_quiet():
+        summary = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
+        for line in (*summary, *overridden_defaults(scenario)):
+            print(line, file=sys.stderr if args.json else sys.stdout, flush=True)
     for warning in runner.warnings(scenario):
         warn(warning)
     return scenario
