@@ -48,6 +48,16 @@ def test_a_new_event_starts_a_handshake_which_is_repeated_at_intervals():
     assert len(set(host.messages(wire.Contact))) == 1
 
 
+def test_only_an_acceptance_opens_an_outgoing_contact():
+    host = CarrierHost(event(1))
+    host.wait(0.125)
+    [request] = host.messages(wire.Contact)
+    host.receive(2, wire.Contact(request.link_token, False))
+    assert not tokens(host)
+    host.receive(2, wire.Contact(request.link_token, True))
+    assert tokens(host) == [request.link_token]
+
+
 def test_the_next_offer_waits_until_the_batch_is_acknowledged():
     host, token = offering()
     host.carrier.observe(event(2), None)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from functools import partial
+from functools import cache, partial
 from random import Random
 
 import pytest
@@ -36,6 +36,11 @@ def history(seed, forwarding, ads, limit, snapshots=False, may_wait=False):
     pool = [parse(text) for text in TEXTS]
     routing = core.routing
     held = {link: {} for link in links}
+    established = {link: set() for link in links}  # (filter, event) pairs that the link must attract
+
+    @cache
+    def matched(one):
+        return {n for n, event in enumerate(EVENTS) if one.matches(event)}
 
     def advertisements(link):
         return list(routing.advertisements.table.filters_of(link).values()) if ads else [WILDCARD]
@@ -45,17 +50,16 @@ def history(seed, forwarding, ads, limit, snapshots=False, may_wait=False):
         return {one for one in others if any(overlaps(one, advertisement) for advertisement in advertisements(link))}
 
     def attracted(link, some):
-        possible = [
-            (n, event) for n, event in enumerate(EVENTS) if any(one.matches(event) for one in advertisements(link))
-        ]
-        return {n for n, event in possible if any(one.matches(event) for one in some)}
+        return set().union(*map(matched, some)) & set().union(*map(matched, advertisements(link)))
 
     def check():
         sent, core.sent = core.sent, []
         for link in links:
-            needed = attracted(link, needed_on(link))
-            if may_wait and core.timers:  # new filters may wait, but needed ones must not be withdrawn
-                needed &= attracted(link, held[link].values())
+            due = {(one, n) for one in needed_on(link) for n in attracted(link, [one])}
+            if may_wait and core.timers:  # a new filter may wait, but an established one must keep its events
+                due &= established[link]
+            established[link] = due
+            needed = {n for _, n in due}
             for message in (message for to, message in sent if link in to):
                 if type(message) is wire.Sub:
                     held[link] |= {one.hash: one for one in message.filters}
@@ -93,6 +97,7 @@ def history(seed, forwarding, ads, limit, snapshots=False, may_wait=False):
             assert not any(link in routing.table.match(event)[0] for event in EVENTS), seed
             new = links[links.index(link)] = link._replace(link_token=link.link_token + rng.choice([0, 100]))
             held[new] = {}
+            established[new] = set()
             routing.add_link(new)
         elif snapshots and rng.random() < 0.4:
             snapshot(link, rng.sample(pool, rng.randint(0, 8)), ads and rng.random() < 0.5)
