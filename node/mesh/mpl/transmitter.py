@@ -60,7 +60,8 @@ class Transmitter:
 
     def jitter(self, size: int) -> float:
         """Return a random delay (s) that lets the neighbors take turns with messages of `size` bytes."""
-        for_load = LOADED_JITTER * min(self._current_load() / FULL_LOAD, 1.0)
+        can_share = 2 * size <= wire.MAX_BODY
+        for_load = LOADED_JITTER * min(self._current_load() / FULL_LOAD, 1.0) if can_share else 0.0
         return max(MIN_JITTER, JITTER_FRAMES * self._airtime(size), for_load) * self._env.random.random()
 
     def add_fresh(self, tag: Tag, event: Event, delay: float, copies: int) -> None:
@@ -118,7 +119,8 @@ class Transmitter:
             size = self._send_datagram(self._repairs)
             self.repair_budget.sent(size)
         if self._fresh:
-            self._schedule(self.jitter(size))
+            datagrams = math.ceil(sum(queued.size for queued in self._fresh.values()) / wire.MAX_BODY)
+            self._schedule(self.jitter(size) / datagrams)  # or the jitter would limit the throughput
         elif self._repairs:
             self._schedule(self.jitter(size) + self.repair_budget.delay())
 

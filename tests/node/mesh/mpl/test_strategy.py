@@ -89,6 +89,13 @@ def test_small_events_share_a_datagram():
     assert len(network.sent(wire.StrategyEvent)) == 2
 
 
+def test_the_jitter_does_not_limit_the_throughput():
+    network = Network(3, range(3))
+    network.publish(0, count=200, size=1000, interval=0.004)
+    network.run(0.1)
+    network.assert_all_delivered_once()
+
+
 def test_one_neighbor_repairs_a_loss_although_the_publisher_has_gone():
     network = Network(5, (1, 0, 2), (0, 3))
     network.publish(0, interval=1.0)
