@@ -7,7 +7,7 @@ asks all neighbors. An overheard request postpones this node's own, as in SRM (F
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
 from roamcast.node import wire
@@ -26,6 +26,7 @@ MAX_REQUESTED = 32  # tags in one request, as in schema/messages.toml
 @dataclass(slots=True)
 class _Missing:
     holder: NodeId  # the latest neighbor that listed the event
+    published_at: float
     due: float
     attempts: int = 0
 
@@ -46,14 +47,14 @@ class Requests:
         self._timer: Timer | None = None
         self._due = math.inf  # of the timer, before its jitter
 
-    def add(self, holder: NodeId, tags: Iterable[Tag], delay: float) -> None:
-        """Request these events after `delay`, unless they arrive in the meantime."""
+    def add(self, holder: NodeId, ages: Mapping[Tag, float], delay: float) -> None:
+        """Request the events with these tags and ages after `delay`, unless they arrive in the meantime."""
         due = self._env.now() + delay
-        for tag in tags:
+        for tag, age in ages.items():
             if missing := self._missing.get(tag):
                 missing.holder = holder
             elif len(self._missing) < MAX_ENTRIES:
-                self._missing[tag] = _Missing(holder, due)
+                self._missing[tag] = _Missing(holder, self._env.now() - age, due)
                 self._schedule(due)
 
     def remove(self, tag: Tag) -> None:
@@ -88,7 +89,7 @@ class Requests:
         """Send one request, for the latest of the events that are due."""
         tags: list[Tag] = []
         recipient = None
-        for tag, missing in reversed(list(self._missing.items())):
+        for tag, missing in sorted(self._missing.items(), key=lambda item: -item[1].published_at):
             if missing.due > now:
                 continue
             if missing.attempts == MAX_ATTEMPTS:

@@ -91,8 +91,9 @@ class Mpl(MeshStrategy):
         self._summaries.received(summary.span / 1000, tags)
         uptime = self.now() - self._started_at  # no client here was subscribed to older events
         known = self._history.by_tag
-        missing = [tag for tag, age in zip(tags, summary.ages, strict=False) if tag not in known and age <= uptime]
-        self._requests.add(sender.node, reversed(missing), SETTLING_TIME if summary.span else 0.0)
+        listed = zip(tags, summary.ages, strict=False)
+        missing = {tag: age for tag, age in listed if tag not in known and age <= uptime}
+        self._requests.add(sender.node, missing, SETTLING_TIME if summary.span else 0.0)
 
     def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:
         self._control_budget.overheard(len(request.tags))

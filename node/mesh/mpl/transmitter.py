@@ -24,7 +24,7 @@ JITTER_FRAMES = 10  # the jitter must span several frames, or neighbors send bef
 LOADED_JITTER = 0.1  # s, at FULL_LOAD and above
 FULL_LOAD = 0.08  # the share of the airtime that one copy of each event takes
 LOAD_TIME_CONSTANT = 2.0  # s
-REPAIR_SHARE = 0.3  # of the airtime
+REPAIR_SHARE = 0.18  # of the airtime
 ENVELOPE_BYTES = 14  # at most, around an event
 MAX_BATCH = 16  # events in a datagram
 MAX_QUEUED = 512  # events in each of the two queues
@@ -116,6 +116,8 @@ class Transmitter:
         if self._fresh:
             size = self._send_datagram(self._fresh)
         elif self._repairs and not self.repair_budget.delay():
+            # Latest first, or the backlog of one overload would delay all later repairs.
+            self._repairs = dict(sorted(self._repairs.items(), key=lambda item: -item[1].event.published_at))
             size = self._send_datagram(self._repairs)
             self.repair_budget.sent(size)
         if self._fresh:

@@ -204,7 +204,7 @@ def test_several_holders_share_one_repair_budget():
         network.link(*pair)
     network.run(5)
     airtime = 8 * sum(map(len, network.sent(wire.StrategyEvent))) / 1e6
-    assert 0.5 < airtime < 0.3 * (5 + 1)
+    assert 0.5 < airtime < 0.18 * (5 + 1)
 
 
 def test_summaries_are_suppressed_in_a_cell_and_back_off_without_events():
