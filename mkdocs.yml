@@ -82,6 +82,7 @@ nav:
       - security.md
   - Results:
       - results/which-protocol.md
+      - results/drawn-scenarios.md
       - results/index.md
       - results/dynamic-topology.md
       - results/epidemic.md
