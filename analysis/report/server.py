@@ -175,7 +175,7 @@ def _read_entry(folder: Path, name: str) -> RunEntry:
         marker = tables.marker() if tables.is_current(run) else None
         started = run.manifest.get("started")
         date = f"{datetime.fromisoformat(started).astimezone(UTC):%Y-%m-%d %H:%M}" if started else ""
-    except (AnalysisError, OSError, ValueError) as error:
+    except (AnalysisError, OSError, OverflowError, ValueError) as error:
         return RunEntry(name, str(error))
     if is_running(run):
         link = quote(f"/{name}/{_LIVE_PAGE}")
