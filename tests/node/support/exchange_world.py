@@ -99,7 +99,9 @@ class Core(RoutingCore):
             name, arguments = self.notifications.popleft()
             self.tree.notice(name, arguments)
             if name == "lost" and (participant := self.exchange.participant):
-                cycle_links = participant.links.inward, participant.links.outward
+                cycle_links = {participant.links.outward}
+                if not participant.committed:  # afterwards, the inward link belongs to the tree again
+                    cycle_links.add(participant.links.inward)
                 assert arguments[0] not in cycle_links, f"{self.local.node} stays locked although its cycle broke"
 
 
