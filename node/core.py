@@ -99,6 +99,7 @@ class RoutingCore:
         self._source_router = source_router
         self._delivery = delivery
         self._observe = observe
+        self._committed_links: dict[LinkId, None] = {}  # unlike the routing's, without an exchange's planned link
         self.features = config.features()
         self.table = SubscriptionTable() if table is None else table
         self.seen = SeenEvents(endpoint.env.now, config.signatures, endpoint.limiter) if seen is None else seen
@@ -196,7 +197,7 @@ class RoutingCore:
         return optimize.Context(
             endpoint=self._endpoint,
             channels=self._channels,
-            links=self.tree_links(),
+            links=self._committed_links,
             exchanger=self.exchange,
             costs=costs,
             table=self.routing.table,
@@ -257,6 +258,7 @@ class RoutingCore:
 
     # ---- TreeListener and ExchangeListener -------------------------------------------------------------------------
     def gained(self, link: LinkId) -> None:
+        self._committed_links[link] = None
         self._record_link("link_gained", link)
         self._channels.open(link)
         for component in self.components:
@@ -266,6 +268,7 @@ class RoutingCore:
             component.link_gained(link)
 
     def lost(self, link: LinkId, reason: str) -> None:
+        self._committed_links.pop(link, None)
         self._record_link("link_lost", link, reason=reason)
         self._channels.close(link)
         self.reconciler.lost(link)
@@ -294,9 +297,11 @@ class RoutingCore:
             component.tree_changed()
 
     def retired(self, link: LinkId) -> None:
+        self._committed_links.pop(link, None)
         self._record_link("link_lost", link, reason="exchanged")
 
     def adopted(self, link: LinkId) -> None:
+        self._committed_links[link] = None
         self._record_link("link_gained", link)
         for component in self.components:
             component.link_gained(link)

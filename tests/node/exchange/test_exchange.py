@@ -465,3 +465,16 @@ def test_a_gray_envelope_carries_events_only():
     world.cores[1].link_message(LinkId(0, 1, 1), wire.Gray(1, wire.Gray(1, EVENT)))
     assert world.drops == {"misplaced": 1}
     assert not world.sent
+
+
+def test_an_optimizer_sees_the_new_link_only_after_the_commit():
+    world = Line()
+    core = world.cores[0]
+    links = core.optimizer_context(costs=None).links
+    world.exchange(CYCLE, OLD)
+    new = core.exchange.participant.plan.new
+    world.until(lambda: new in core.routing.links)
+    assert new not in links
+    world.settle()
+    for core in world.cores:
+        assert set(core.optimizer_context(costs=None).links) == set(core.routing.links)
