@@ -1,11 +1,14 @@
-"""Airtime estimates for IEEE 802.11, used to choose between one broadcast and several unicasts. Rates are in bit/s."""
+"""Airtime estimates for IEEE 802.11, and limits on the share of the channel that traffic takes. Rates are in bit/s."""
 
 from __future__ import annotations
 
+from roamcast.node.interfaces import LocalNode
 from roamcast.node.schema.ieee80211 import ACK_BYTES, CW_MIN, DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
+from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 CONTENTION = DIFS + CW_MIN / 2 * SLOT  # s, before a frame: DIFS and the mean first back-off
 BYSTANDER_COST = 100e-6  # s of CPU time to receive and discard a broadcast
+BURST_TIME = 1.0  # s for which an unused share is saved
 
 
 def unicast_cost(size: int, base_rate: float, data_rate: float) -> float:
@@ -28,3 +31,25 @@ def broadcast_is_cheaper(size: int, losses: list[float], bystanders: int, base_r
     unicast = unicast_cost(size, base_rate, data_rate)
     broadcast = broadcast_cost(size, base_rate) + bystanders * BYSTANDER_COST + sum(losses) * unicast
     return broadcast < len(losses) * unicast
+
+
+class AirtimeBudget:
+    """A token bucket of airtime. Overheard messages count too, so the share holds for any number of neighbors."""
+
+    def __init__(self, node: LocalNode, share: float) -> None:
+        self._now = node.env.now
+        self._rate = node.config.base_rate
+        self._bucket = TokenBucket(Rate(burst=share * BURST_TIME, per_second=share), self._now())
+
+    def sent(self, size: int) -> None:
+        """Charge a broadcast of `size` bytes."""
+        self._bucket.consume(broadcast_cost(size, self._rate), self._now())
+
+    def overheard(self, size: int) -> None:
+        """Charge a neighbor's broadcast. The debt is limited, so a neighbor cannot silence this node for long."""
+        if self.delay() < BURST_TIME:
+            self.sent(size)
+
+    def delay(self) -> float:
+        """Return the seconds until the next message may be sent."""
+        return self._bucket.delay(0.0, self._now())

@@ -8,7 +8,6 @@ a node requests those that it lacks. No step depends on a route or on a particul
     transmitter  broadcasts fresh events, and behind them repairs, unless neighbors have done so
     summaries    tells the neighbors which events this node has
     requests     asks for the missing events
-    airtime      the share of the channel that a kind of traffic may take
     trickle      decides which beacons carry a summary
 
 In MPL, every neighbor that reads a summary sends the missing events. Those neighbors often cannot hear each other, so

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Broadcaster
-from roamcast.node.mesh.mpl.airtime import AirtimeBudget
+from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, Tag
 from roamcast.node.types import NodeId
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from roamcast.node import wire
+from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.base import MeshStrategy
 from roamcast.node.mesh.event import Event
-from roamcast.node.mesh.mpl.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import History, split_tags, tag_of
 from roamcast.node.mesh.mpl.requests import Requests
 from roamcast.node.mesh.mpl.summaries import AGE_ERROR, SETTLING_TIME, Summaries

@@ -12,7 +12,7 @@ from itertools import islice
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Broadcaster
-from roamcast.node.mesh.mpl.airtime import AirtimeBudget
+from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
 from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore

@@ -13,9 +13,8 @@ from dataclasses import dataclass
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.link.airtime import AirtimeBudget, broadcast_cost
 from roamcast.node.mesh.event import Event
-from roamcast.node.mesh.mpl.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import Tag
 
 MIN_JITTER = 0.015  # s
