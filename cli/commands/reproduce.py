@@ -24,7 +24,7 @@ PAPERS = {  # name -> description, figures
     "dynamic-topology": ("cugola-frey-murphy-picco-dynamic-topology, section V", "12 to 29"),
     "epidemic": (
         "recovery by the algorithms of costa-epidemic-reliability",
-        "loss, interval, buffer, gossip, patterns, subscribers, radio, once",
+        "large, loss, interval, buffer, gossip, patterns, subscribers, radio, once",
     ),
     "layered": (
         "layered self-stabilization with colored trees: jaeger-self-managing-thesis, section 4.5",
@@ -40,7 +40,7 @@ PAPERS = {  # name -> description, figures
     ),
     "mobile": (
         "the reconciliation protocols on a tree repaired over radio, compared with flooding",
-        "hosts, speed, rate, interest",
+        "hosts, speed, filters, rate, interest",
     ),
     "planned": (
         "the planned exchange of links compared with the strawman: jaeger-self-managing-thesis, section 4.4.3",
@@ -56,13 +56,6 @@ PAPERS = {  # name -> description, figures
     ),
 }
 OPTIONS = {  # option -> the evaluations that leave it open, its choices, its help
-    "replacement": (
-        ("dynamic-topology", "epidemic"),
-        ("uniform", "shared", "seeker", "any_two", "end_any"),
-        "how a broken link is replaced, which the paper leaves open. In order: any link that reconnects; any that "
-        "shares an old end; one found by a random old end; and, if several links are missing, any link between any "
-        "two parts, or one that an old end finds into any part (default: seeker)",
-    ),
     "memory": (
         ("dynamic-topology",),
         ("none", "sent"),
@@ -86,7 +79,6 @@ class Arguments(argparse.Namespace):
     parameters: list[str]
     json: bool
     reuse_old: bool
-    replacement: str | None
     memory: str | None
     events: str | None
     quiet: bool

@@ -8,10 +8,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from roamcast.analysis.report.text import UNSAFE
 from roamcast.emulation.reproduction import simulators
 from roamcast.emulation.reproduction.evaluation import Evaluation, Panel, Series, run_params
-from roamcast.emulation.reproduction.points import Swept, Tables, mean, reduction
+from roamcast.emulation.reproduction.points import Sample, Swept, Tables, mean, reduction
 from roamcast.emulation.studies import store
 from roamcast.emulation.studies.engine import Params, Result
 from roamcast.util.atomic_write import write_atomic
@@ -54,6 +56,9 @@ class _Reader:
                 self._mark_missing(key, params, f"{reason}; remove {self.folder / key}.json to run it again")
         return self._values[key, quantity] if self._usable.get(key) else None
 
+    def sample(self, runs: Iterable[Params], quantity: str) -> Sample:
+        return np.array([self.value(run, quantity) for run in runs], float)
+
     def _read(self, key: str, params: Params) -> Result | None:
         tables = self.tables
         try:
@@ -93,16 +98,12 @@ def _add_points(reader: _Reader, panel: Panel, series: Series, x: Swept, runs: l
         name = series.name if len(panel.sweep[1]) == 1 else f"{series.name} {x:g}"
         points.update(((panel.name, name, at), mean(values)) for at, values in sorted(bins.items()))
     elif compared := (evaluation.quantities.relative | evaluation.quantities.differences).get(quantity):
-        pairs = [(reader.value(run, compared), reader.value(evaluation.baseline(run), compared)) for run in runs]
-        complete = [(own, other) for own, other in pairs if own is not None and other is not None]
-        points[panel.name, series.name, x] = (
-            reduction(complete)
-            if quantity in evaluation.quantities.relative
-            else mean([abs(a - b) for a, b in complete])
-        )
+        own = reader.sample(runs, compared)
+        other = reader.sample(map(evaluation.baseline, runs), compared)
+        is_relative = quantity in evaluation.quantities.relative
+        reader.tables.add(panel.name, series.name, x, reduction(own, other) if is_relative else abs(own - other))
     else:
-        values = [reader.value(run, quantity) for run in runs]
-        points[panel.name, series.name, x] = mean([value for value in values if value is not None])
+        reader.tables.add(panel.name, series.name, x, reader.sample(runs, quantity))
 
 
 def write_csv(evaluation: Evaluation, panel: Panel, tables: Tables, path: Path) -> None:

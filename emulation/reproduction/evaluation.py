@@ -118,7 +118,7 @@ class Evaluation:
     baseline: Callable[[Params], Params] = _identity  # returns the run to compare with
     normalize: Callable[[Params], Params] = _identity  # drops parameters without effect, so that runs are shared
     # Defaults for the choices that the paper leaves open, passed to every run.
-    options: Params = field(default_factory=lambda: {"replacement": "seeker"})
+    options: Params = field(default_factory=dict)
     shared: dict[str, frozenset[Figure]] = field(default_factory=dict)  # panels measured in the runs of several figures
     rule: str = ""  # how verdicts are computed, if not as in verdicts.py
 

@@ -127,7 +127,7 @@ def _bars(axes: Axes, panel: Panel, tables: Tables) -> None:
     labels = []
     colors: dict[str, str] = {}
     at = 0.0
-    for rule in panel.sweep[1]:
+    for x in panel.sweep[1]:
         for protocol in dict.fromkeys(series.overrides["protocol"] for series in panel.series):
             for measure in ("messages", "normalized"):
                 bottom = 0.0
@@ -135,7 +135,7 @@ def _bars(axes: Axes, panel: Panel, tables: Tables) -> None:
                     if not series.name.startswith(f"{protocol} ") or not series.name.endswith(measure):
                         continue
                     kind = series.name.split()[1]
-                    point: Point = tables.at(panel.name, series.name, rule)
+                    point: Point = tables.at(panel.name, series.name, x)
                     if math.isnan(point.mean):
                         continue
                     new = kind not in colors
@@ -144,7 +144,7 @@ def _bars(axes: Axes, panel: Panel, tables: Tables) -> None:
                     bottom += point.mean
                 at += 1
             ticks.append(at - 1.5)
-            labels.append(f"{protocol}\n{rule}")
+            labels.append(protocol)
             at += 0.5
     axes.set_xticks(ticks, labels, fontsize=7)
     axes.set(ylabel="messages (left), normalized cost (right)")

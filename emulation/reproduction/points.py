@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from roamcast.analysis.stats.confidence import estimate
 
 Swept = str | float  # a value of the parameter that a figure sweeps
+Sample = NDArray[np.float64]  # one value per seed, NaN if missing; arithmetic on samples pairs the runs of a seed
 
 
 class Point(NamedTuple):
@@ -28,6 +30,7 @@ class Tables:
 
     def __init__(self) -> None:
         self.points: dict[tuple[str, str, Swept], Point] = {}
+        self.samples: dict[tuple[str, str, Swept], Sample] = {}  # behind the points, except in time series
         self.missing: list[str] = []  # a description of each missing run
         self.runs = 0
         self.compared = 0  # runs whose subscription tables were compared at their end
@@ -48,6 +51,11 @@ class Tables:
         )
         return [f"{count:,} of {self.runs:,} {text}" for count, text in counts if count]
 
+    def add(self, panel: str, series: str, x: Swept, values: Iterable[float]) -> None:
+        """Add a point from its values, in the order of the seeds."""
+        sample = self.samples[panel, series, x] = np.fromiter(values, float)
+        self.points[panel, series, x] = mean(sample)
+
     def at(self, panel: str, series: str, x: Swept) -> Point:
         return self.points.get((panel, series, x), MISSING)
 
@@ -55,7 +63,7 @@ class Tables:
         return [(x, point) for (name, label, x), point in self.points.items() if name == panel and label == series]
 
 
-def mean(values: Sequence[float]) -> Point:
+def mean(values: Iterable[float]) -> Point:
     """Return the mean with Student's 95% interval."""
     interval = estimate(values)
     if not interval.runs:
@@ -65,14 +73,16 @@ def mean(values: Sequence[float]) -> Point:
     return Point(interval.mean, interval.mean - interval.half, interval.mean + interval.half, interval.runs)
 
 
-def reduction(pairs: Sequence[tuple[float, float]]) -> Point:
-    """Return the reduction (%) of the mean over (value, baseline) pairs, with the interval of the delta method."""
-    values = np.array([pair[0] for pair in pairs])
-    baselines = np.array([pair[1] for pair in pairs])
-    if not len(pairs) or not baselines.mean():
-        return MISSING
-    ratio = values.mean() / baselines.mean()
-    spread = mean(list((values - ratio * baselines) / baselines.mean()))
-    half = spread.high - spread.mean
-    gain = 100 * (1 - float(ratio))
-    return Point(gain, gain - 100 * half, gain + 100 * half, len(pairs))
+def ratio(values: Sample, baselines: Sample) -> Sample:
+    """Return a sample whose mean is the ratio of the two means, and whose interval is that of the delta method."""
+    complete = ~np.isnan(values + baselines)
+    if not baselines[complete].sum():
+        return np.full(len(values), math.nan)
+    scale = float(baselines[complete].mean())
+    quotient = float(values[complete].mean()) / scale
+    return quotient + (values - quotient * baselines) / scale
+
+
+def reduction(values: Sample, baselines: Sample) -> Sample:
+    """Return the reduction (%) of the mean from that of the baselines, as a sample like that of `ratio`."""
+    return 100 * (1 - ratio(values, baselines))

@@ -10,7 +10,6 @@ import jinja2
 
 from roamcast import analysis
 from roamcast.emulation.reproduction.evaluation import Evaluation, Panel
-from roamcast.emulation.reproduction.overlay.parameters import REPLACEMENTS
 from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.reproduction.verdicts import Verdict
 from roamcast.emulation.studies.engine import Params
@@ -39,10 +38,7 @@ def write(
     options: Params,
 ) -> None:
     """Write the report as a single file with inline figures."""
-    simulated = any(panel.seed == "seed" for panel in panels)
-    assumptions = [f"a link is replaced by {REPLACEMENTS[options['replacement']]}"] if simulated else []
-    if simulated and "memory" in options:
-        assumptions.append(MEMORIES[options["memory"]])
+    assumptions = [MEMORIES[options["memory"]]] if "memory" in options else []
     if "events" in options:
         assumptions.append(EVENTS[options["events"]])
     drawn = [panel for panel in panels if panel.name in drawings]

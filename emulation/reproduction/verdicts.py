@@ -4,7 +4,7 @@ agrees      a number within 10% of ours (5 points where it is a percentage), or 
             that is no wider than `close`; an order or an inequality that our means satisfy
 close       a number within 25% of ours (10 points)
 unsure      a number within our interval, which is wider than that; an order contradicted only by means whose
-            intervals overlap: too few seeds
+            intervals overlap; a threshold within the interval of a paired comparison: too few seeds
 differs     anything else
 unmeasured  the runs are missing
 """
@@ -15,8 +15,10 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+import numpy as np
+
 from roamcast.emulation.reproduction.evaluation import Claim
-from roamcast.emulation.reproduction.points import Point, Swept, Tables
+from roamcast.emulation.reproduction.points import Point, Sample, Swept, Tables, mean
 
 
 class Verdict(NamedTuple):
@@ -51,6 +53,24 @@ def at(tables: Tables, panel: str, series: str, x: Swept) -> Point:
     return point
 
 
+def sample(tables: Tables, panel: str, series: str, x: Swept) -> Sample:
+    """Return the values behind a measured point. Raises Unmeasured."""
+    at(tables, panel, series, x)
+    return tables.samples[panel, series, x]
+
+
+def pooled(tables: Tables, panel: str, series: str) -> Sample:
+    """Return each seed's mean over the points of a curve. Raises Unmeasured."""
+    samples = [tables.samples[panel, series, x] for x, _ in _measured(tables, panel, series)]
+    return np.asarray(np.mean(samples, axis=0), float)
+
+
+def ends(tables: Tables, panel: str, series: str) -> tuple[float, float]:
+    """Return the first and the last measured x of a curve. Raises Unmeasured."""
+    points = curve(tables, panel, series)
+    return points[0][0], points[-1][0]
+
+
 def number(x: Swept) -> float:
     """Narrow a swept value to a number."""
     assert not isinstance(x, str)
@@ -81,6 +101,24 @@ def format_point(point: Point, digits: int = 1) -> str:
     return f"{point.mean:.{digits}f} ± {point.high - point.mean:.{digits}f}"
 
 
+def format_samples(samples: dict[str, Sample], digits: int = 1) -> str:
+    """Return each name with its mean and interval."""
+    return ", ".join(f"{name} {format_point(mean(values), digits)}" for name, values in samples.items())
+
+
+def above(threshold: float, *samples: Sample) -> str:
+    """Return the verdict on the claim that each sample's mean exceeds a threshold, by the 95% intervals."""
+    points = [mean(values) for values in samples]
+    if any(point.high <= threshold for point in points):
+        return "differs"
+    return "agrees" if all(point.low > threshold for point in points) else "unsure"
+
+
+def below(threshold: float, *samples: Sample) -> str:
+    """Return the verdict on the claim that each sample's mean is less than a threshold, as `above` does."""
+    return above(-threshold, *(-values for values in samples))
+
+
 def near(stated: float, point: Point, percent: bool = False) -> str:
     """Return the verdict on a stated number."""
     error = abs(stated - point.mean)
@@ -91,10 +129,6 @@ def near(stated: float, point: Point, percent: bool = False) -> str:
     if error <= loose:
         return "close"
     return "unsure" if error <= half else "differs"
-
-
-def near_percent(value: float, stated: float) -> str:
-    return near(stated, Point(value, math.nan, math.nan, 0), percent=True)
 
 
 def worst(*verdicts: str) -> str:

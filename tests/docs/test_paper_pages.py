@@ -9,19 +9,35 @@ import pytest
 
 from roamcast.cli.commands.reproduce import PAPERS
 from roamcast.emulation.reproduction import papers, simulators
+from roamcast.emulation.reproduction.evaluation import required_runs
 from roamcast.emulation.studies import engine
 from tests.bench.measured import ROOT
 from tests.bench.papers import __main__ as command
-from tests.bench.papers.pages import PAGES, Page
+from tests.bench.papers.pages import PAGES, Page, restrict
 
 
 @pytest.mark.parametrize("name", PAPERS)
 def test_a_page_names_existing_panels_and_all_its_figures(name):
-    page = PAGES[name]
-    panels = papers.load(name).panels
-    assert set(page.tables) <= {panel.name for panel in panels}
-    assert set(page.figures) <= {panel.name for panel in panels if panel.drawn}
-    assert set(page.figures) == {path.stem for path in ROOT.glob(f"docs/results/figures/{name}/*.svg")}
+    figures = set()
+    for page in [PAGES[name], *(page for page in PAGES.values() if page.evaluation == name)]:
+        panels = restrict(papers.load(name), page).panels
+        assert all(panel.sweep[1] for panel in panels)
+        assert set(page.tables) <= {panel.name for panel in panels}
+        assert set(page.figures) <= {panel.name for panel in panels if panel.drawn}
+        for parameter, values in page.points.items():
+            assert set(values) == {x for panel in panels if panel.sweep[0] == parameter for x in panel.sweep[1]}
+        figures.update(page.figures)
+    assert figures == {path.stem for path in ROOT.glob(f"docs/results/figures/{name}/*.svg")}
+
+
+@pytest.mark.parametrize("name", PAPERS)
+def test_no_scenario_depends_on_the_default_strategy_or_payload(name):
+    evaluation = papers.load(name)
+    panels = [panel for panel in evaluation.panels if panel.seed == "run.seed"]
+    for run in required_runs(evaluation, panels, 1, {}) + PAGES[name].extra_runs(1):
+        if "run.seed" in run:
+            assert "workload.payload" in run
+            assert run.keys() & {"node.preset", "node.strategy"} or "strategy" in run["node"]
 
 
 def test_seeds_are_added_within_the_time_budget_and_never_repeated(tmp_path, monkeypatch):

@@ -10,17 +10,18 @@ import math
 import random
 from collections.abc import Callable, Sequence
 from heapq import heappush
-from typing import NamedTuple, cast
+from typing import cast
 
 from roamcast.emulation.reproduction.overlay.endpoint import OverlayEndpoint
 from roamcast.emulation.reproduction.overlay.events import PatternTable, SharedSeenEvents, Text
-from roamcast.emulation.reproduction.overlay.literal import Literal, Staying, on_timers
+from roamcast.emulation.reproduction.overlay.literal import Literal, LiteralInformed
 from roamcast.emulation.reproduction.overlay.network import End, Network, Timer, loses
 from roamcast.emulation.reproduction.overlay.parameters import Parameters
 from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.core import ReconcilerFactory, RoutingCore
+from roamcast.node.core import RoutingCore
+from roamcast.node.link.segment import DROPPABLE
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import LinkId, NodeId, Route
@@ -49,20 +50,11 @@ class Env:
         self._records[name] = self._records.get(name, 0) + 1
 
 
-class Variant(NamedTuple):
-    """Replacements for the node's routing and reconciler. None keeps the node's own."""
-
-    routing: type[SubscriptionForwarding] | None = None
-    reconciler: ReconcilerFactory | None = None
-
-
-DEFAULT_VARIANT = Variant()
-
-
-def variant(parameters: Parameters) -> Variant:
-    """Return the variant of the paper's pseudocode that the parameters select."""
-    literal = Staying if parameters.entries == "kept" else Literal
-    return Variant(literal if parameters.memory == "none" else None, on_timers if parameters.flush == "none" else None)
+def routing_class(parameters: Parameters) -> type[SubscriptionForwarding] | None:
+    """Return the routing of the paper's pseudocode, or None if the parameters select the node's own."""
+    if parameters.memory == "sent":
+        return None
+    return LiteralInformed if parameters.protocol == "informed" else Literal
 
 
 class OutOfBand:
@@ -97,7 +89,7 @@ class Dispatcher(OverlayEndpoint):
         records: dict[str, int],
         peers: list[Dispatcher],
         rng: random.Random,
-        variant: Variant = DEFAULT_VARIANT,
+        routing: type[SubscriptionForwarding] | None = None,
     ) -> None:
         super().__init__(node, config, Env(network, records, rng))
         self.ends: dict[LinkId, End] = {}
@@ -112,8 +104,7 @@ class Dispatcher(OverlayEndpoint):
             create_tree=lambda listener: StaticTree(),
             table=self.table,
             seen=SharedSeenEvents(node, network.seen),
-            strategy=variant.routing,
-            reconciler=variant.reconciler,
+            strategy=routing,
             record_events=False,
         )
         self.routing = self.core.routing
@@ -134,7 +125,7 @@ class Dispatcher(OverlayEndpoint):
                 duration += network.account_recovery(message, count)
         elif message.family == "recovery":
             duration = network.account_recovery(message, len(links))
-            loss = network.loss
+            loss = network.loss if kind in DROPPABLE else 0.0  # as in the node, whose channels retransmit COUNTERS
             salt = network.salt()
         else:
             loss = 0.0

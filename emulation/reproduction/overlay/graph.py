@@ -88,26 +88,6 @@ def _counts(numbers: list[int], count: int) -> list[int]:
     return result
 
 
-def kruskal(count: int, degree: int, rng: random.Random) -> list[Edge]:
-    """Return a tree built by joining random nodes of different components, up to this maximum degree."""
-    part = list(range(count))
-    members = [[node] for node in range(count)]
-    neighbors = [0] * count
-    edges: list[Edge] = []
-    while len(edges) < count - 1:
-        a, b = rng.randrange(count), rng.randrange(count)
-        if part[a] == part[b] or degree in (neighbors[a], neighbors[b]):
-            continue
-        edges.append((a, b))
-        neighbors[a] += 1
-        neighbors[b] += 1
-        small, large = sorted((part[a], part[b]), key=lambda one: len(members[one]))
-        for node in members[small]:
-            part[node] = large
-        members[large] += members[small]
-    return _renumber_breadth_first(edges)
-
-
 def _renumber_breadth_first(edges: list[Edge]) -> list[Edge]:
     """Renumber a tree in breadth-first order from node 0."""
     near: dict[int, list[int]] = {}
@@ -127,21 +107,15 @@ def _renumber_breadth_first(edges: list[Edge]) -> list[Edge]:
     return result
 
 
-def renamed(edges: list[Edge], numbering: str, rng: random.Random) -> list[Edge]:
-    """Renumber a tree at random ("chance"), from the "root" or from the "leaves"."""
+def renamed(edges: list[Edge], rng: random.Random) -> list[Edge]:
+    """Renumber a tree at random."""
     names = list(range(len(edges) + 1))
-    if numbering == "chance":
-        rng.shuffle(names)
-    elif numbering == "leaves":
-        names.reverse()
+    rng.shuffle(names)
     return [edge(names[a], names[b]) for a, b in edges]
 
 
 def edge(a: int, b: int) -> Edge:
     return (a, b) if a < b else (b, a)
-
-
-TWO_COMPONENT_RULES = {"any_two": "uniform", "end_any": "seeker"}
 
 
 class Graph:
@@ -181,24 +155,17 @@ class Graph:
             result[node] = result[before] + 1
         return result
 
-    def replacement(self, lost: Edge, rule: str, rng: random.Random) -> tuple[int, ...]:
-        """Choose a link that replaces `lost`, by a rule of parameters.REPLACEMENTS.
+    def replacement(self, lost: Edge, rng: random.Random) -> tuple[int, ...]:
+        """Choose a link that replaces `lost`: a random old end connects to a random dispatcher on the other side.
 
         Return the reconfiguration path from the lower old end over the new link to the higher old end. No dispatcher
         exceeds `degree`, and the lost link returns only if there is no alternative.
-
-        `any_two` and `end_any` may join other components than those of the lost link, and then return only the new
-        link. With just two components, they equal `uniform` and `seeker`.
         """
-        if rule in TWO_COMPONENT_RULES:
-            if len(self.part(lost[0])) + len(self.part(lost[1])) != len(self.near) or lost[1] in self.part(lost[0]):
-                return self._join_any_components(lost, rule, rng)
-            rule = TWO_COMPONENT_RULES[rule]
         ends = list(lost)
         parts = [self.part(end) for end in ends]
         sides = [[node for node in part if len(self.near[node]) < self.degree] for part in parts]
-        keep = self._shared_end(ends, sides, rule, rng)
-        if keep is not None:
+        if eligible := [place for place in (0, 1) if ends[place] in sides[place]]:
+            keep = eligible[rng.randrange(len(eligible))]
             sides[keep] = [ends[keep]]
         while True:
             new = [side[rng.randrange(len(side))] for side in sides]
@@ -206,40 +173,6 @@ class Graph:
                 break
         back, onward = (self._path_to_start(part, node) for part, node in zip(parts, new))
         return tuple(back[::-1]) + tuple(onward)
-
-    def _join_any_components(self, lost: Edge, rule: str, rng: random.Random) -> tuple[int, ...]:
-        """Join any two components. With `end_any`, prefer an old end as one end of the new link.
-
-        Every component has a node below the maximum degree, because a tree's mean degree is less than two.
-        """
-        part_of: dict[int, int] = {}
-        for node in range(len(self.near)):
-            if node not in part_of:
-                part_of |= dict.fromkeys(self.part(node), node)
-        eligible, room = ([node for node in nodes if len(self.near[node]) < self.degree] for nodes in (lost, part_of))
-        seeker = eligible[rng.randrange(len(eligible))] if eligible and rule == "end_any" else None
-        while True:
-            one = room[rng.randrange(len(room))] if seeker is None else seeker
-            other = room[rng.randrange(len(room))]
-            if part_of[one] != part_of[other] and edge(one, other) != lost:
-                break
-        if {part_of[one], part_of[other]} != {part_of[end] for end in lost}:
-            return one, other
-        if part_of[one] != part_of[lost[0]]:
-            one, other = other, one
-        back, onward = (self._path_to_start(self.part(end), node) for end, node in zip(lost, (one, other)))
-        return tuple(back[::-1]) + tuple(onward)
-
-    @staticmethod
-    def _shared_end(ends: list[int], sides: list[list[int]], rule: str, rng: random.Random) -> int | None:
-        """Return the index of the old end that the new link must share, or None if any link is allowed."""
-        eligible = [place for place in (0, 1) if ends[place] in sides[place]]
-        if rule == "uniform" or not eligible:
-            return None
-        if rule == "seeker" or len(eligible) == 1:
-            return eligible[rng.randrange(len(eligible))]
-        # as many links to choose from as there are others on the far side
-        return int(rng.randrange(max(len(sides[0]) + len(sides[1]) - 2, 1)) >= len(sides[1]) - 1)
 
     @staticmethod
     def _path_to_start(part: dict[int, int], node: int) -> list[int]:

@@ -4,23 +4,13 @@ cugola-frey-murphy-picco-dynamic-topology, figures 2 and 7. The node remembers t
 and sends only changes. The pseudocode decides by the number of a pattern's subscribers in `subTab`, so it sends
 redundant subscriptions and unsubscriptions after a link is lost. Receivers ignore these: the tables are the same, and
 only the message count differs. As in the node, entries belong to a link's incarnation.
-
-`entries = "kept"` is another interpretation of figure 9: a lost link's entries stay in `subTab` until FLUSH or the
-timer. Figure 2's rule does the rest, and figure 9's P is not empty where an old end is also a new end.
-
-`flush = "none"` runs informed link activation (figure 9) on its two timers alone.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from collections.abc import Iterable
 
-from roamcast.node import reconcile, wire
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels
-from roamcast.node.reconcile import Routing
-from roamcast.node.reconcile.informed import Informed
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -30,7 +20,7 @@ from roamcast.node.wire.events import AnyEvent
 
 
 class Literal(SubscriptionForwarding):
-    """Subscription forwarding by counting, as figures 2 and 7 have it; for strawman, timed, notified and informed."""
+    """Subscription forwarding by counting, as figures 2 and 7 have it; for strawman, timed and notified."""
 
     stays = False  # whether the entries of a lost link stay in the table while they wait
 
@@ -102,23 +92,11 @@ class Literal(SubscriptionForwarding):
         return [link for link in links if link in self.links] if self.stays else links, clients
 
 
-class Staying(Literal):
+class LiteralInformed(Literal):
+    """The routing under informed link activation: a lost link's entries stay in `subTab` until FLUSH or the timer.
+
+    Our copy of the paper lacks figure 9. Section V-C.2.a says that the protocol confines its messages to the
+    reconfiguration path, which would be false if the entries left the table at once, as they do in figure 7.
+    """
+
     stays = True
-
-
-class WithoutFlush:
-    """Channels that drop FLUSH (figure 9, steps 5 and 6), so T_u must outlast the propagation of subscriptions."""
-
-    def __init__(self, channels: Channels) -> None:
-        self._channels = channels
-        self.sent_position = channels.sent_position
-        self.received_position = channels.received_position
-        self.acknowledged_position = channels.acknowledged_position
-
-    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
-        if type(message) is not wire.Flush:
-            self._channels.send(links, message)
-
-
-def on_timers(ctx: reconcile.Context[Routing]) -> Informed:
-    return Informed(replace(ctx, channels=WithoutFlush(ctx.channels)))

@@ -2,7 +2,7 @@
 
 cugola-frey-murphy-picco-dynamic-topology, section V-A: links carry 10 Mbit/s and are error-free by default. Messages
 queue per direction, and are lost if their link breaks. Out-of-band messages (ACTIVATE, recovery's answers) use a link
-of their own. Recovery messages are never retransmitted.
+of their own. A lossy link loses events, gossip, requests and answers, but neither subscriptions nor COUNTERS.
 
 Every action has a cause: the index of a reconfiguration, or -1. Messages and timers inherit the cause, which separates
 the costs of overlapping reconfigurations.

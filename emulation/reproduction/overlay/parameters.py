@@ -25,20 +25,8 @@ STRATEGIES = ("subscription", "event")  # the others need a root, or a radio
 TREES = {
     "balanced": "as flat as its degree allows",
     "recursive": "each dispatcher joins an earlier one that has room",
-    "labelled": "any tree of numbered dispatchers is equally likely (Pruefer's code, none above the degree)",
-    "kruskal": "two dispatchers of different parts, equally likely among those with room, join until all are one",
-}
-REPLACEMENTS = {
-    "uniform": "any link that reconnects, equally likely",
-    "shared": "any link that shares an old end with it, equally likely",
-    "seeker": "one that a random old end finds on the other side",
-    "any_two": "any link between any two parts, equally likely",
-    "end_any": "one that a random old end finds in any other part",
 }
 MEMORIES = ("sent", "none")
-ENTRIES = ("taken", "kept")
-NUMBERINGS = ("chance", "root", "leaves")
-FLUSHES = (*config.keys()["flush"].choices, "none")
 RECOVERY = ("recovery", *config.dependent_keys("recovery"), "cache_bytes", "cache_eviction")  # passed on to the nodes
 
 
@@ -65,11 +53,9 @@ class Parameters(Section):
 
     protocol: Annotated[str, _one_of(PROTOCOLS)] = "strawman"
     strategy: Annotated[str, _one_of(STRATEGIES)] = "subscription"  # how events find their way
-    flush: Annotated[str, _one_of(FLUSHES)] = "broadcast"  # how FLUSH spreads; none: informed on its timers alone
+    flush: Annotated[str, _as_in_node("flush")] = "broadcast"  # how FLUSH spreads
     # remember the subscriptions sent, as the node does; none: literal.py
     memory: Annotated[str, _one_of(MEMORIES)] = "sent"
-    # of a lost link: out of the table at once; kept: when they are processed
-    entries: Annotated[str, _one_of(ENTRIES)] = "taken"
     seed: Annotated[int, Field(ge=0, le=2**32 - 1)] = 1
     # Table I
     dispatchers: Annotated[int, Field(ge=4, le=5000)] = 100  # N
@@ -104,10 +90,6 @@ class Parameters(Section):
     cache_lifetime: Annotated[float, _as_in_node("cache_lifetime")] = NODE.cache_lifetime  # s
     cache_eviction: Annotated[str, _as_in_node("cache_eviction")] = NODE.cache_eviction
     # not specified by the papers
-    # which link takes a broken one's place: graph.Graph.replacement
-    replacement: Annotated[str, _one_of(REPLACEMENTS)] = "seeker"
-    # who has low numbers; a reconfiguration path begins at the lower old end
-    numbering: Annotated[str, _one_of(NUMBERINGS)] = "chance"
     # (un)subscriptions a second of each subscriber outside the core
     churn: Annotated[float, Field(ge=0, le=1000)] = 1.0
     pattern_bits: Annotated[float, Field(ge=1, le=1e6)] = 1000.0  # of a pattern in SUB, UNSUB, REC, ACTIVATE
@@ -146,11 +128,6 @@ class Parameters(Section):
 
     def _check_variant(self) -> None:
         """Refuse variants of the pseudocode that conflict or have no effect."""
-        if self.flush == "none" and self.protocol != "informed":
-            raise OverlayError(
-                f"flush: found 'none' with protocol {self.protocol!r}; informed alone has timers for "
-                "all that FLUSH does, and notified without FLUSH is timed"
-            )
         if self.memory == "none" and (self.protocol == "path" or self.strategy != "subscription"):
             what = (
                 "protocol 'path', whose figure 11 already defines what is remembered"
@@ -158,11 +135,10 @@ class Parameters(Section):
                 else (f"strategy {self.strategy!r}, which does not forward subscriptions")
             )
             raise OverlayError(f"memory: found 'none' with {what}; leave memory at sent")
-        if self.entries == "kept" and (self.memory != "none" or self.protocol == "strawman" or self.recovery != "none"):
+        if self.memory == "none" and self.protocol == "informed" and self.recovery != "none":
             raise OverlayError(
-                f"entries: found 'kept' with protocol {self.protocol!r}, memory {self.memory!r}, "
-                f"recovery {self.recovery!r}; it goes with timed, notified or informed, memory none and "
-                "no recovery"
+                f"memory: found 'none' with protocol 'informed' and recovery {self.recovery!r}, which would gossip "
+                "over the lost link; leave memory at sent"
             )
 
     @classmethod
@@ -200,10 +176,8 @@ class Parameters(Section):
         """Warn if the run ends before its last reconfiguration does."""
         broken = self.first + (self.changes - 1) / self.rate
         ends = [("last", "the last link is replaced", broken + self.repair)]
-        if self.protocol == "timed" or self.flush == "none":  # FLUSH and REC do not wait for the timers
+        if self.protocol == "timed":  # FLUSH and REC do not wait for the timers
             ends.append(("unsubscription_timer", "it last expires", broken + self.unsubscription_timer))
-        if self.flush == "none":
-            ends.append(("subscription_timer", "it last expires", broken + self.repair + self.subscription_timer))
         for key, what, late in [end for end in ends if end[2] >= self.duration][:1]:
             yield (
                 f"{key}: {what} at {late:g} s, but the run ends at {self.duration:g} s, so the cost per "

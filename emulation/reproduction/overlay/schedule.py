@@ -3,8 +3,6 @@
 cugola-frey-murphy-picco-dynamic-topology, section V-A: "the same random sequences were applied to all the protocols".
 Each purpose has its own random stream, so a sweep over T_u keeps the reconfigurations, and a sweep over epsilon keeps
 the subscriptions.
-
-The paper specifies neither the choice of the new link nor the numbering of dispatchers, so both are parameters.
 """
 
 from __future__ import annotations
@@ -12,7 +10,7 @@ from __future__ import annotations
 import random
 from typing import NamedTuple
 
-from roamcast.emulation.reproduction.overlay.graph import Edge, Graph, balanced, kruskal, labelled, renamed, scattered
+from roamcast.emulation.reproduction.overlay.graph import Edge, Graph, balanced, renamed, scattered
 from roamcast.emulation.reproduction.overlay.parameters import Parameters
 
 
@@ -22,13 +20,8 @@ class Reconfiguration(NamedTuple):
     at: float
     lost: Edge
     replaced: float
-    path: tuple[int, ...]  # from lost[0] to lost[1] over the new link; that link alone where it joins other parts
+    path: tuple[int, ...]  # from lost[0] to lost[1] over the new link
     turn: int  # path[turn], path[turn + 1] is the new link
-
-    @property
-    def reconnects(self) -> bool:
-        """Whether the new link joins the two parts that the lost one left."""
-        return (self.path[0], self.path[-1]) == self.lost
 
 
 class Subscription(NamedTuple):
@@ -45,12 +38,12 @@ class Script(NamedTuple):
     core: list[int]  # dispatchers of the stable core
 
 
-GROW = {"balanced": balanced, "recursive": scattered, "labelled": labelled, "kruskal": kruskal}
+GROW = {"balanced": balanced, "recursive": scattered}
 
 
 def write(parameters: Parameters) -> Script:
     edges = GROW[parameters.tree](parameters.dispatchers, parameters.degree, stream(parameters, "tree"))
-    edges = renamed(edges, parameters.numbering, stream(parameters, "names"))
+    edges = renamed(edges, stream(parameters, "names"))
     core, subscriptions = _subscriptions(parameters)
     return Script(edges, _reconfigurations(parameters, edges), subscriptions, core)
 
@@ -69,7 +62,7 @@ def _reconfigurations(parameters: Parameters, edges: list[Edge]) -> list[Reconfi
     for at in [*times, parameters.duration + parameters.repair]:
         while missing and missing[0][0] + parameters.repair <= at:
             broken, lost = missing.pop(0)
-            path = graph.replacement(lost, parameters.replacement, stream(parameters, "replacement", len(found)))
+            path = graph.replacement(lost, stream(parameters, "replacement", len(found)))
             turn = next(i for i in range(len(path) - 1) if path[i + 1] not in graph.near[path[i]])
             graph.add(path[turn], path[turn + 1])
             found.append(Reconfiguration(broken, lost, broken + parameters.repair, path, turn))

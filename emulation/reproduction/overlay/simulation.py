@@ -14,7 +14,7 @@ from itertools import count
 from typing import Any
 
 from roamcast.emulation.reproduction.overlay import scripted_tree
-from roamcast.emulation.reproduction.overlay.dispatcher import Dispatcher, variant
+from roamcast.emulation.reproduction.overlay.dispatcher import Dispatcher, routing_class
 from roamcast.emulation.reproduction.overlay.events import CLIENT, Text, draw, pattern, useful
 from roamcast.emulation.reproduction.overlay.graph import Graph
 from roamcast.emulation.reproduction.overlay.network import Network
@@ -62,19 +62,18 @@ class Run:
         self._core = sum(1 << node for node in script.core)
         self._wanted: dict[bytes, int] = {}  # filter -> bits of the core's subscribers
         config = NodeConfig(
+            preset="published",
             reconcile=parameters.protocol,
             strategy=parameters.strategy,
-            flush="broadcast" if parameters.flush == "none" else parameters.flush,
-            digest=False,
+            flush=parameters.flush,
             activate_wait=WAIT,
             path_wait=WAIT,
             unsubscription_timer=parameters.unsubscription_timer,
             subscription_timer=parameters.subscription_timer,
-            replay_window=0,
             retransmission=not parameters.loss,
             **{key: getattr(parameters, key) for key in RECOVERY},
         )
-        selected = variant(parameters)
+        selected = routing_class(parameters)
         for node in range(parameters.dispatchers):
             rng = stream(parameters, "node", node)
             self.dispatchers.append(
@@ -122,10 +121,7 @@ class Run:
     def _replace(self, change: Reconfiguration) -> None:
         path = change.path
         turn = change.turn
-        reconfiguration_id = self._rids.pop(change)
-        named = change.reconnects
-        old = path[:: len(path) - 1] if named else change.lost
-        self.tree.replace(reconfiguration_id, (old[0], path[turn]), (old[1], path[turn + 1]), named)
+        self.tree.replace(self._rids.pop(change), (path[0], path[turn]), (path[-1], path[turn + 1]))
 
     def _subscribe(self, change: Subscription) -> None:
         dispatcher = self.dispatchers[change.node]

@@ -59,6 +59,8 @@ def normalize(given: Params) -> Params:
         "workload.publish_interval": 3.0,
         "workload.positions": True,
         "workload.subscribe": [{"filters": filters, "pick": 1, "on": given["lifetime"], "off": 0.1}],
+        "workload.payload": 0,
+        "node.strategy": "subscription",
         "node.location_tables": given["tables"],
     }
 
@@ -137,5 +139,4 @@ LOCATION = Evaluation(
     priority=lambda params: 3.0,
     baseline=lambda params: params | {"node.location_tables": False},
     normalize=normalize,
-    options={},
 )

@@ -154,5 +154,4 @@ MESH = Evaluation(
     },
     priority=mobile.priority,
     normalize=normalize,
-    options={},
 )

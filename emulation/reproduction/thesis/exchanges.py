@@ -64,7 +64,11 @@ class Experiment:
         planned = given.algorithm != "strawman"
         self.order = "causal" if given.algorithm == "causal" else "fifo"  # by which deliveries are judged
         config = NodeConfig(
-            order=given.algorithm if planned else "none", exchange_wait=STRETCH / 10, digest=False, replay_window=0
+            strategy="subscription",
+            order=given.algorithm if planned else "none",
+            exchange_wait=STRETCH / 10,
+            digest=False,
+            replay_window=0,
         )
         delays = _between_brokers(given.seed, given.brokers, LONGEST, given.domains) + PROCESSING
         edges = graph.labelled(given.brokers, given.brokers, stream(given.seed, "tree"))

@@ -48,6 +48,7 @@ class Settings(NamedTuple):
 
     def config(self) -> NodeConfig:
         return NodeConfig(
+            strategy="subscription",
             optimize=self.heuristic,
             optimize_interval=BROADCAST_INTERVAL * TICK,
             optimize_lifetime=(BROADCAST_INTERVAL + self.ttl * LONGEST_DELAY + 1) * TICK,

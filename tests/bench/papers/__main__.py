@@ -1,6 +1,6 @@
 """Run a paper's evaluation with as many seeds as a time budget allows, and write its page in docs/results.
 
-    python -m tests.bench.papers NAME [--minutes M] [--seeds N] [--keep DIR] [--reuse-old] [--write]
+    python -m tests.bench.papers NAME [--minutes M] [--seeds N] [--all-points] [--keep DIR] [--reuse-old] [--write]
 
 Seeds are added one at a time, each with all points. A second start continues from the runs in DIR, and `--minutes 0`
 only reports them.
@@ -20,7 +20,7 @@ from roamcast.emulation.reproduction import papers, runner
 from roamcast.emulation.reproduction.evaluation import Evaluation, required_runs
 from roamcast.emulation.studies import store
 from tests.bench import measured
-from tests.bench.papers.pages import PAGES, Page, blocks, figures_by_seeds
+from tests.bench.papers.pages import PAGES, Page, blocks, figures_by_seeds, restrict
 
 
 def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float, reuse_old: bool = False) -> int:
@@ -50,12 +50,13 @@ def main() -> None:
     parser.add_argument("name", choices=PAGES)
     parser.add_argument("--minutes", type=float, default=math.inf, help="wall-clock budget (default: none)")
     parser.add_argument("--seeds", type=int, help="at most this many (default: as in the paper, or 30)")
+    parser.add_argument("--all-points", action="store_true", help="also run the points that the page leaves out")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="folder of the runs (default: reproduction/NAME)")
     parser.add_argument("--reuse-old", action="store_true", help="also reuse the runs of other versions of the code")
     parser.add_argument("--write", action="store_true", help="replace the page's measured block and figures")
     args = parser.parse_args()
-    evaluation = papers.load(args.name)
-    page = PAGES[args.name]
+    page = PAGES[args.name]._replace(points={}) if args.all_points else PAGES[args.name]
+    evaluation = restrict(papers.load(page.evaluation or args.name), page)
     out = args.keep or measured.ROOT / "reproduction" / args.name
     stamp = measured.stamp(load=False)
     seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes, args.reuse_old)
@@ -75,7 +76,7 @@ def main() -> None:
         for name, text in texts.items():
             measured.write(docs / f"{name}.md", f"tests/bench/papers/__main__.py {args.name} --write", stamp + text)
         for name in page.figures:
-            shutil.copyfile(out / f"figure-{name}.svg", docs / "figures" / args.name / f"{name}.svg")
+            shutil.copyfile(out / f"figure-{name}.svg", docs / "figures" / evaluation.name / f"{name}.svg")
 
 
 if __name__ == "__main__":

@@ -5,12 +5,13 @@ from __future__ import annotations
 import tomllib
 from collections import Counter
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.analysis import AnalysisError
 from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, Panel
-from roamcast.emulation.reproduction.points import Tables, mean
+from roamcast.emulation.reproduction.points import Swept, Tables, mean
 from roamcast.emulation.reproduction.runner import Outcome
 from roamcast.emulation.reproduction.verdicts import format_point
 from roamcast.emulation.studies import store
@@ -27,6 +28,18 @@ class Page(NamedTuple):
     max_seeds: dict[Figure, int] = {}  # for figures that would otherwise use up the time
     extra_runs: Callable[[int], list[Params]] = lambda seed: []  # runs that no panel needs
     extra_tables: dict[str, Callable[[Path, int], str]] = {}  # by page; from the results folder and the seed count
+    evaluation: str = ""  # if a page has several blocks; by default the block's name
+    only: tuple[Figure, ...] = ()  # the block's figures; by default all
+    points: dict[str, tuple[Swept, ...]] = {}  # by swept parameter: the values to run, unless --all-points is given
+
+
+def restrict(evaluation: Evaluation, page: Page) -> Evaluation:
+    """Return the evaluation with only the block's figures and points."""
+    panels = []
+    for panel in evaluation.panels_of(page.only) if page.only else evaluation.panels:
+        name, values = panel.sweep
+        panels.append(panel._replace(sweep=(name, tuple(x for x in values if x in page.points.get(name, values)))))
+    return replace(evaluation, panels=tuple(panels))
 
 
 def figures_by_seeds(evaluation: Evaluation, page: Page, seeds: int) -> dict[int, list[Figure]]:
@@ -43,15 +56,21 @@ def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> 
     seeds = max(outcomes)
     outcome = outcomes[seeds]
     parts = []
+    if page.points:
+        sweeps = "; ".join(f"`{name}` {', '.join(map(str, values))}" for name, values in page.points.items())
+        parts.append(f"Only these points were run: {sweeps}.\n")
     for count, figures in figures_by_seeds(evaluation, page, seeds).items():
         label = f"Figures {', '.join(map(str, figures))}. " if len(outcomes) > 1 else ""
         parts.append(label + _summary(outcomes[count].tables, count))
     for name in dict.fromkeys([*page.tables, *page.figures]):
         if name in page.tables:
-            parts.append(_panel_table(panels[name], outcome.tables, page.tables[name]))
+            count = min(seeds, page.max_seeds.get(panels[name].figure, seeds))
+            parts.append(_panel_table(panels[name], outcomes[count].tables, page.tables[name]))
         if name in page.figures:
             parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
     verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
+    if page.only:
+        verdicts = [verdict for verdict in verdicts if verdict.verdict != "unmeasured"]
     sources = [source for source, _, _ in evaluation.claims]
     verdicts.sort(key=lambda verdict: sources.index(verdict.figure))
     counts = Counter(verdict.verdict for verdict in verdicts)
@@ -123,8 +142,8 @@ def _full_rate_table(folder: Path, seeds: int) -> str:
 
 # ---- layered: colored trees over radio
 RADIO_NODES = {
-    "the default": {},
-    "the default with `replay_window = 0`": {"replay_window": 0},
+    "MAODV": {"strategy": "subscription"},
+    "MAODV with `replay_window = 0`": {"strategy": "subscription", "replay_window": 0},
     "colored, as above": {"tree": "colored", "strategy": "colored", "diameter": 11, "refresh": 3, "lease": 10},
 }
 RADIO_COLUMNS = {  # heading -> metric, factor, decimals
@@ -137,7 +156,7 @@ RADIO_COLUMNS = {  # heading -> metric, factor, decimals
 def _radio_run(node: Params, seed: int) -> Params:
     park = tomllib.loads((ROOT / "topologies/park-12.toml").read_text())
     park["run"].pop("seed", None)
-    return park | {"node": node, "run.seed": seed}
+    return park | {"node": node, "workload.payload": 0, "run.seed": seed}
 
 
 def _radio_table(folder: Path, seeds: int) -> str:
@@ -159,15 +178,40 @@ def _tables(quantity: str, digits: int, *figures: str) -> dict[str, int]:
 
 PAGES = {
     "dynamic-topology": Page(
-        ("12", "14b", "18a", "18c", "19a", "19c", "21a", "25a", "27a"),
-        max_seeds=dict.fromkeys((12, 18, 26), 5) | dict.fromkeys((21, 22, 23, 24, 25), 12),
+        ("14b", "17b", "27a"),
+        max_seeds={19: 5, 20: 5},
+        only=(13, 14, 15, 16, 17, 19, 20, 24, 27, 28, 29),
+        points={
+            "dispatchers": (50, 100, 200),
+            "available": (25, 96, 200),
+            "subscribers": (0.05, 0.2, 1.0),
+            "unsubscription_timer": (0.09, 0.11, 0.24, 0.26),
+            "subscription_timer": (0.0, 0.04, 0.06),
+            "publish": (1.0,),
+        },
+    ),
+    "dynamic-topology-load": Page(
+        ("12", "18a", "21a", "25a"),
+        seeds=12,
+        max_seeds=dict.fromkeys((12, 18, 26), 5),
+        evaluation="dynamic-topology",
+        only=(12, 18, 21, 22, 23, 25, 26),
     ),
     "epidemic": Page(
-        tuple(f"{figure}-delivery" for figure in ("loss", "interval", "buffer", "gossip", "patterns", "once")),
-        _tables("delivery", 1, "loss", "interval", "buffer", "gossip", "patterns", "subscribers")
+        ("loss-delivery",),
+        _tables("delivery", 1, "large", "loss", "interval", "buffer", "gossip", "patterns", "subscribers")
         | _tables("bits", 0, "loss", "interval", "gossip")
         | _tables("delivery", 1, "radio", "once")
         | _tables("bytes", 0, "radio", "once"),
+        points={
+            "loss": (0.05, 0.1, 0.2),
+            "rate": (0.67, 12.0),
+            "cache_bytes": (4096, 131072),
+            "gossip_interval": (0.05, 0.4),
+            "available": (21, 84),
+            "subscribers": (0.25, 1.0),
+            "radio.loss": (0.1,),
+        },
     ),
     "layered": Page(
         ("healing", "delay"),
@@ -181,13 +225,13 @@ PAGES = {
         | _tables("airtime", 2, "structureless", "semi_probabilistic")
     ),
     "mobile": Page(
-        ("hosts-delivery", "speed-delivery", "hosts-airtime", "rate-airtime", "speed-saved", "speed-gain"),
+        ("filters-saved",),
         _tables("delivery", 1, "hosts", "speed")
-        | _tables("price", 0, "hosts", "speed", "rate", "interest")
-        | _tables("airtime", 2, "hosts", "speed", "rate", "interest")
-        | _tables("saved", 1, "hosts", "speed", "rate")
-        | _tables("gain", 0, "hosts", "speed")
+        | _tables("airtime", 2, "hosts", "speed", "filters", "rate")
+        | _tables("saved", 1, "speed", "filters")
+        | _tables("gain", 0, "speed", "filters")
         | {"speed-misrouted": 1, "hosts-involved": 0},
+        points={"hosts": (25, 50), "speed": (2, 10), "filters": (20, 400), "publications": (6, 30), "wanted": (10,)},
     ),
     "planned": Page(
         ("4.14", "4.14-packed", "4.15", "4.16"),

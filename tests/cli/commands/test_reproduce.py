@@ -14,16 +14,14 @@ def test_command_line_choices_match_the_simulator():
 
     from roamcast.cli.commands import reproduce as command
     from roamcast.emulation.reproduction import report
-    from roamcast.emulation.reproduction.overlay.parameters import MEMORIES, REPLACEMENTS
+    from roamcast.emulation.reproduction.overlay.parameters import MEMORIES
 
     whole = argparse.ArgumentParser()
     command.add_arguments(whole)
     parser = whole._subparsers._group_actions[0].choices["dynamic-topology"]
     assert set(MEMORIES) == set(report.MEMORIES)
-    for option, known in (("--replacement", REPLACEMENTS), ("--memory", MEMORIES)):
-        (choices,) = (action.choices for action in parser._actions if option in action.option_strings)
-        assert list(choices) == sorted(known, key=choices.index)
-        assert len(choices) == len(known)
+    (choices,) = (action.choices for action in parser._actions if "--memory" in action.option_strings)
+    assert sorted(choices) == sorted(MEMORIES)
 
 
 @pytest.mark.extended
@@ -42,7 +40,6 @@ def test_overlay_prints_the_costs_of_one_run(tmp_path):
     [
         ("dynamic-topology", "--memory", "some"),
         ("epidemic", "--memory", "none"),
-        ("mobile", "--replacement", "shared"),
         ("mobile", "--events", "all"),
         ("layered", "--figure", "1"),
         ("planned", "--figure", "4.13"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+import numpy as np
 import pytest
 from scipy import stats
 
@@ -16,5 +17,6 @@ def test_intervals_use_the_t_distribution():
     assert mean(values) == pytest.approx((5.0, low, high, 4))
     assert math.isnan(mean([1.0]).low)
     # a ratio that is the same for every seed has no spread, however the seeds differ
-    assert reduction([(10, 40), (20, 80), (5, 20)]) == pytest.approx((75, 75, 75, 3))
-    assert reduction([]) == MISSING or math.isnan(reduction([]).mean)
+    saved = reduction(np.array([10, 20, 5, math.nan]), np.array([40, 80, 20, 7]))
+    assert mean(saved) == pytest.approx((75, 75, 75, 3))
+    assert mean(reduction(np.array([]), np.array([]))) is MISSING

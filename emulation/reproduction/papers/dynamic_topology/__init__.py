@@ -21,17 +21,20 @@ def strawman(given: Params) -> Params:
     return {
         name: value
         for name, value in baseline.items()
-        if name not in ("unsubscription_timer", "subscription_timer", "memory", "entries", "flush")
+        if name not in ("unsubscription_timer", "subscription_timer", "memory", "flush")
     }
 
 
 def normalize(given: Params) -> Params:
-    """Drop the defaults, and `memory` for the protocol path and event forwarding, to which it does not apply."""
+    """Drop the defaults, and the parameters that do not apply to the run's protocol."""
     given = {name: value for name, value in given.items() if value != _DEFAULTS.get(name)}
-    if given.get("protocol") == "strawman":
+    protocol = given.get("protocol")
+    if protocol == "strawman":
         return strawman(given)
-    if given.get("protocol") == "path" or given.get("strategy") == "event":
-        return {name: value for name, value in given.items() if name != "memory"}
+    if protocol in ("timed", "notified"):
+        given.pop("subscription_timer", None)
+    elif protocol != "informed":
+        given.pop("memory", None)
     return given
 
 
@@ -50,16 +53,6 @@ STYLES = {
     "notified": Style("#b91c1c", "D", "Notified deferred unsubscription"),
     "informed": Style("#1d4ed8", "o", "Informed link activation"),
     "path": Style("#047857", "^", "Reconfiguration path"),
-    "timed, sent": Style("#fbbf24", "s", "Timed, with memory"),
-    "notified, sent": Style("#f87171", "D", "Notified, with memory"),
-    "informed, sent": Style("#60a5fa", "o", "Informed, with memory"),
-    "timed, kept": Style("#92400e", "s", "Timed, entries kept"),
-    "notified, kept": Style("#7f1d1d", "D", "Notified, entries kept"),
-    "informed, kept": Style("#1e3a8a", "o", "Informed, entries kept"),
-    "informed, timers": Style("#1d4ed8", "o", "Informed on timers, ρ = 30"),
-    "informed, timers, kept": Style("#1e3a8a", "v", "... entries kept"),
-    "informed, timers, ρ = 3": Style("#047857", "^", "Informed on timers, ρ = 3"),
-    "informed, timers, kept, ρ = 3": Style("#0f766e", "D", "... entries kept"),
     "event": Style("#7c3aed", "v", "Event forwarding"),
     "events": Style("#111827"),
     "misrouted events": Style("#b91c1c"),
@@ -77,6 +70,6 @@ DYNAMIC_TOPOLOGY = Evaluation(
     priority=priority,
     baseline=strawman,
     normalize=normalize,
-    shared={"2": frozenset((21, 22, 24))},
-    options={"replacement": "seeker", "memory": "none"},
+    shared={"2": frozenset((24,))},
+    options={"memory": "none"},
 )

@@ -1,34 +1,37 @@
 """The paper's claims about its figures 12 to 29, and their checks.
 
-cugola-frey-murphy-picco-dynamic-topology, section V and the abstract.
+cugola-frey-murphy-picco-dynamic-topology, section V and the abstract. docs/results/dynamic-topology.md lists the
+readings that were chosen after seeing results.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from itertools import product
 
 from roamcast.emulation.reproduction.evaluation import Check, Claim, Finding
 from roamcast.emulation.reproduction.papers.dynamic_topology.figures import PROTOCOLS
-from roamcast.emulation.reproduction.points import Point, Swept, Tables
+from roamcast.emulation.reproduction.points import Point, Sample, Swept, Tables, mean, ratio
 from roamcast.emulation.reproduction.verdicts import (
     Unmeasured,
+    above,
     ascending,
     at,
-    average,
     curve,
+    ends,
     format_point,
+    format_samples,
     holds,
     near,
-    near_percent,
     number,
+    pooled,
+    sample,
     worst,
 )
 
 DEFERRED = ("timed", "notified")
 CONFINED = ("informed", "path")
-SENT = "sent subscriptions are remembered, as in our nodes"
-KEPT = "entries of a lost link stay in the table until they are processed"
 RIVALS = DEFERRED + CONFINED
 
 
@@ -43,25 +46,12 @@ def equation(tables: Tables) -> Finding:
     )
 
 
-def settles(names: Sequence[str]) -> Check:
-    def check(tables: Tables) -> Finding:
-        found = {
-            f"{name} {rate}": (_whole(tables, f"{name} due", rate), _whole(tables, f"{name} made", rate))
-            for name in names
-            for rate in (3, 30)
-        }
-        late = [
-            f"{name.replace(' ', ' at ρ = ')}: {made:,} of {due:,}"
-            for name, (due, made) in found.items()
-            if made != due
-        ]
-        return (
-            f"of the events published from the last replacement on, all {sum(due for due, _ in found.values()):,} "
-            f"deliveries were made" + (f" but for {'; '.join(late)}" if late else ""),
-            holds(not late),
-        )
-
-    return check
+def settles(tables: Tables) -> Finding:
+    """Check all protocols, except `path` at the high rate: it does not tolerate overlap (section V-C.2.d)."""
+    cases = [case for case in product(PROTOCOLS, (3, 30)) if case != ("path", 30)]
+    due = sum(_whole(tables, f"{name} due", rate) for name, rate in cases)
+    made = sum(_whole(tables, f"{name} made", rate) for name, rate in cases)
+    return f"{made:,} of {due:,} deliveries of the events published from the last replacement on", holds(made == due)
 
 
 def _whole(tables: Tables, series: str, rate: int) -> int:
@@ -80,22 +70,15 @@ def steady(tables: Tables) -> Finding:
     return f"{slow:.1f} % at ρ = 3, {fast:.1f} % at ρ = 30, from 3 to 7 s", holds(slow > 90 and fast < slow - 5)
 
 
-def rec(panel: str, x: str, kind: str = "REC") -> Check:
-    """Check the REC messages, counted by `kind`.
-
-    Only those on the head path and the new link carry patterns and are acknowledged, so REC_ACK counts these.
-    """
-
-    def check(tables: Tables) -> Finding:
-        messages = at(tables, panel, f"path {kind} messages", x)
-        cost = at(tables, panel, "path REC normalized", x)
-        return (
-            f"{format_point(messages, 2)} REC, {format_point(cost)} normalized: "
-            f"{cost.mean / messages.mean:.1f} patterns each",
-            worst(near(3.44, messages), near(90.9, cost)),
-        )
-
-    return check
+def rec(tables: Tables) -> Finding:
+    """Check the REC messages that carry patterns. Only those are acknowledged, so REC_ACK counts them."""
+    messages = at(tables, "13", "path REC_ACK messages", 3)
+    cost = at(tables, "13", "path REC normalized", 3)
+    return (
+        f"{format_point(messages, 2)} REC, {format_point(cost)} normalized: "
+        f"{cost.mean / messages.mean:.1f} patterns each",
+        worst(near(3.44, messages), near(90.9, cost)),
+    )
 
 
 def ordered(panel: str, x: Swept, names: Sequence[str], digits: int = 1) -> Check:
@@ -109,84 +92,48 @@ def ordered(panel: str, x: Swept, names: Sequence[str], digits: int = 1) -> Chec
     return check
 
 
-Curves = Sequence[tuple[str, str]]  # (panel, series)
+def each_near(stated: float, percentages: dict[str, Sample]) -> Finding:
+    """Judge each percentage on its own, so that errors in opposite directions do not cancel."""
+    verdicts = (near(stated, mean(values), percent=True) for values in percentages.values())
+    return format_samples(percentages), worst(*verdicts)
 
 
-def over(panels: dict[str, Sequence[str]]) -> list[tuple[str, str]]:
-    return [(panel, name) for panel, names in panels.items() for name in names]
+def gaps(pairs: Sequence[tuple[str, str]], stated: float) -> Check:
+    """Check by how many points the second protocol of each pair improves on the first, over all N."""
 
-
-def best_of_scale(curves: Curves) -> Check:
     def check(tables: Tables) -> Finding:
-        best, name = max((point.mean, name) for panel, name in curves for _, point in curve(tables, panel, name))
-        return f"the largest improvement overall is {best:.1f} %, for {name}", near_percent(best, 75)
-
-    return check
-
-
-def gap_of_deferred(confined: Curves, deferred: Curves) -> Check:
-    def check(tables: Tables) -> Finding:
-        ahead, behind = (
-            sum(average(tables, panel, [name]) for panel, name in curves) / len(curves)
-            for curves in (confined, deferred)
-        )
-        return (
-            f"over all N, {' and '.join(name for _, name in confined)} {ahead:.1f} %, the deferred {behind:.1f} %: "
-            f"a gap of {ahead - behind:.1f} points",
-            near_percent(ahead - behind, 20),
+        return each_near(
+            stated,
+            {
+                f"{ahead} less {behind}": pooled(tables, "14b", ahead) - pooled(tables, "14b", behind)
+                for behind, ahead in pairs
+            },
         )
 
     return check
-
-
-def alike(tables: Tables) -> Finding:
-    off = [abs(average(tables, "14b", [a]) - average(tables, "14b", [b])) for a, b in (DEFERRED, CONFINED)]
-    return (
-        f"timed and notified are {off[0]:.1f} points apart, informed and path {off[1]:.1f}",
-        worst(near_percent(off[0], 0), near_percent(off[1], 0)),
-    )
 
 
 def random_trees(names: Sequence[str], stated: float) -> Check:
     def check(tables: Tables) -> Finding:
-        before, after = average(tables, "14b", names), average(tables, "15b", names)
-        return f"{before:.1f} % on balanced, {after:.1f} % on random trees: {after - before:+.1f} points", near_percent(
-            after - before, stated
-        )
-
-    return check
-
-
-def grown(tree: str, names: Sequence[str], stated: float) -> Check:
-    def check(tables: Tables) -> Finding:
-        before, after = (
-            sum(at(tables, "15 trees", name, kind).mean for name in names) / len(names) for kind in ("balanced", tree)
-        )
-        return (
-            f"N = 100: {before:.1f} % on balanced, {after:.1f} % on {tree} trees: {after - before:+.1f} points",
-            near_percent(after - before, stated),
-        )
+        return each_near(stated, {name: pooled(tables, "15b", name) - pooled(tables, "14b", name) for name in names})
 
     return check
 
 
 def costlier(tables: Tables) -> Finding:
-    ratios = {name: average(tables, "15a", [name]) / average(tables, "14a", [name]) for name in PROTOCOLS}
-    return ", ".join(f"{name} {ratio:.2f} times" for name, ratio in ratios.items()), holds(min(ratios.values()) > 1)
+    ratios = {name: ratio(pooled(tables, "15a", name), pooled(tables, "14a", name)) for name in PROTOCOLS}
+    return f"{format_samples(ratios, 2)} times", above(1, *ratios.values())
 
 
 def grows_with_patterns(tables: Tables) -> Finding:
-    ends = {name: [curve(tables, "16b", name)[i][1].mean for i in (0, -1)] for name in RIVALS}
-    return (
-        ", ".join(f"{name} from {first:.0f} to {last:.0f} %" for name, (first, last) in ends.items()),
-        holds(all(last > first for first, last in ends.values())),
-    )
+    few, many = ends(tables, "16b", "timed")
+    growth = {name: sample(tables, "16b", name, many) - sample(tables, "16b", name, few) for name in RIVALS}
+    return f"points gained from {few} to {many} patterns: {format_samples(growth)}", above(0, *growth.values())
 
 
-def everyone(name: str, stated: float, panel: str = "17b") -> Check:
+def everyone(names: Sequence[str], stated: float) -> Check:
     def check(tables: Tables) -> Finding:
-        found = at(tables, panel, name, 1.0)
-        return f"{name} {format_point(found)} %", near(stated, found, percent=True)
+        return each_near(stated, {name: sample(tables, "17b", name, 1.0) for name in names})
 
     return check
 
@@ -220,25 +167,6 @@ def always_beat(panel: str, names: Sequence[str]) -> Check:
     return check
 
 
-def never_above(panel: str, names: Sequence[str]) -> Check:
-    """Check the same as always_beat, on a panel of costs."""
-
-    def check(tables: Tables) -> Finding:
-        gains = {
-            x: min((100 - 100 * at(tables, panel, name, x).mean / point.mean, name) for name in names)
-            for x, point in curve(tables, panel, "strawman")
-        }
-        least, where = min((gain, x) for x, gain in gains.items())
-        last = max(gains)
-        ends = ", ".join(f"{name} {at(tables, panel, name, last).mean:.0f}" for name in ("strawman", *names))
-        return (
-            f"the smallest improvement is {least[0]:.1f} %, for {least[1]} at {where}; at {last}: {ends}",
-            holds(least[0] > 0),
-        )
-
-    return check
-
-
 def rises_and_falls(tables: Tables) -> Finding:
     texts = []
     true = True
@@ -250,32 +178,28 @@ def rises_and_falls(tables: Tables) -> Finding:
     return "first, highest, last: " + "; ".join(texts), holds(true)
 
 
-def steps_up(names: Sequence[str], below: float, above: float) -> Check:
-    return step("19c", names, below, above, up=True)
-
-
-def step(panel: str, names: Sequence[str], below: float, above: float, up: bool) -> Check:
-    """Check for a step of at least a tenth between two values of x."""
+def step(panel: str, names: Sequence[str], cheap: float, costly: float) -> Check:
+    """Check that the cost at x = `costly` is at least a tenth higher than at x = `cheap`."""
 
     def check(tables: Tables) -> Finding:
-        texts = []
-        true = True
-        for name in names:
-            before, after = at(tables, panel, name, below).mean, at(tables, panel, name, above).mean
-            true &= after > 1.1 * before if up else after < before / 1.1
-            texts.append(f"{name} {before:.0f} to {after:.0f}")
-        return f"from x = {below:g} to {above:g}: " + ", ".join(texts), holds(true)
+        ratios = {
+            name: ratio(sample(tables, panel, name, costly), sample(tables, panel, name, cheap)) for name in names
+        }
+        return f"cost at {costly:g} s over cost at {cheap:g} s: {format_samples(ratios, 2)}", above(
+            1.1, *ratios.values()
+        )
 
     return check
 
 
 def like_deferred(tables: Tables) -> Finding:
-    informed, timed, best = (
-        at(tables, "20a", name, x).mean for name, x in (("informed", 0.0), ("timed", 0.0), ("informed", 0.4))
-    )
+    """Check just below and above the paper's threshold of 0.05 s. The cost at 0 is only reported."""
+    timed = sample(tables, "20a", "timed", 0.04)
+    informed = {x: sample(tables, "20a", "informed", x) for x in (0.0, 0.04, 0.06)}
+    costs = {f"at {x:g} s": values for x, values in informed.items()} | {"timed": timed}
     return (
-        f"informed {informed:.0f} at T_s = 0 and {best:.0f} at 0.4, timed {timed:.0f}",
-        holds(informed > 0.8 * timed and best < informed / 1.1),
+        f"informed {format_samples(costs, 0)}",
+        worst(above(0.8, ratio(informed[0.04], timed)), above(1.1, ratio(informed[0.04], informed[0.06]))),
     )
 
 
@@ -287,21 +211,12 @@ def negligible(tables: Tables) -> Finding:
     )
 
 
-def ratio(name: str, stated: float, panel: str = "24a", what: str = "messages a second") -> Check:
+def good_per_overhead(name: str, stated: float) -> Check:
     def check(tables: Tables) -> Finding:
-        events = at(tables, panel, "events", 1.0)
-        overhead = at(tables, panel, name, 1.0)
-        found = events.mean / overhead.mean
-        return (
-            f"{overhead.mean:.0f} to {events.mean:.0f} {what}: 1:{found:.1f}",
-            near(stated, Point(found, math.nan, math.nan, 0)),
-        )
+        found = mean(ratio(sample(tables, "24a", "events", 1.0), sample(tables, "24a", name, 1.0)))
+        return f"1:{format_point(found)}", near(stated, found)
 
     return check
-
-
-def in_all(name: str, stated: float) -> Check:
-    return ratio(name, stated, "24 totals", "messages in the run")
 
 
 def burst_levels(tables: Tables) -> dict[tuple[str, bool], float]:
@@ -342,13 +257,12 @@ def always_preferable(tables: Tables) -> Finding:
 
 
 def half_involved(tables: Tables) -> Finding:
-    gains = {name: average(tables, "27b", [name]) for name in RIVALS}
-    return (", ".join(f"{name} {gain:.1f} % fewer" for name, gain in gains.items()), holds(min(gains.values()) > 50))
+    gains = {name: pooled(tables, "27b", name) for name in RIVALS}
+    return f"{format_samples(gains)} % fewer", above(50, *gains.values())
 
 
 def ninety(tables: Tables) -> Finding:
-    gain = average(tables, "27b", CONFINED)
-    return f"informed and path {gain:.1f} % fewer, over all N", near_percent(gain, 90)
+    return each_near(90, {name: pooled(tables, "27b", name) for name in CONFINED})
 
 
 def flat(panel: str) -> Check:
@@ -367,13 +281,10 @@ def flat(panel: str) -> Check:
 
 def up_to(names: Sequence[str], stated: float, panels: Sequence[str] = ("14b", "15b", "16b", "17b")) -> Check:
     def check(tables: Tables) -> Finding:
-        best = max(
-            (point.mean, name, panel, x)
-            for panel in panels
-            for name in names
-            for x, point in curve(tables, panel, name)
+        best, name, panel, x = max(
+            (point, name, panel, x) for panel in panels for name in names for x, point in curve(tables, panel, name)
         )
-        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", near_percent(best[0], stated)
+        return f"at most {format_point(best)} %, for {name} in figure {panel} at {x}", near(stated, best, percent=True)
 
     return check
 
@@ -390,96 +301,28 @@ def grows_with_timer(tables: Tables) -> Finding:
 
 CLAIMS: tuple[Claim, ...] = (
     ("equation", "equation (2): with Table I the density of receivers is 0.0988", equation),
-    ("12", "delivery returns to exactly 100 % after the topology settles at t = 7 s (timed)", settles(("timed",))),
-    ("12", "the other protocols show no significant difference", settles(("strawman", "notified", "informed", "path"))),
+    ("12", "delivery returns to exactly 100 % after the topology settles at t = 7 s", settles),
     ("12", "delivery is only marginally affected at the low rate, negatively at the high one", steady),
-    (
-        "13",
-        "REC: 3.44 messages absolute, 90.9 normalized (read: those that carry patterns; any link that reconnects "
-        "may replace)",
-        rec("13a", "uniform", "REC_ACK"),
-    ),
-    ("13", "... (read: any that shares an old end)", rec("13a", "shared", "REC_ACK")),
-    ("13", "... (read: a random old end seeks a new neighbor)", rec("13a", "seeker", "REC_ACK")),
-    ("13", "... (and leaves have the low numbers, so they usually initiate)", rec("13b", "leaves", "REC_ACK")),
-    ("13", "... (read: all REC, also the empty ones of the tail; any link that reconnects)", rec("13a", "uniform")),
-    ("13", "... (all REC; an old end seeks)", rec("13a", "seeker")),
-    ("14", "up to 75 % less overhead than strawman", best_of_scale(over({"14b": RIVALS}))),
-    ("14", f"... (read: of informed the {KEPT})", best_of_scale([("14c", "informed, kept")])),
+    ("13", "REC: 3.44 messages absolute, 90.9 normalized", rec),
+    ("14", "up to 75 % less overhead than strawman", up_to(RIVALS, 75, ("14b",))),
+    ("14", "the deferred ones are about 20 points behind", gaps(list(product(DEFERRED, CONFINED)), 20)),
     (
         "14",
-        f"... (ours: {SENT})",
-        best_of_scale(over({"14b": ("path",), "14c": ("timed, sent", "notified, sent", "informed, sent")})),
+        "the two deferred protocols are virtually indistinguishable, and informed and path are similar",
+        gaps((DEFERRED, CONFINED), 0),
     ),
-    (
-        "14",
-        "the deferred ones are about 20 points behind",
-        gap_of_deferred(over({"14b": CONFINED}), over({"14b": DEFERRED})),
-    ),
-    (
-        "14",
-        f"... (read: of informed the {KEPT})",
-        gap_of_deferred([("14c", "informed, kept")], over({"14b": DEFERRED})),
-    ),
-    (
-        "14",
-        f"... (ours: {SENT})",
-        gap_of_deferred([("14c", "informed, sent"), ("14b", "path")], over({"14c": ("timed, sent", "notified, sent")})),
-    ),
-    ("14", "the two deferred protocols are virtually indistinguishable, and so are informed and path", alike),
     ("15", "with random trees the overhead is higher for all protocols", costlier),
     ("15", "with random trees informed and path gain about 10 points", random_trees(CONFINED, 10)),
     ("15", "with random trees the deferred protocols lose about as many", random_trees(DEFERRED, -10)),
-    *(
-        (figure, f"... ({which}{read}, trees: {tree})", grown(tree, names, stated))
-        for tree in ("labelled", "kruskal")
-        for figure, which, read, names, stated in (
-            ("15", "informed and path, +10", "", CONFINED, 10),
-            ("15", "informed, +10", "; entries kept", ("informed, kept",), 10),
-            ("15", "the deferred, -10", "", DEFERRED, -10),
-        )
-    ),
     ("16", "the improvement of all protocols grows with the number of patterns", grows_with_patterns),
-    ("17", "with every dispatcher subscribed, timed still saves 20 %", everyone("timed", 20)),
-    ("17", "... notified 20 %", everyone("notified", 20)),
-    ("17", "... informed 40 %", everyone("informed", 40)),
-    ("17", f"... informed 40 % (read: {KEPT})", everyone("informed, kept", 40, "17c")),
-    *(
-        ("17", f"... {name} {stated} % (ours: {SENT})", everyone(f"{name}, sent", stated, "17c"))
-        for name, stated in (("timed", 20), ("notified", 20), ("informed", 40))
-    ),
+    ("17", "with every dispatcher subscribed, the deferred still save 20 %", everyone(DEFERRED, 20)),
+    ("17", "... and informed 40 %", everyone(("informed",), 40)),
     ("18", "the cost rises with the rate, and falls again beyond a point", rises_and_falls),
     ("18", "notified becomes worse than timed as the rate rises", overtakes),
     ("18", "all beat strawman at all rates", always_beat("18b", (*DEFERRED, "informed"))),
-    *(
-        ("18", f"... (read: a new link joins {rule}{more})", never_above(panel, names))
-        for panel, rule in (("18c", "an old end and any part"), ("18d", "any two parts"))
-        for more, names in (
-            ("", (*DEFERRED, "informed")),
-            (f"; {KEPT}", ("timed, kept", "notified, kept", "informed, kept")),
-            (f"; ours: {SENT}", ("timed, sent", "notified, sent", "informed, sent")),
-        )
-    ),
-    ("18", f"... (ours: {SENT})", never_above("18 own parts", ("timed, sent", "notified, sent", "informed, sent"))),
-    ("19", "a marked step down at T_u = t_rep", step("19a", (*DEFERRED, "informed"), 0.09, 0.11, up=False)),
-    ("19", "a second one, up, for informed at T_u = T_s + t_rep", step("19a", ("informed",), 0.24, 0.26, up=True)),
-    (
-        "19",
-        "... (read: informed on its timers, without FLUSH)",
-        steps_up(("informed, timers", "informed, timers, ρ = 3"), 0.24, 0.26),
-    ),
-    (
-        "19",
-        f"... (the same, and {KEPT})",
-        steps_up(("informed, timers, kept", "informed, timers, kept, ρ = 3"), 0.24, 0.26),
-    ),
-    ("20", "too small a T_s makes informed like the deferred ones", like_deferred),
-    ("20", "too small means less than T_u - t_rep", step("20a", ("informed",), 0.04, 0.06, up=False)),
-    (
-        "20",
-        "... (read: informed on its timers, without FLUSH; entries taken at once or kept)",
-        step("20c", ("informed, timers, ρ = 3", "informed, timers, kept, ρ = 3"), 0.04, 0.06, up=False),
-    ),
+    ("19", "a marked step down at T_u = t_rep", step("19a", (*DEFERRED, "informed"), 0.11, 0.09)),
+    ("19", "a second one, up, for informed at T_u = T_s + t_rep", step("19a", ("informed",), 0.24, 0.26)),
+    ("20", "a T_s below T_u - t_rep makes informed like the deferred ones", like_deferred),
     (
         "21",
         "at 50 pub/s: path, informed, notified, timed, from best to worst",
@@ -491,17 +334,9 @@ CLAIMS: tuple[Claim, ...] = (
         "misrouted events at 50 pub/s: strawman, path, informed, notified, timed, from least to most",
         ordered("22", 50.0, ("strawman", "path", "informed", "notified", "timed")),
     ),
-    (
-        "24",
-        "overhead to good traffic at 1 pub/s: 1:2 for strawman (read: totals of the whole run)",
-        in_all("strawman", 2),
-    ),
-    ("24", "... 1:10 for informed", in_all("informed", 10)),
-    ("24", f"... 1:10 for informed (read: {KEPT})", in_all("informed, kept", 10)),
-    ("24", f"... 1:10 for informed (ours: {SENT})", in_all("informed, sent", 10)),
-    ("24", "... 1:2 for strawman (read: rates while links are replaced, from 3 to 7 s)", ratio("strawman", 2)),
-    ("24", "... 1:10 for informed (likewise)", ratio("informed", 10)),
-    ("25", "at 50 pub/s a step down at T_u = t_rep too", step("25a", DEFERRED, 0.09, 0.11, up=False)),
+    ("24", "overhead to good traffic at 1 pub/s: 1:2 for strawman", good_per_overhead("strawman", 2)),
+    ("24", "... and 1:10 for informed", good_per_overhead("informed", 10)),
+    ("25", "at 50 pub/s a step down at T_u = t_rep too", step("25a", DEFERRED, 0.11, 0.09)),
     ("25", "then the cost grows with T_u, for timed more than for notified and informed", grows_with_timer),
     ("26", "event forwarding has about twice the traffic outside the burst", twice),
     ("26", "... and less inside it", less_inside),
@@ -511,6 +346,5 @@ CLAIMS: tuple[Claim, ...] = (
     ("28", "informed and path are largely independent of the number of patterns", flat("28a")),
     ("29", "informed and path are largely independent of the density of subscribers", flat("29a")),
     ("abstract", "up to 50 % less for the deferred", up_to(DEFERRED, 50)),
-    ("abstract", f"... (ours: {SENT})", up_to(("timed, sent", "notified, sent"), 50, ("14c", "17c"))),
     ("abstract", "up to 80 % less for the others", up_to(CONFINED, 80)),
 )

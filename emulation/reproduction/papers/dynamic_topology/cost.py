@@ -40,9 +40,8 @@ def involved(result: Result) -> float:
 
 
 def good(result: Result) -> int:
-    """Event messages that were not misrouted, from the first reconfiguration to the last (figure 24)."""
-    span = slice(_bin(result, "first"), _bin(result, "last"))
-    return sum(counts(result, "events")[span]) - sum(counts(result, "misrouted")[span])
+    """Event messages of the whole run that were not misrouted (figure 24)."""
+    return sum(counts(result, "events")) - sum(counts(result, "misrouted"))
 
 
 def traffic(result: Result) -> int:

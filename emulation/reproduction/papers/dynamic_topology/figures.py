@@ -17,28 +17,9 @@ def curves(*protocols: str, **overrides: object) -> tuple[Series, ...]:
     return tuple(Series(name, {"protocol": name, **overrides}) for name in protocols or PROTOCOLS)
 
 
-def read(reading: str, *protocols: str, **overrides: object) -> tuple[Series, ...]:
-    """Return the curves of these protocols under another interpretation of the pseudocode."""
-    return tuple(
-        Series(f"{name}, {reading}", {"protocol": name, **READINGS[reading], **overrides}) for name in protocols
-    )
-
-
-READINGS = {
-    "literal": {"memory": "none"},
-    "sent": {"memory": "sent"},
-    "kept": {"memory": "none", "entries": "kept"},
-    "timers": {"flush": "none"},
-    "timers, kept": {"flush": "none", "memory": "none", "entries": "kept"},
-}
-HELD = ("timed", "notified", "informed")  # what depends on the memory of what was sent
-BESIDE = read("sent", *HELD) + read("kept", *HELD)
-RULES = ("uniform", "shared", "seeker")
-TREES = ("balanced", "recursive", "labelled", "kruskal")
 SCALE = ("dispatchers", (50, 100, 150, 200, 300, 400, 500))
 PATTERNS = ("available", (25, 50, 75, 96, 125, 150, 200, 250, 300))
 DENSITY = ("subscribers", (0.03, 0.05, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 1.0))
-RATES_COARSE = ("rate", (3, 30, 75, 150, 300, 400))
 RATES = ("rate", (1, 2, 3, 5, 10, 20, 30, 50, 75, 100, 150, 200, 300, 400))
 T_U = (
     "unsubscription_timer",
@@ -65,7 +46,6 @@ T_U = (
     ),
 )
 T_U_COARSE = ("unsubscription_timer", (0.0, 0.05, 0.09, 0.11, 0.15, 0.2, 0.3, 0.4))
-T_U_TIMERS = ("unsubscription_timer", (0.05, 0.09, 0.11, 0.15, 0.2, 0.24, 0.26, 0.3, 0.4))
 T_S = ("subscription_timer", (0.0, 0.01, 0.02, 0.03, 0.04, 0.045, 0.055, 0.06, 0.08, 0.1, 0.15, 0.2, 0.3, 0.4))
 PUBLISH = ("publish", (0.1, 0.2, 0.4, 0.8, 1.0, 1.6, 3.2, 6.4, 12.8, 25.6, 50.0))  # the paper's last is 51.2
 HALF_CORE = {"core": 0.5, "subscribers": 0.5, "publish": 50.0}
@@ -128,28 +108,6 @@ def against_traffic(rate: float) -> tuple[Series, ...]:
     )
 
 
-def variant_panel(name: str, sweep: Sweep, base: dict[str, object]) -> Panel:
-    """Return a hidden panel with strawman's cost, and each variant's savings in cost and dispatchers involved."""
-    rivals = read("literal", *HELD) + BESIDE + curves("path")
-    return Panel(
-        13,
-        f" {name}",
-        f"Readings of the figures, {name}",
-        "improvement",
-        "",
-        sweep,
-        "",
-        (
-            Series("strawman cost", {"protocol": "strawman"}, "cost"),
-            Series("strawman involved", {"protocol": "strawman"}, "involved"),
-            *rivals,
-            *(Series(f"{one.name} involved", one.overrides, "fewer involved") for one in rivals),
-        ),
-        base,
-        drawn=False,
-    )
-
-
 STRAWMAN_ONCE = ("strawman", "timed", "notified", "informed")
 ALL_TRAFFIC = (Series("event", {"strategy": "event"}), *curves())
 
@@ -184,131 +142,26 @@ PANELS: tuple[Panel, ...] = (
     ),
     Panel(
         13,
-        "a",
-        "Messages and normalized cost, by which link replaces a broken one",
+        "",
+        "Messages and normalized cost",
         "messages",
         "per reconfiguration",
-        ("replacement", RULES),
+        ("rate", (3,)),
         "",
         split("notified", "informed", "path"),
         bars=True,
     ),
-    Panel(
-        13,
-        "b",
-        "Messages and normalized cost, by which dispatchers have low numbers",
-        "messages",
-        "per reconfiguration",
-        ("numbering", ("root", "chance", "leaves")),
-        "",
-        split("path"),
-        bars=True,
-    ),
-    variant_panel("Table I", ("replacement", RULES), {}),
-    variant_panel("random trees", ("replacement", RULES), {"tree": "recursive"}),
-    variant_panel("all subscribed", ("replacement", RULES), {"subscribers": 1.0}),
     *pair(14, "Cost and system scale", SCALE, N, base={"available": 200}),
-    Panel(
-        14,
-        "c",
-        "Cost and system scale: improvement, other readings",
-        "improvement",
-        GAIN,
-        SCALE,
-        N,
-        BESIDE,
-        {"available": 200},
-    ),
     *pair(
         15, "Cost and system scale, random trees (recursive)", SCALE, N, base={"available": 200, "tree": "recursive"}
     ),
-    Panel(
-        15,
-        " trees",
-        "How the tree is grown, N = 100",
-        "improvement",
-        GAIN,
-        ("tree", TREES),
-        "",
-        (*curves(*HELD, "path"), *BESIDE, Series("strawman cost", {"protocol": "strawman"}, "cost")),
-        {"available": 200},
-        drawn=False,
-    ),
     *pair(16, "Cost and number of patterns", PATTERNS, PI),
     *pair(17, "Cost and density of subscribers", DENSITY, SIGMA),
-    Panel(
-        17,
-        "c",
-        "Cost and density of subscribers: improvement, other readings",
-        "improvement",
-        GAIN,
-        DENSITY,
-        SIGMA,
-        BESIDE,
-    ),
     *stressed(18, "Cost and rate of reconfigurations", RATES, RHO, *STRAWMAN_ONCE, log=True),
-    *(
-        Panel(
-            18,
-            letter,
-            f"Cost and rate, a new link joins {what}",
-            "cost",
-            COST,
-            RATES_COARSE,
-            RHO,
-            (*curves(*STRAWMAN_ONCE), *BESIDE),
-            {"replacement": rule},
-            log=True,
-        )
-        for letter, rule, what in (("c", "end_any", "an old end and any part"), ("d", "any_two", "any two parts"))
-    ),
-    Panel(
-        18,
-        " own parts",
-        "Other readings where the new link joins the lost one's own parts",
-        "cost",
-        COST,
-        RATES_COARSE,
-        RHO,
-        (*curves("strawman"), *BESIDE),
-        drawn=False,
-    ),
     *stressed(
         19, "Cost and unsubscription timer at ρ = 30", T_U, TU, *STRAWMAN_ONCE, base={"rate": 30}, vlines=(0.1, 0.25)
     ),
-    Panel(
-        19,
-        "c",
-        "Cost and unsubscription timer, informed on its timers without FLUSH",
-        "cost",
-        COST,
-        T_U_TIMERS,
-        TU,
-        (
-            *read("timers", "informed", rate=30),
-            *read("timers, kept", "informed", rate=30),
-            *(
-                one._replace(name=f"{one.name}, ρ = 3")
-                for one in read("timers", "informed", rate=3) + read("timers, kept", "informed", rate=3)
-            ),
-        ),
-        vlines=(0.1, 0.25),
-    ),
     *pair(20, "Cost and subscription timer", T_S, TS, vlines=(0.05,)),
-    Panel(
-        20,
-        "c",
-        "Cost and subscription timer, informed on its timers without FLUSH",
-        "cost",
-        COST,
-        T_S,
-        TS,
-        tuple(
-            one._replace(name=f"{one.name}, ρ = 3")
-            for one in read("timers", "informed") + read("timers, kept", "informed")
-        ),
-        vlines=(0.05,),
-    ),
     *pair(21, "Cost and publications", PUBLISH, EPSILON, log=True),
     Panel(
         22,
@@ -341,7 +194,7 @@ PANELS: tuple[Panel, ...] = (
         "a",
         "Good event traffic and overhead, ρ = 3",
         "good",
-        "messages a second",
+        "messages in the run",
         PUBLISH,
         EPSILON,
         against_traffic(3),
@@ -353,28 +206,12 @@ PANELS: tuple[Panel, ...] = (
         "b",
         "Good event traffic and overhead, ρ = 30",
         "good",
-        "messages a second",
+        "messages in the run",
         PUBLISH,
         EPSILON,
         against_traffic(30),
         log=True,
         ylog=True,
-    ),
-    Panel(
-        24,
-        " totals",
-        "Good event traffic and overhead of whole runs, ρ = 3",
-        "good in all",
-        "",
-        ("publish", (1.0,)),
-        "",
-        tuple(one._replace(quantity=f"{one.quantity} in all") for one in against_traffic(3))
-        + tuple(
-            one._replace(quantity="overhead in all")
-            for how in ("sent", "kept")
-            for one in read(how, "informed", rate=3)
-        ),
-        drawn=False,
     ),
     *pair(25, "Cost and unsubscription timer at ε = 50", T_U_COARSE, TU, base={"publish": 50.0}, vlines=(0.1,)),
     Panel(
@@ -428,6 +265,6 @@ PANELS: tuple[Panel, ...] = (
         gain="fewer involved",
         labels=(INVOLVED, FEWER),
     ),
-    # equation (2) is no figure; it is measured in runs of figures 21, 22 and 24
+    # equation (2) is no figure; it is measured in runs of figure 24
     Panel(2, "", "Density of receivers", "density", "", ("publish", (1.0,)), "", curves("strawman"), drawn=False),
 )

@@ -14,12 +14,7 @@ TUNED = ("gossip_interval", "gossip_adaptive", "cache_bytes", "cache_eviction", 
 
 
 def normalize(given: Params) -> Params:
-    """Runs without recovery ignore its parameters, so one run serves a whole sweep.
-
-    Likewise, the replacement rule has no effect without reconfigurations.
-    """
-    if given.get("rate") == 0 and "replacement" in given:
-        given = given | {"replacement": "seeker"}
+    """Runs without recovery ignore its parameters, so one run serves a whole sweep."""
     if given.get("recovery") != "none":
         return given
     return {name: value for name, value in given.items() if name not in TUNED}
@@ -33,7 +28,8 @@ def priority(given: Params) -> float:
     interval: float = given["gossip_interval"]
     subscribers: float = given["subscribers"]
     rate: float = given["rate"]
-    return 1.0 + 2.0 * math.pow(0.05 / interval, 0.7) * subscribers + 0.01 * rate
+    size: float = given["dispatchers"] / 100
+    return size * (1.0 + 2.0 * math.pow(0.05 / interval, 0.7) * subscribers + 0.01 * rate)
 
 
 STYLES = {

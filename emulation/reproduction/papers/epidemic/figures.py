@@ -15,31 +15,36 @@ from roamcast.emulation.studies.engine import Params
 ALGORITHMS = ("none", "push", "subscriber_pull", "publisher_pull", "combined")
 PULLS = ("subscriber_pull", "publisher_pull")
 
-# 100 dispatchers, each with 2 of 70 patterns; an event has 3 letters, so 8 dispatchers want it. Measured are events
-# from 1 to 2.5 s, which have 3 to 4.5 s (60 to 90 gossip intervals) to be recovered in while others are published.
+# An event can be recovered for 3 s (60 gossip intervals). Caches and lost buffers are therefore in steady state 3 s
+# after the last subscription, when the measurement begins. It covers the events that expire before the run ends.
 BASE: Params = {
-    "available": 70,
+    "dispatchers": 30,
+    "available": 21,
     "patterns": 2,
-    "letters": 3,
+    "letters": 1,
     "subscribers": 1.0,
     "publish": 5.0,
     "settled": 0.5,
-    "first": 1.0,
-    "last": 2.5,
-    "duration": 5.5,
+    "first": 3.5,
+    "last": 5.0,
+    "duration": 8.0,
+    "cache_lifetime": 3.0,
+    "lost_patience": 3.0,
     "rate": 0.0,
     "loss": 0.1,
     "gossip_interval": 0.05,
     "cache_bytes": 131072,
 }
-# Error-free links, of which some break between 1 and 2.5 s; tables follow by deferred unsubscription.
-BREAKING = BASE | {"loss": 0.0, "protocol": "timed"}
+# As in BASE, a pattern has three subscribers, and about a tenth of the dispatchers want an event.
+LARGE = BASE | {"dispatchers": 100, "available": 70, "letters": 3}
+# Error-free links, which keep breaking while events are recovered; tables follow by deferred unsubscription.
+BREAKING = BASE | {"loss": 0.0, "protocol": "timed", "last": 7.8}
 
 LOSS = ("loss", (0.02, 0.05, 0.1, 0.2))
-RATE = ("rate", (0.67, 2.0, 5.0, 15.0, 40.0))
-BUFFER = ("cache_bytes", (8192, 16384, 32768, 65536, 131072))
+RATE = ("rate", (0.67, 2.0, 5.0, 12.0))
+BUFFER = ("cache_bytes", (4096, 8192, 16384, 32768, 131072))
 GOSSIP = ("gossip_interval", (0.025, 0.05, 0.1, 0.2, 0.4))
-PATTERNS = ("available", (18, 35, 70, 140, 280))
+PATTERNS = ("available", (10, 21, 42, 84))
 SUBSCRIBERS = ("subscribers", (0.1, 0.25, 0.5, 1.0))
 FRAMES = ("radio.loss", (0.0, 0.1, 0.2))
 
@@ -72,7 +77,7 @@ def three(
     )
 
 
-# As topologies/park-30.toml, half as long; an event may come within a minute.
+# As topologies/park-30.toml, but shorter; an event may come within 20 gossip intervals.
 PARK: Params = {
     "hosts.count": 30,
     "mobility.model": "random_waypoint",
@@ -83,9 +88,11 @@ PARK: Params = {
     "workload.kinds": 20,
     "workload.subscriptions": 2,
     "workload.publish_interval": 5,
-    "run.duration": 240,
-    "run.warm_up": 30,
-    "run.deadline": 60.0,
+    "workload.payload": 0,
+    "node.preset": "published",
+    "run.duration": 70,
+    "run.warm_up": 20,
+    "run.deadline": 20.0,
 }
 BOUND = Series("bound", {"node.recovery": "none"}, "bound")
 
@@ -124,6 +131,7 @@ def radio(figure: str, about: str, **more: object) -> tuple[Panel, ...]:
 ADAPTIVE = (Series("push, adaptive", {"recovery": "push", "gossip_adaptive": True}),)
 
 PANELS: tuple[Panel, ...] = (
+    *three("large", "100 dispatchers", ("loss", (0.1,)), "share of messages that a link loses", LARGE),
     *three("loss", "Link error rate", LOSS, "share of messages that a link loses"),
     Panel(
         "loss",
@@ -138,15 +146,15 @@ PANELS: tuple[Panel, ...] = (
         drawn=False,
     ),
     Panel(
-        "loss",
+        "large",
         "-round",
-        "Link error rate: bits of a gossip round",
+        "100 dispatchers: bits of a gossip round",
         "round",
         "kbit per dispatcher and round",
-        LOSS,
+        ("loss", (0.1,)),
         "",
         curves(names=ALGORITHMS[1:]),
-        BASE,
+        LARGE,
         drawn=False,
     ),
     *three(

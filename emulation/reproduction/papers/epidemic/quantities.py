@@ -13,9 +13,10 @@ from roamcast.emulation.studies.engine import Result
 
 
 def _span(result: Result) -> slice:
-    """The bins of the events that are measured."""
+    """The bins of the events that are measured, all of which expire from the caches before the run ends."""
     width: float = result["bin"]
-    return slice(round(parameter(result, "first") / width), round(parameter(result, "last") / width))
+    end = parameter(result, "duration") - parameter(result, "cache_lifetime")
+    return slice(round(parameter(result, "first") / width), round(end / width))
 
 
 def _number(result: Result, key: str) -> float:

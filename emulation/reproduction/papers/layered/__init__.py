@@ -22,6 +22,5 @@ LAYERED = Evaluation(
         **dict.fromkeys(("the tables", "none"), Style("#059669", "^")),
     },
     priority=lambda given: 1.0,  # all runs are short
-    options={},
     rule=RULE,
 )

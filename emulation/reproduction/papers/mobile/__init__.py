@@ -16,13 +16,12 @@ from roamcast.emulation.reproduction.papers.mobile.figures import FLOOD, PANELS
 from roamcast.emulation.reproduction.papers.mobile.quantities import QUANTITIES
 from roamcast.emulation.studies.engine import Params
 
-KINDS = 20  # of events
 SIDE, HOSTS = 600.0, 30  # m: park-30's density, five neighbors a host
-STANDARD: Params = {"hosts": 50, "speed": 2, "publications": 6, "wanted": 10, "protocol": "strawman"}
+STANDARD: Params = {"hosts": 50, "speed": 2, "filters": 20, "publications": 6, "wanted": 10, "protocol": "strawman"}
 
 
 def _as_published(reconciler: str) -> Params:
-    return {"node.reconcile": reconciler, "node.parent_selection": "nearest", "node.overhearing": False}
+    return {"node.preset": "published", "node.reconcile": reconciler}
 
 
 def normalize(given: Params) -> Params:
@@ -43,9 +42,10 @@ def normalize(given: Params) -> Params:
         "mobility.area": [side, side],
         "mobility.speed": [0.5 * speed, 1.5 * speed],
         "mobility.pause": [0.0, 0.0],
-        "workload.kinds": KINDS,
-        "workload.subscriptions": round(given["wanted"] * KINDS / 100),
+        "workload.kinds": given["filters"],
+        "workload.subscriptions": round(given["wanted"] * given["filters"] / 100),
         "workload.publish_interval": 60.0 / given["publications"],
+        "workload.payload": 0,
         **node,
     }
 
@@ -79,5 +79,4 @@ MOBILE = Evaluation(
     priority=priority,
     baseline=baseline,
     normalize=normalize,
-    options={},
 )

@@ -7,12 +7,23 @@ from contextlib import suppress
 
 from roamcast.emulation.reproduction.evaluation import Check, Claim, Finding
 from roamcast.emulation.reproduction.papers.mobile.figures import FLOOD, PROTOCOLS
-from roamcast.emulation.reproduction.points import Point, Swept, Tables
-from roamcast.emulation.reproduction.verdicts import Unmeasured, average, curve, holds, near_percent
+from roamcast.emulation.reproduction.points import Point, Swept, Tables, ratio
+from roamcast.emulation.reproduction.verdicts import (
+    Unmeasured,
+    above,
+    below,
+    curve,
+    format_point,
+    format_samples,
+    holds,
+    near,
+    pooled,
+    sample,
+)
 
 DEFERRED = ("timed", "notified")
 CONFINED = ("informed", "path")
-SWEPT = ("hosts", "speed")
+SWEPT = ("hosts", "speed", "filters")
 FIGURES = (*SWEPT, "rate", "interest")
 
 
@@ -31,50 +42,46 @@ def swept(tables: Tables, figures: tuple[str, ...], quantity: str, name: str) ->
 
 def up_to(names: tuple[str, ...], stated: float) -> Check:
     def check(tables: Tables) -> Finding:
-        best = max(
-            (point.mean, name, figure, x) for name in names for figure, x, point in swept(tables, SWEPT, "gain", name)
+        best, name, figure, x = max(
+            (point, name, figure, x) for name in names for figure, x, point in swept(tables, SWEPT, "gain", name)
         )
-        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", near_percent(best[0], stated)
+        return f"at most {format_point(best)} %, for {name} in figure {figure} at {x}", near(stated, best, percent=True)
 
     return check
 
 
 def all_beat_strawman(tables: Tables) -> Finding:
-    least = min((point.mean, name, x) for name in DEFERRED + CONFINED for x, point in curve(tables, "speed-gain", name))
-    return f"the smallest improvement is {least[0]:.1f} %, for {least[1]} at {least[2]} m/s", holds(least[0] > 0)
+    gains = [(point, name, x) for name in DEFERRED + CONFINED for x, point in curve(tables, "speed-gain", name)]
+    least, protocol, speed = min(gains)
+    return (
+        f"the smallest improvement is {format_point(least)} %, for {protocol} at {speed} m/s",
+        above(0, *(sample(tables, "speed-gain", name, x) for _, name, x in gains)),
+    )
 
 
 def fewer_involved(tables: Tables) -> Finding:
-    strawman = average(tables, "hosts-involved", ["strawman"])
-    shares = {name: average(tables, "hosts-involved", [name]) / strawman for name in DEFERRED + CONFINED}
-    return (
-        f"strawman {strawman:.1f} % of all, over all sizes; of those "
-        + ", ".join(f"{name} {100 * share:.0f} %" for name, share in shares.items()),
-        holds(max(shares.values()) < 0.5),
-    )
+    strawman = pooled(tables, "hosts-involved", "strawman")
+    shares = {name: 100 * ratio(pooled(tables, "hosts-involved", name), strawman) for name in DEFERRED + CONFINED}
+    return f"over all sizes: {format_samples(shares, 0)} % of strawman's", below(50, *shares.values())
 
 
 def few_misrouted(tables: Tables) -> Finding:
-    most = {name: max(point.mean for *_, point in swept(tables, SWEPT, "misrouted", name)) for name in PROTOCOLS}
-    return (
-        "of the event messages at most " + ", ".join(f"{name} {share:.1f} %" for name, share in most.items()),
-        holds(max(most.values()) < 5),
-    )
+    most = {}
+    for name in PROTOCOLS:
+        figure, x, _ = max(swept(tables, SWEPT, "misrouted", name), key=lambda found: found[2].mean)
+        most[name] = sample(tables, f"{figure}-misrouted", name, x)
+    return f"of the event messages at most {format_samples(most)} %", below(5, *most.values())
 
 
-def none(quantity: str, names: tuple[str, ...]) -> Check:
-    def check(tables: Tables) -> Finding:
-        found = {}
-        for name in names:
-            with suppress(Unmeasured):  # some figures leave some protocols out
-                found[name] = sum(point.mean * point.runs for *_, point in swept(tables, FIGURES, quantity, name))
-        if not found:
-            raise Unmeasured("no runs")
-        return "in all runs: " + ", ".join(f"{name} {count:.0f}" for name, count in found.items()), holds(
-            not any(found.values())
-        )
-
-    return check
+def safe(tables: Tables) -> Finding:
+    found = {}
+    for name in (*PROTOCOLS, FLOOD):
+        with suppress(Unmeasured):  # some figures leave some protocols out
+            found[name] = sum(point.mean * point.runs for *_, point in swept(tables, FIGURES, "wrong", name))
+    if not found:
+        raise Unmeasured("no runs")
+    counts = ", ".join(f"{name} {count:.0f}" for name, count in found.items())
+    return f"in all runs: {counts}", holds(not any(found.values()))
 
 
 CLAIMS: tuple[Claim, ...] = (
@@ -83,10 +90,5 @@ CLAIMS: tuple[Claim, ...] = (
     ("figure 18", "all protocols beat strawman, whatever the rate of reconfigurations", all_beat_strawman),
     ("figure 27", "less than half of strawman's dispatchers are involved", fewer_involved),
     ("figure 21", "misrouted events are negligible at a low rate of publications", few_misrouted),
-    ("safety", "nothing is delivered twice, unpublished or unsubscribed", none("wrong", (*PROTOCOLS, FLOOD))),
-    (
-        "tables",
-        "no table differs from the subscriptions that its neighbor sent, so beacon digests have nothing to repair",
-        none("healed", PROTOCOLS),
-    ),
+    ("safety", "nothing is delivered twice, unpublished or unsubscribed", safe),
 )

@@ -1,4 +1,4 @@
-"""Sweeps over the number of hosts (at constant density), speed, publication rate and subscriber density."""
+"""Sweeps over the number of hosts (at constant density), speed, filters, publication rate and subscriber density."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ PROTOCOLS = ("strawman", "timed", "notified", "informed", "path")
 FLOOD = "flood"
 SIZES = ("hosts", (25, 50, 100, 200))
 SPEEDS = ("speed", (1, 2, 5, 10, 20))
+FILTERS = ("filters", (20, 100, 400))
 RATES = ("publications", (1, 6, 30))
 INTEREST = ("wanted", (5, 10, 50))
 
@@ -17,7 +18,7 @@ BOUND = Series("bound", {"protocol": FLOOD}, "bound")
 FEW = (TREE[0], TREE[1], TREE[3], FLOODING)
 
 
-def panels(figure: str, about: str, sweep: Sweep, xlabel: str, tree: bool) -> tuple[Panel, ...]:
+def panels(figure: str, about: str, sweep: Sweep, xlabel: str, tree: bool, **base: object) -> tuple[Panel, ...]:
     """Return panels that compare the five protocols if `tree` is set, and otherwise a tree with flooding."""
 
     def panel(letter: str, title: str, quantity: str, ylabel: str, series: tuple[Series, ...]) -> Panel:
@@ -30,6 +31,7 @@ def panels(figure: str, about: str, sweep: Sweep, xlabel: str, tree: bool) -> tu
             sweep,
             xlabel,
             series,
+            base,
             log=True,
             seed="run.seed",
         )
@@ -42,9 +44,6 @@ def panels(figure: str, about: str, sweep: Sweep, xlabel: str, tree: bool) -> tu
         panel("saved", "Bytes saved", "saved", "fewer bytes than Strawman (%)", compared[1:]),
         panel("price", "Price of a delivery", "price", "bytes sent for a delivery", compared),
         panel("wrong", "", "wrong", "", compared)._replace(drawn=False),
-        panel("healed", "", "healed", "", tuple(series for series in compared if series != FLOODING))._replace(
-            drawn=False
-        ),
     )
     if not tree:
         return both
@@ -61,6 +60,7 @@ def panels(figure: str, about: str, sweep: Sweep, xlabel: str, tree: bool) -> tu
 PANELS = (
     *panels("hosts", "number of hosts (2 m/s)", SIZES, "hosts", True),
     *panels("speed", "speed (50 hosts)", SPEEDS, "speed (m/s)", True),
+    *panels("filters", "number of filters (25 hosts, 2 m/s)", FILTERS, "available filters", True, hosts=25),
     *panels("rate", "publications (50 hosts, 2 m/s)", RATES, "publications a host and minute", False),
     *panels("interest", "how many want an event (50 hosts, 2 m/s)", INTEREST, "hosts that want an event (%)", False),
 )

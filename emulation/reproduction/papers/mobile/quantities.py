@@ -50,7 +50,6 @@ SCALAR: dict[str, Callable[[Result], float | None]] = {
     "misrouted": _of("misrouted_share_after_warm_up", 100),
     "involved": _involved,
     "losses": lambda result: result["numbers"]["links_lost_after_warm_up"] / _minutes(result),
-    "healed": _of("tables_repaired"),
     "wrong": lambda result: sum(result["numbers"][key] for key in ("twice", "unpublished", "unsubscribed")),
 }
 

@@ -21,5 +21,4 @@ SELF_OPTIMIZING = Evaluation(
     priority=lambda given: 1.0,  # in the order of the figures, runs that take alike come together
     baseline=next_cache,
     normalize=normalize,
-    options={},
 )

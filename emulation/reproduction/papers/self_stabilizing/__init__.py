@@ -18,6 +18,5 @@ SELF_STABILIZING = Evaluation(
     claims=CLAIMS,
     styles={},
     priority=lambda given: 1.0,  # all runs are short; leaving them in seed order keeps the time left accurate
-    options={},
     rule=RULE,
 )

@@ -55,7 +55,6 @@ def test_bad_parameters_are_reported(values, said):
         ({"rate": 0.1}, "rounds to no reconfiguration", {"rate": 1}),
         ({"repair": 2}, "replaced at 8.66667 s, but the run ends at 8 s", {"duration": 10}),
         ({"protocol": "timed", "unsubscription_timer": 2}, "expires at 8.66667 s", {"duration": 10}),
-        ({"protocol": "informed", "flush": "none", "subscription_timer": 2}, "expires at 8.76667 s", {"duration": 10}),
     ],
 )
 def test_warnings(values, message, fix):

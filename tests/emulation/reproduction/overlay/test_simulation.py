@@ -38,7 +38,7 @@ def connected(graph: Graph, count: int) -> bool:
     grow=st.sampled_from([balanced, scattered]),
 )
 def test_generated_trees_respect_the_degree_limit(count, degree, seed, grow):
-    graph = Graph(count, degree, renamed(grow(count, degree, random.Random(seed)), "chance", random.Random(seed)))
+    graph = Graph(count, degree, renamed(grow(count, degree, random.Random(seed)), random.Random(seed)))
     assert connected(graph, count)
     assert max(map(len, graph.near)) <= degree
 
@@ -55,12 +55,11 @@ def test_a_balanced_tree_has_minimal_depth():
 @settings(max_examples=examples(40))
 @given(
     seed=st.integers(0, 10**6),
-    rule=st.sampled_from(["uniform", "shared", "seeker"]),
     tree=st.sampled_from(["balanced", "recursive"]),
     rate=st.sampled_from([3, 40, 150]),
 )
-def test_replacement_links_restore_a_tree_after_any_number_of_breaks(seed, rule, tree, rate):
-    parameters = Parameters(dispatchers=25, seed=seed, replacement=rule, tree=tree, rate=rate)
+def test_replacement_links_restore_a_tree_after_any_number_of_breaks(seed, tree, rate):
+    parameters = Parameters(dispatchers=25, seed=seed, tree=tree, rate=rate)
     script = write(parameters)
     assert len(script.reconfigurations) == 4 * rate
     graph = Graph(25, 4, script.edges)
@@ -80,10 +79,8 @@ def test_replacement_links_restore_a_tree_after_any_number_of_breaks(seed, rule,
         graph.add(path[turn], path[turn + 1])
         assert all(b in graph.near[a] for a, b in zip(path, path[1:]))
         assert max(map(len, graph.near)) <= 4
-        if rule != "uniform" and rate == 3:  # at higher rates the old ends may have no room left
+        if rate == 3:  # at higher rates the old ends may have no room left
             assert {path[turn], path[turn + 1]} & set(change.lost)
-        if rule != "seeker" and rate == 3:
-            assert {path[turn], path[turn + 1]} != set(change.lost)
     assert connected(graph, 25)
 
 
@@ -375,3 +372,15 @@ def test_every_message_type_is_counted():
         and any(field.name in ("filters", "add", "remove") for field in table.fields)
     }
     assert carrying == {kind.__name__ for kind in PATTERNS}
+
+
+def test_lossy_links_do_not_hide_a_gap_by_losing_the_baseline():
+    """Each counter has about one event, so only COUNTERS can reveal its loss."""
+    network = {"dispatchers": 8, "available": 8, "patterns": 2, "letters": 1, "subscribers": 1.0, "rate": 0}
+    times = {"settled": 0.2, "first": 0.5, "last": 1.5, "duration": 3.0, "gossip_interval": 0.05}
+    parameters = Parameters.of(network | times | {"recovery": "combined", "loss": 0.3, "publish": 4.0})
+    run = Run(parameters, write(parameters))
+    run.result(0.0)
+    for node, dispatcher in enumerate(run.dispatchers):
+        missed = {text.source for text in run.texts if 0.5 <= text.at < 2 and (text.wanted & ~text.got) >> node & 1}
+        assert missed <= {source for source, _ in dispatcher.core.recovery.lost.publishers()}

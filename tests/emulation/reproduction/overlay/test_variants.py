@@ -1,4 +1,4 @@
-"""Interpretations of the paper: its literal pseudocode, the choice of replacement links, and tree generation."""
+"""The paper's literal pseudocode beside the node's routing, and tree generation."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from roamcast.emulation.reproduction import overlay
 from roamcast.emulation.reproduction.overlay import Parameters
-from roamcast.emulation.reproduction.overlay.graph import Graph, kruskal, labelled, scattered
+from roamcast.emulation.reproduction.overlay.graph import Graph, labelled, scattered
 from roamcast.emulation.reproduction.overlay.schedule import Reconfiguration, Script, Subscription, write
 from roamcast.emulation.reproduction.overlay.simulation import Run
 from tests.support.examples import examples
@@ -20,8 +20,6 @@ LINE = [(0, 1), (1, 2), (2, 3)]  # A, B, C, D; only D subscribes
 SHARED = Reconfiguration(3.0, (1, 2), 3.1, (1, 3, 2), 0)  # B loses C and finds D
 OTHERS = Reconfiguration(3.0, (1, 2), 3.1, (1, 0, 3, 2), 1)  # B loses C, and A finds D
 LITERAL = {"memory": "none"}
-KEPT = {"memory": "none", "entries": "kept"}
-TIMERS = {"flush": "none"}
 
 
 def count_messages_on_line(change: Reconfiguration, protocol: str, **reading: object) -> dict[str, int]:
@@ -42,31 +40,24 @@ def count_messages_on_line(change: Reconfiguration, protocol: str, **reading: ob
         # Literal reading: with <C, p> pending, D's entry is B's first, so B sends SUB to A. At T_u it is the only one
         # left, so B sends UNSUB to D.
         (SHARED, "timed", LITERAL, {"SUB": 2, "UNSUB": 1}),
-        # <C, p> stays in B's table, so B and D exchange SUBs. C is gone, so D's is not forwarded. T_u is as above.
-        (SHARED, "timed", KEPT, {"SUB": 2, "UNSUB": 1}),
         # FLUSH from B to D and on to C, from D to B and on to A.
         (SHARED, "notified", LITERAL, {"SUB": 2, "UNSUB": 1, "FLUSH": 4}),
         (SHARED, "informed", {}, {"SUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 1}),  # C's; B would inform itself
-        (SHARED, "informed", LITERAL, {"SUB": 2, "UNSUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 1}),
-        (SHARED, "informed", LITERAL | TIMERS, {"SUB": 2, "UNSUB": 1, "INFORMED_ACTIVATE": 1}),
         # B's only entry for p points to C, and later only to D, so B never sends SUB to D.
-        (SHARED, "informed", KEPT, {"SUB": 1, "UNSUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 1}),
-        (SHARED, "informed", KEPT | TIMERS, {"SUB": 1, "UNSUB": 1, "INFORMED_ACTIVATE": 1}),
+        (SHARED, "informed", LITERAL, {"SUB": 1, "UNSUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 1}),
         # UNSUB from B to A. SUB from D to A, and from A to B.
         (OTHERS, "strawman", LITERAL, {"SUB": 2, "UNSUB": 1}),
         # SUB from A to D (for B's entry), from D to A, and from A to B. At T_u, UNSUB from B to A, and from A to D.
         (OTHERS, "timed", LITERAL, {"SUB": 3, "UNSUB": 2}),
-        (OTHERS, "timed", KEPT, {"SUB": 3, "UNSUB": 2}),
         # A holds p back. D gets no SUB, and gets an UNSUB only in the literal reading.
         (OTHERS, "informed", {}, {"SUB": 2, "UNSUB": 1, "FLUSH": 4, "INFORMED_ACTIVATE": 2}),
         (OTHERS, "informed", LITERAL, {"SUB": 2, "UNSUB": 2, "FLUSH": 4, "INFORMED_ACTIVATE": 2}),
-        (OTHERS, "informed", LITERAL | TIMERS, {"SUB": 2, "UNSUB": 2, "INFORMED_ACTIVATE": 2}),
-        # T_s expires before T_u, so A announces the held-back subscription too early.
+        # T_s expires before the UNSUB arrives, so A announces the held-back subscription too early.
         (
             OTHERS,
             "informed",
-            LITERAL | TIMERS | {"subscription_timer": 0.01},
-            {"SUB": 3, "UNSUB": 2, "INFORMED_ACTIVATE": 2},
+            LITERAL | {"subscription_timer": 0.0},
+            {"SUB": 3, "UNSUB": 2, "FLUSH": 4, "INFORMED_ACTIVATE": 2},
         ),
     ],
 )
@@ -85,14 +76,8 @@ SMALL = {
 }
 COMBINATIONS = [
     ("timed", LITERAL),
-    ("timed", KEPT),
     ("notified", LITERAL),
-    ("notified", KEPT),
     ("informed", LITERAL),
-    ("informed", KEPT),
-    ("informed", TIMERS),
-    ("informed", LITERAL | TIMERS),
-    ("informed", KEPT | TIMERS),
     ("strawman", {}),
     ("strawman", LITERAL),
     ("timed", {}),
@@ -108,12 +93,11 @@ COMBINATIONS = [
     how=st.sampled_from(COMBINATIONS),
     seed=st.integers(0, 10**6),
     rate=st.sampled_from([3, 40, 150, 400]),
-    replacement=st.sampled_from(["uniform", "shared", "seeker", "any_two", "end_any"]),
-    tree=st.sampled_from(["balanced", "recursive", "labelled", "kruskal"]),
+    tree=st.sampled_from(["balanced", "recursive"]),
     core=st.sampled_from([1.0, 0.5]),
     timers=st.tuples(*2 * [st.sampled_from([0.0, 0.04, 0.15, 0.4])]),
 )
-def test_tables_converge_under_every_interpretation(how, seed, rate, replacement, tree, core, timers):
+def test_tables_converge_under_every_interpretation(how, seed, rate, tree, core, timers):
     """This includes neighbors that return while their entries are pending, and subscription changes until the last
     second.
     """
@@ -125,7 +109,6 @@ def test_tables_converge_under_every_interpretation(how, seed, rate, replacement
             "protocol": protocol,
             "seed": seed,
             "rate": rate,
-            "replacement": replacement,
             "tree": tree,
             "core": core,
             "unsubscription_timer": timers[0],
@@ -138,12 +121,9 @@ def test_tables_converge_under_every_interpretation(how, seed, rate, replacement
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("protocol, reading", COMBINATIONS[:9])
-@pytest.mark.parametrize("replacement", ["seeker", "end_any"])
-def test_every_event_is_delivered_after_convergence(protocol, reading, replacement):
-    result = overlay.run(
-        Parameters.of(SMALL | reading | {"protocol": protocol, "rate": 60, "publish": 3.0, "replacement": replacement})
-    )
+@pytest.mark.parametrize("protocol, reading", COMBINATIONS[:3])
+def test_every_event_is_delivered_after_convergence(protocol, reading):
+    result = overlay.run(Parameters.of(SMALL | reading | {"protocol": protocol, "rate": 60, "publish": 3.0}))
     settled = slice(52, 60)
     assert sum(result["due"][settled]) == sum(result["made"][settled]) > 0
     assert sum(result["made"]) < sum(result["due"])
@@ -164,49 +144,23 @@ def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
     assert ours["wrong"] == literal["wrong"]
 
 
-@pytest.mark.extended
-@settings(max_examples=examples(40))
-@given(
-    seed=st.integers(0, 10**6), rule=st.sampled_from(["any_two", "end_any"]), rate=st.sampled_from([3, 40, 150, 400])
-)
-def test_links_between_any_two_partitions_also_restore_a_tree(seed, rule, rate):
-    parameters = Parameters(dispatchers=25, seed=seed, replacement=rule, rate=rate)
-    script = write(parameters)
-    graph = Graph(25, 4, script.edges)
-    changes = []
-    for change in script.reconfigurations:
-        changes += [(change.at, 1, change), (change.replaced, 0, change)]
-    for _, breaks, change in sorted(changes, key=lambda one: one[:2]):
-        if breaks:
-            graph.remove(*change.lost)
-            continue
-        new = change.path[change.turn : change.turn + 2]
-        mine = [graph.part(end) for end in change.lost]
-        assert new[0] not in graph.part(new[1])
-        assert change.reconnects == (new[0] in mine[0] and new[1] in mine[1])
-        graph.add(*new)
-        assert max(map(len, graph.near)) <= 4
-        assert all(b in graph.near[a] for a, b in zip(change.path, change.path[1:]))
-        if rule == "end_any" and all(len(graph.near[end]) < 4 for end in change.lost):
-            assert set(new) & set(change.lost)  # both had room, also before
-    assert len(graph.part(0)) == 25
-    assert rate < 150 or not all(change.reconnects for change in script.reconfigurations)
-
-
-@pytest.mark.parametrize("free, own", [("any_two", "uniform"), ("end_any", "seeker")])
-def test_replacement_rules_differ_only_when_breaks_overlap(free, own):
-    assert write(Parameters(seed=5, replacement=free)) == write(Parameters(seed=5, replacement=own))
-    assert write(Parameters(seed=5, replacement=free, rate=60)) != write(Parameters(seed=5, replacement=own, rate=60))
+@pytest.mark.parametrize("memory", ["none", "sent"])
+def test_informed_confines_its_messages_to_the_reconfiguration_path(memory):
+    """Section V-C.2.a."""
+    parameters = Parameters.of(SMALL | {"protocol": "informed", "memory": memory})
+    run = Run(parameters, write(parameters))
+    run.result(0.0)
+    for number, change in enumerate(run.script.reconfigurations):
+        assert run.network.involved[number] <= set(change.path)
 
 
 @given(
     count=st.integers(4, 80),
     degree=st.integers(3, 6),
     seed=st.integers(0, 999),
-    grow=st.sampled_from([labelled, kruskal]),
 )
-def test_random_trees_respect_the_degree_limit_and_are_numbered_from_a_root(count, degree, seed, grow):
-    edges = grow(count, degree, random.Random(seed))
+def test_random_trees_respect_the_degree_limit_and_are_numbered_from_a_root(count, degree, seed):
+    edges = labelled(count, degree, random.Random(seed))
     graph = Graph(count, degree, edges)
     assert len(edges) == count - 1
     assert len(graph.part(0)) == count
@@ -216,7 +170,7 @@ def test_random_trees_respect_the_degree_limit_and_are_numbered_from_a_root(coun
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("grow, stars", [(labelled, 4 / 16), (kruskal, 4 / 5 / 3), (scattered, 1 / 3)])
+@pytest.mark.parametrize("grow, stars", [(labelled, 4 / 16), (scattered, 1 / 3)])
 def test_each_generator_yields_a_star_with_the_expected_probability(grow, stars):
     """Of the 16 labeled trees on four nodes, 4 are stars. For non-uniform generators, the last step decides."""
     chance = random.Random(1)
@@ -233,7 +187,7 @@ def test_labeled_trees_within_the_degree_limit_are_equally_likely():
 
 
 def test_each_kind_of_tree_has_other_edges():
-    trees = ("balanced", "recursive", "labelled", "kruskal")
+    trees = ("balanced", "recursive")
     assert len({tuple(write(Parameters(seed=3, tree=tree)).edges) for tree in trees}) == len(trees)
 
 
@@ -241,21 +195,10 @@ def test_each_kind_of_tree_has_other_edges():
     "values, said",
     [
         ({"memory": "nothing"}, 'memory: found "nothing"; expected "sent".*"none"'),
-        ({"entries": "lost"}, 'entries: found "lost"; expected "taken".*"kept"'),
         ({"tree": "prim"}, 'tree: found "prim"; expected "balanced".*"recursive"'),
-        ({"replacement": "any"}, 'replacement: found "any"; expected "uniform".*"shared"'),
         ({"memory": "none", "protocol": "path"}, "memory: found 'none' with protocol 'path', whose figure 11"),
         ({"memory": "none", "strategy": "event"}, "memory: found 'none' with strategy 'event'"),
-        *(
-            ({"flush": "none", "protocol": protocol}, f"flush: found 'none' with protocol '{protocol}'; informed alone")
-            for protocol in ("strawman", "timed", "notified", "path")
-        ),
-        ({"entries": "kept", "protocol": "timed"}, "entries: found 'kept' with protocol 'timed', memory 'sent'"),
-        ({"entries": "kept", "memory": "none"}, "entries: found 'kept' with protocol 'strawman'"),
-        (
-            {"entries": "kept", "memory": "none", "protocol": "timed", "recovery": "push"},
-            "recovery 'push'; it goes with",
-        ),
+        ({"memory": "none", "protocol": "informed", "recovery": "push"}, "and recovery 'push', which would gossip"),
     ],
 )
 def test_incompatible_interpretations_are_reported(values, said):

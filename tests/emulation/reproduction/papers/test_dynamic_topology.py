@@ -62,7 +62,7 @@ def test_normalized_cost_matches_a_hand_calculation():
     )
     assert cost.normalized(one) == pytest.approx(7 + 3 + 40 + 0.2 + 50)  # 50 bins from 3 s on, a misrouted event each
     assert cost.involved(one) == pytest.approx(0.3)
-    assert cost.good(one) == 40 * 10 - 40
+    assert cost.good(one) == 80 * 10 - 80
     assert cost.traffic(one) == 40 * 20
 
 
@@ -93,23 +93,17 @@ def test_runs_are_shared_between_figures():
 
 def test_an_interpretation_changes_only_the_runs_that_it_affects():
     def runs(memory):
-        return required_runs(
-            DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker", "memory": memory}
-        )
+        return required_runs(DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"memory": memory})
 
     literal = runs("none")
     as_nodes = runs("sent")
-    assert as_nodes == required_runs(
-        DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker"}
-    )
+    assert as_nodes == required_runs(DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {})
     assert len(literal) == len(as_nodes)
     read = [one for one in literal if one not in as_nodes]
     assert {one["protocol"] for one in read} == {"timed", "notified", "informed"}
     assert all(one["memory"] == "none" for one in read)
     assert not {one.get("protocol") for one in literal if one in as_nodes} & {"timed", "notified", "informed"}
-    baseline = DYNAMIC_TOPOLOGY.baseline(
-        {"protocol": "informed", "flush": "none", "memory": "none", "entries": "kept", "rate": 30}
-    )
+    baseline = DYNAMIC_TOPOLOGY.baseline({"protocol": "informed", "memory": "none", "rate": 30})
     assert baseline == {"protocol": "strawman", "rate": 30}
 
 
@@ -145,50 +139,57 @@ def filled(panel: str, **curves: dict) -> Tables:
     found = Tables()
     for name, values in curves.items():
         for x, value in values.items():
-            found.points[panel, name.replace("__", ", "), x] = Point(value, value, value, 3)
+            found.add(panel, name, x, value if isinstance(value, list) else [value] * 3)
     return found
 
 
-def test_verdicts_on_interpretations_follow_the_data():
-    two = {"recursive": 50.0, "balanced": 60.0, "labelled": 48.0}
-    ten = {"balanced": 60.0, "labelled": 59.0, "recursive": 50.0}
-    assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=two))[1] == "agrees"
-    assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=ten))[1] == "close"
-    beats = claims.never_above("18c", ("timed, kept",))
-    assert beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 4.0}))[1] == "agrees"
-    text, verdict = beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 6.0}))
-    assert verdict == "differs"
-    assert text == "the smallest improvement is -20.0 %, for timed, kept at 400; at 400: strawman 5, timed, kept 6"
-    totals = filled("24 totals", events={1.0: 1000.0}, strawman={1.0: 500.0}, informed={1.0: 300.0})
-    assert claims.in_all("strawman", 2)(totals) == ("500 to 1000 messages in the run: 1:2.0", "agrees")
-    assert claims.in_all("informed", 10)(totals)[1] == "differs"
-    gap = claims.gap_of_deferred([("14c", "informed, kept")], [("14c", "timed, sent")])
-    assert gap(filled("14c", informed__kept={50: 70.0, 100: 72.0}, timed__sent={50: 50.0, 100: 52.0}))[1] == "agrees"
-    assert gap(filled("14c", informed__kept={50: 70.0}, timed__sent={50: 66.0}))[1] == "differs"
+@pytest.mark.parametrize("informed, path, expected", [(68, 73, "agrees"), (63, 80, "close"), (55, 85, "differs")])
+def test_gaps_on_both_sides_of_twenty_points_do_not_cancel(informed, path, expected):
+    (check,) = (check for _, says, check in claims.CLAIMS if "20 points behind" in says)
+    found = filled("14b", timed={50: 50}, notified={50: 50}, informed={50: informed}, path={50: path})
+    assert check(found)[1] == expected
 
 
-def test_the_rec_claim_can_count_only_messages_with_patterns():
+@pytest.mark.parametrize(
+    "costs, expected",
+    [
+        ([15, 30, 60], "agrees"),
+        ([30, 15, 60], "unsure"),
+        ([10, 20, 40], "differs"),
+        ([15, math.nan, math.nan], "unsure"),
+    ],
+)
+def test_a_step_is_judged_by_the_interval_of_paired_runs(costs, expected):
+    found = filled("19a", timed={0.09: costs, 0.11: [10, 20, 40]})
+    assert claims.step("19a", ("timed",), 0.11, 0.09)(found)[1] == expected
+
+
+def test_the_ratio_of_good_traffic_to_overhead_has_an_interval():
+    totals = filled("24a", events={1.0: 1000.0}, strawman={1.0: 500.0}, informed={1.0: 300.0})
+    assert claims.good_per_overhead("strawman", 2)(totals) == ("1:2.0 ± 0.0", "agrees")
+    assert claims.good_per_overhead("informed", 10)(totals)[1] == "differs"
+
+
+def test_the_rec_claim_counts_only_messages_with_patterns():
     found = filled(
-        "13a",
+        "13",
         **{
-            "path REC messages": {"seeker": 8.0},
-            "path REC_ACK messages": {"seeker": 3.5},
-            "path REC normalized": {"seeker": 90.0},
+            "path REC messages": {3: 8.0},
+            "path REC_ACK messages": {3: 3.5},
+            "path REC normalized": {3: 90.0},
         },
     )
-    assert claims.rec("13a", "seeker", "REC_ACK")(found) == (
+    assert claims.rec(found) == (
         "3.50 ± 0.00 REC, 90.0 ± 0.0 normalized: 25.7 patterns each",
         "agrees",
     )
-    assert claims.rec("13a", "seeker")(found)[1] == "differs"
 
 
 def test_totals_count_all_events_and_the_overhead_after_the_first_break():
     one = result(SUB={"messages": 7, "patterns": 7})
     scalar = DYNAMIC_TOPOLOGY.quantities.scalar
-    assert scalar("good in all", one) == 80 * 10 - 80
-    assert scalar("overhead in all", one) == 7 + 50
-    assert scalar("good", one) == (40 * 10 - 40) / 4
+    assert scalar("good", one) == 80 * 10 - 80
+    assert scalar("overhead", one) == 7 + 50
 
 
 def test_verdicts_on_rankings_follow_the_data():

@@ -14,13 +14,13 @@ from roamcast.emulation.reproduction.evaluation import Panel, required_runs
 from roamcast.emulation.reproduction.overlay import Parameters
 from roamcast.emulation.reproduction.papers.epidemic import EPIDEMIC, claims, figures
 from roamcast.emulation.reproduction.papers.epidemic.quantities import QUANTITIES
-from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.reproduction.runner import reproduce
 from tests.support.command import here
 
 
 def runs(*names: str, seeds: int = 1) -> list[dict]:
-    return required_runs(EPIDEMIC, EPIDEMIC.panels_of(names or EPIDEMIC.figures), seeds, {"replacement": "seeker"})
+    return required_runs(EPIDEMIC, EPIDEMIC.panels_of(names or EPIDEMIC.figures), seeds, {})
 
 
 def test_every_run_has_valid_parameters():
@@ -45,11 +45,18 @@ def test_runs_without_recovery_are_shared_across_sweeps():
     radio = runs("radio")
     # the bound comes from the runs without recovery
     assert len(radio) == len(figures.FRAMES[1]) * len(figures.ALGORITHMS)
-    assert all("replacement" not in given for given in radio)
+    assert all(given["node.preset"] == "published" for given in radio)
 
 
 RESULT = {
-    "parameters": {"first": 1.0, "last": 1.2, "duration": 2.0, "loss": 0.1, "dispatchers": 10, "event_bits": 1000.0},
+    "parameters": {
+        "first": 1.0,
+        "cache_lifetime": 0.8,
+        "duration": 2.0,
+        "loss": 0.1,
+        "dispatchers": 10,
+        "event_bits": 1000.0,
+    },
     "bin": 0.1,
     "due": [9] * 10 + [10, 30] + [9] * 8,
     "made": [9] * 10 + [5, 25] + [0] * 8,
@@ -78,7 +85,7 @@ def points(**series) -> Tables:
     for panel, curves in series.items():
         for name, values in curves.items():
             for x, value in values.items():
-                found.points[panel.replace("_", "-"), name, x] = Point(value, value, value, 3)
+                found.add(panel.replace("_", "-"), name, x, [value] * 3)
     return found
 
 
@@ -110,7 +117,7 @@ def test_every_claim_gets_a_verdict_or_names_the_missing_data():
 )
 def test_the_verdict_on_single_pull_variants_follows_the_data(pulls, push, both, said):
     found = points(
-        loss_delivery={
+        large_delivery={
             "none": {0.1: 55},
             "push": {0.1: push},
             "subscriber_pull": {0.1: pulls[0]},
@@ -122,9 +129,9 @@ def test_the_verdict_on_single_pull_variants_follows_the_data(pulls, push, both,
 
 
 def test_similar_to_push_means_within_five_points_everywhere():
-    found = points(loss_delivery={"push": {0.05: 90, 0.1: 80}, "combined": {0.05: 92, 0.1: 76}})
+    found = points(large_delivery={"push": {0.05: 90, 0.1: 80}, "combined": {0.05: 92, 0.1: 76}})
     assert verdict("similarly to push (within", found).verdict == "agrees"
-    found.points["loss-delivery", "combined", 0.1] = Point(74, 74, 74, 3)
+    found.add("large-delivery", "combined", 0.1, [74] * 3)
     assert verdict("similarly to push (within", found).verdict == "differs"
 
 
@@ -135,36 +142,31 @@ def test_push_verdict_uses_recovered_fraction():
     )
     one = verdict("push suffers", found)
     assert one.verdict == "agrees"
-    assert "push 80 and 40 %" in one.measured
-    assert "publisher pull 50 and 50 %" in one.measured
-    found.points["patterns-delivery", "push", 280] = Point(96, 96, 96, 3)
+    assert "push 40 ± 0" in one.measured
+    assert "publisher_pull 0 ± 0" in one.measured
+    found.add("patterns-delivery", "push", 280, [96] * 3)
     assert verdict("push suffers", found).verdict == "differs"
 
 
-def test_the_gap_over_radio_is_measured_against_the_physical_bound():
-    delivered = {
-        "none": {0.1: 80},
-        "bound": {0.1: 90},
-        "push": {0.1: 86},
-        "subscriber_pull": {0.1: 80},
-        "publisher_pull": {0.1: 79},
-        "combined": {0.1: 85},
-    }
-    found = points(
-        once_delivery=delivered,
-        once_bytes={name: {0.1: 400 + 100 * place} for place, name in enumerate(figures.ALGORITHMS)},
-    )
-    one = verdict("where they do not", found)
-    assert one.verdict == "agrees"
-    assert "push 60 % for +100 B" in one.measured
-    assert "publisher pull -10 % for +300 B" in one.measured
-    assert "combined 50 % for +400 B" in one.measured
+@pytest.mark.parametrize(
+    "none, push, combined, bound, expected",
+    [(60, 63, 62, 70, "agrees"), (60, 70, 62, 100, "differs"), (98.8, 98.9, 98.9, 98.9, "differs")],
+)
+def test_both_algorithms_must_close_a_noticeable_part_of_the_gap_to_the_bound(none, push, combined, bound, expected):
+    delivered = {"none": {0.1: none}, "push": {0.1: push}, "combined": {0.1: combined}, "bound": {0.1: bound}}
+    assert verdict("where they do not", points(once_delivery=delivered)).verdict == expected
+
+
+@pytest.mark.parametrize("combined, expected", [(85, "agrees"), (75, "differs")])
+def test_the_best_algorithm_alone_does_not_show_that_half_is_recovered(combined, expected):
+    found = points(large_delivery={"none": {0.1: 60}, "push": {0.1: 99}, "combined": {0.1: combined}})
+    assert verdict("half of the losses", found).verdict == expected
 
 
 def test_delivery_on_lossy_links_is_compared_with_the_analytic_value():
     found = points(loss_delivery={"none": {0.1: 55.0, 0.2: 33.0}}, loss_said={"none": {0.1: 54.0, 0.2: 31.0}})
     assert verdict("(1 - e) ^ distance", found).verdict == "agrees"
-    found.points["loss-said", "none", 0.2] = Point(52.0, 52.0, 52.0, 3)
+    found.add("loss-said", "none", 0.2, [52.0] * 3)
     assert verdict("(1 - e) ^ distance", found).verdict == "differs"
 
 
@@ -220,7 +222,7 @@ def test_an_unknown_figure_is_reported_with_the_known_ones(tmp_path):
     done = here("reproduce", "epidemic", "--figure", "14", "--out", tmp_path / "out", cwd=tmp_path)
     assert done.returncode == 2
     assert (
-        "figure 14: the evaluation of recovery has loss, interval, buffer, gossip, "
+        "figure 14: the evaluation of recovery has large, loss, interval, buffer, gossip, "
         "patterns, subscribers, radio, once" in done.stderr
     )
     assert not (tmp_path / "out").exists()

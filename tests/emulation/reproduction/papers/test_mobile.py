@@ -32,17 +32,18 @@ def build(given: dict):
 
 def test_every_run_is_a_scenario_and_protocols_differ_in_nothing_else():
     runs = required_runs(MOBILE, MOBILE.panels, 2, {})
-    assert len(runs) == 2 * 64  # the standard run is a point of all four sweeps
+    assert len(runs) == 2 * 76  # the standard run is a point of four sweeps
     alike: dict[str, set] = {}
     for given in runs:
         assert simulators.backend_for(given) is MEASURE
         scenario = build(given)
         assert scenario.run.window == (8.0, 31.0)
+        assert scenario.node.strategy == "flood" or scenario.node.replay_window == 0
         area = scenario.mobility.area[0] * scenario.mobility.area[1]
         assert area / len(scenario.names) == pytest.approx(12_000, rel=1e-3)
         rest = {key: value for key, value in given.items() if not key.startswith("node.")}
         alike.setdefault(store.key(rest), set()).add(given.get("node.reconcile", given.get("node.strategy")))
-    assert sorted(map(len, alike.values())) == [4] * 8 + [6] * 16
+    assert sorted(map(len, alike.values())) == [4] * 8 + [6] * 20
     assert all({"strawman", "timed", "informed", "flood"} <= protocols for protocols in alike.values())
     assert MOBILE.baseline(normalize({"run.seed": 1, "protocol": "path"})) == normalize({"run.seed": 1})
 
@@ -68,7 +69,6 @@ def test_the_sweep_produces_the_page(tmp_path):
     )
     assert {name for name in SCALAR if SCALAR[name](one) is None} <= {"involved"}
     text = found.page.read_text()
-    assert "a link is replaced by" not in text
     assert "subscription table matched the one" not in text
     assert "nothing is delivered twice" in text
     assert text.count("<svg") == len([p for p in SMALL.panels if p.drawn])
@@ -88,19 +88,18 @@ def test_verdicts_follow_the_data():
         for series in panel.series:
             for x in panel.sweep[1]:
                 value = {"gain": 60.0, "involved": 10.0 if series.name == "strawman" else 2.0}.get(panel.quantity, 0.0)
-                filled.points[panel.name, series.name, x] = Point(value, value, value, 3)
+                filled.add(panel.name, series.name, x, [value] * 3)
     said = {verdict.says: verdict.verdict for verdict in verdicts.judge(MOBILE.claims, filled)}
-    assert list(said.values()) == ["close", "differs", "agrees", "agrees", "agrees", "agrees", "agrees"]
+    assert list(said.values()) == ["close", "differs", "agrees", "agrees", "agrees", "agrees"]
     for panel, series, x, value in (
         ("speed-gain", "path", 5, -1.0),
         ("hosts-involved", "timed", 25, 50.0),
         ("speed-misrouted", "timed", 20, 9.0),
         ("hosts-wrong", "path", 50, 1.0),
-        ("speed-healed", "notified", 1, 1.0),
     ):
-        filled.points[panel, series, x] = Point(value, value, value, 3)
+        filled.add(panel, series, x, [value] * 3)
     again = [verdict.verdict for verdict in verdicts.judge(MOBILE.claims, filled)]
-    assert again == ["close", "differs", *["differs"] * 5]
+    assert again == ["close", "differs", *["differs"] * 4]
 
 
 @pytest.mark.parametrize("figure", ["hosts", "speed", "rate", "interest"])
@@ -112,14 +111,13 @@ def test_safety_is_judged_whichever_figure_was_run(figure):
         )
 
     def judged():
-        claims = [claim for claim in MOBILE.claims if claim[0] in ("safety", "tables")]
+        claims = [claim for claim in MOBILE.claims if claim[0] == "safety"]
         return {one.figure: one.verdict for one in verdicts.judge(claims, filled)}
 
-    assert judged() == {"safety": "agrees", "tables": "agrees"}
-    for quantity, series in (("wrong", "flood"), ("healed", "timed")):
-        x = MOBILE.panels_of((figure,))[0].sweep[1][0]
-        filled.points[f"{figure}-{quantity}", series, x] = Point(1.0, 1.0, 1.0, 1)
-    assert judged() == {"safety": "differs", "tables": "differs"}
+    assert judged() == {"safety": "agrees"}
+    x = MOBILE.panels_of((figure,))[0].sweep[1][0]
+    filled.add(f"{figure}-wrong", "flood", x, [1.0])
+    assert judged() == {"safety": "differs"}
 
 
 def test_a_run_without_a_link_loss_gives_no_data_point_for_involved_brokers():
