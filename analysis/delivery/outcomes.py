@@ -178,7 +178,7 @@ def _outcomes(
             if loss[0] == "corrupted":
                 totals.error_times.add(published)
         yield (
-            event.id, host, name, source, published, kind, host == source, node_down, source_down,
+            event.id, host, name, source, published, kind, event.payload, host == source, node_down, source_down,
             delivered, hops, recovered, len(deliveries), bound, connected, in_time, latency, clock_error,
             *loss, arrivals.hops.item(host) if connected else None,
         )  # fmt: skip

@@ -66,6 +66,7 @@ TABLES = {
                 "when it was published, or when a later subscriber asked for a retained event",
             ),
             Column("kind", "string", "", "the event's `kind` attribute; null if it has none"),
+            Column("payload", "int64", "B", "size of the event's payload"),
             Column("local", "bool", "", "the client is on the publisher's host; excluded from the delivery ratio"),
             Column(
                 "node_down", "bool", "", "the subscriber's host was not up throughout; excluded from the delivery ratio"

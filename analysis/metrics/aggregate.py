@@ -13,7 +13,8 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.metrics.facts import AllPairs, Delivered, percentiles
+from roamcast.analysis.metrics import flows
+from roamcast.analysis.metrics.facts import AllPairs, Delivered, Flows, percentiles
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -56,6 +57,7 @@ class Breakdown(NamedTuple):
     nodes: pd.DataFrame  # by the subscriber's `node`
     sources: pd.DataFrame  # by the publisher's host, `source`
     hops: pd.DataFrame  # delivered pairs by `hops`
+    flows: Flows
     bin_width: float  # s
 
 
@@ -63,7 +65,8 @@ def partial_counts(outcomes: pa.Table, window: tuple[float, float]) -> dict[str,
     """Group some outcomes in all ways. The result keeps every latency, so that percentiles are exact."""
     pairs = _indicators(outcomes, window)
     counted = pairs.filter(pc.equal(pairs["class"], "counted"))
-    return {name: _group(name, pairs if name == "classes" else counted) for name in _GROUP_KEYS}
+    groups = {name: _group(name, pairs if name == "classes" else counted) for name in _GROUP_KEYS}
+    return groups | {"flows": flows.samples(outcomes)}
 
 
 def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, float]) -> Breakdown:
@@ -71,7 +74,8 @@ def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, f
     frames = {name: _merge(name, [part[name] for part in parts]) for name in _GROUP_KEYS}
     for name in ("reasons", "hops"):
         frames[name] = frames[name].dropna(subset=_GROUP_KEYS[name])
-    return Breakdown(**frames, bin_width=bin_width(window))
+    samples = pa.concat_tables(part["flows"] for part in parts)
+    return Breakdown(**frames, flows=flows.flow_facts(samples, window), bin_width=bin_width(window))
 
 
 def by_class(outcomes: pa.Table, window: tuple[float, float]) -> pd.DataFrame:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 def run_metrics(result: RunResult) -> dict[str, float]:
     """Return every metric by key. It is NaN if it is undefined, or if the run has no data for it."""
     groups = (*_delivery(result), *_overhead(result), *_network(result), *_optional(result))
-    unknown = ("hops_mean", "recovered_in_time") if result.run.middleware else ()
+    unknown = ("hops_mean", "path_stretch", "recovered_in_time") if result.run.middleware else ()
     metrics = dict.fromkeys(registry.BY_KEY, math.nan) | registry.compute_metrics(*groups)
     return metrics | dict.fromkeys(unknown, math.nan)
 
@@ -30,6 +30,7 @@ def _delivery(result: RunResult) -> Iterator[object]:
     )
     yield aggregate.delivery_facts(counted, result.run.radio_known)
     yield aggregate.all_pairs(classes)
+    yield result.breakdown.flows
     yield facts.Excluded(
         local_expected=local["expected"],
         local_delivered=local["delivered"],
@@ -48,7 +49,8 @@ def _overhead(result: RunResult) -> Iterator[object]:
     def total(rows: pd.DataFrame) -> facts.Sent:
         recorded = result.ingest.counts.get("traffic")
         messages, size = (int(rows[column].sum()) if recorded else math.nan for column in ("messages", "bytes"))
-        return facts.Sent(result.deliveries["remote"], messages, size, host_seconds)
+        control = overhead.control_messages(rows) if recorded else math.nan
+        return facts.Sent(result.deliveries["remote"], messages, size, host_seconds, control)
 
     yield total(sent)
     yield facts.Families({family: total(sent[sent["family"] == family]) for family in registry.FAMILIES})

@@ -28,6 +28,16 @@ class Delivered(NamedTuple):
     withheld: int = 0  # of those in time, whose clocks may differ by more than the delay: not in `latency`
 
 
+class Flows(NamedTuple):
+    """The deliveries in time as flows, each from one host to one client."""
+
+    delay: float  # s, mean; this and the next two cover expected pairs, and are nan without samples
+    jitter: float  # s; mean absolute difference between the delays of a flow's consecutive deliveries
+    stretch: float  # mean of the hops taken, divided by those of the shortest radio path
+    payload: int  # bytes, including those for hosts that went down
+    seconds: float  # length of the measurement window
+
+
 class Excluded(NamedTuple):
     """Pairs and publications that do not count as expected."""
 
@@ -94,6 +104,7 @@ class Sent(NamedTuple):
     messages: float
     bytes: float
     host_seconds: float = math.nan  # how long the hosts that left records were up, summed
+    control: float = math.nan  # the messages that carry no event
 
 
 class Families(NamedTuple):

@@ -17,6 +17,9 @@ from roamcast.analysis.network.intervals import iter_rows
 from roamcast.node.schema import records as record_kinds
 from roamcast.node.schema.record_values import message_families
 
+# Outside the family "events", these carry events too. ADDRESSED is a trailer of another message.
+_DATA_TYPES = ("GOSSIP_ANSWER", "PART", "PUBLISH", "HAND_OUT", "HANDED", "ADDRESSED")
+
 
 def by_type(sums: Mapping[str, pd.DataFrame]) -> pd.DataFrame:
     """Return `type`, `messages`, `bytes`, `filters` and `family` of the sent messages, by descending bytes."""
@@ -24,6 +27,15 @@ def by_type(sums: Mapping[str, pd.DataFrame]) -> pd.DataFrame:
     families = message_families()
     sent["family"] = [families.get(name, "other") for name in sent["type"]]
     return sent.sort_values(["bytes", "type"], ascending=[False, True], ignore_index=True)
+
+
+def control_messages(sent: pd.DataFrame) -> int:
+    """Count the messages of `by_type` that carry no event, once per hop.
+
+    Per delivery, this is the normalized routing load of Das, Perkins and Royer, "Performance comparison of two
+    on-demand routing protocols for ad hoc networks", INFOCOM 2000.
+    """
+    return int(sent.loc[(sent["family"] != "events") & ~sent["type"].isin(_DATA_TYPES), "messages"].sum())
 
 
 def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:

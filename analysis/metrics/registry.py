@@ -24,6 +24,7 @@ from roamcast.analysis.metrics.facts import (
     Excluded,
     Fades,
     Families,
+    Flows,
     Healing,
     LatencyParts,
     Lost,
@@ -68,6 +69,7 @@ FORMS = {
     "share": NumberFormat(100, " %", 1, 1),
     "bytes": NumberFormat(1, " B", 0, 0),
     "rate": NumberFormat(1, " B/s", 0, 0),
+    "bitrate": NumberFormat(1e-3, " kbit/s", 2, 2),
     "frequency": NumberFormat(1, " /min", 2, 2),
     "power": NumberFormat(1, " dBm", 0, 1),
     "gain": NumberFormat(1, " dB", 1, 1),
@@ -106,7 +108,7 @@ class Metric:
     @property
     def name(self) -> str:
         """The name to show when the metric appears without its section."""
-        if self.section == "Latency" and self.form == "seconds":
+        if self.section == "Latency" and self.form == "seconds" and self.formula.facts is not Flows:
             return f"{self.label} latency"
         return f"lost, {self.label}" if self.section == "Lost" else self.label.rstrip(".")
 
@@ -161,7 +163,7 @@ METRICS: list[Metric] = [
     Metric("delivered", "Delivery", "delivered in time", "count", HIGHER,
            of(Delivered, lambda f: f.delivered), "expected pairs whose client received the event by the deadline",
            plain=True),
-    Metric("ratio", "Delivery", "delivery ratio", "share", HIGHER,
+    Metric("ratio", "Delivery", "packet delivery ratio", "share", HIGHER,
            of(Delivered, lambda f: share(f.delivered, f.expected)),
            "share of expected pairs delivered in time", compared=True, by_seed=True, plain=True),
     Metric("bound", "Delivery", "physical bound", "share", NEITHER,
@@ -174,6 +176,8 @@ METRICS: list[Metric] = [
     Metric("ratio_all", "Delivery", "ratio, all subscribers", "share", HIGHER,
            of(AllPairs, lambda f: share(f.delivered, f.pairs)), "includes subscribers whose host was down",
            compared=True),
+    Metric("goodput", "Delivery", "goodput", "bitrate", HIGHER, of(Flows, lambda f: share(8 * f.payload, f.seconds)),
+           "payload delivered in time to all remote subscribers, per second of the window", compared=True, plain=True),
     Metric("beyond_bound", "Delivery", "beyond the bound", "count", LOWER, of(Delivered, lambda f: f.beyond),
            "deliveries that no recorded radio link explains", shown="some"),
     Metric("recovered_in_time", "Delivery", "recovered or replayed", "count", NEITHER,
@@ -195,6 +199,8 @@ METRICS: list[Metric] = [
     Metric("availability", "Churn", "availability", "share", NEITHER,
            of(Churn, lambda f: share(f.uptime, f.host_seconds)), "share of the time that hosts were up"),
 
+    Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),
+           "mean time from publication to delivery, for deliveries in time", compared=True, plain=True),
     Metric("latency_median", "Latency", "median", "seconds", LOWER,
            of(Delivered, lambda f: percentile(f.latency, 50)),
            "time from publication to delivery, for deliveries in time", compared=True, by_seed=True,
@@ -205,12 +211,17 @@ METRICS: list[Metric] = [
     Metric("latency_p99", "Latency", "99th percentile", "seconds", LOWER,
            of(Delivered, lambda f: percentile(f.latency, 99)), "the same time, at this percentile", compared=True,
            plain=True),
+    Metric("jitter", "Latency", "jitter", "seconds", LOWER, of(Flows, lambda f: f.jitter),
+           "mean change in delay between consecutive deliveries from one host to one client", compared=True,
+           plain=True),
     Metric("latency_withheld", "Latency", "withheld", "count", LOWER, of(Delivered, lambda f: f.withheld),
            "deliveries in time whose clock error may exceed the delay; excluded from the latencies above",
            shown="some"),
     Metric("hops_mean", "Latency", "hops, mean", "number", LOWER,
            of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links crossed per delivery in time",
            compared=True, plain=True),
+    Metric("path_stretch", "Latency", "path stretch", "number", LOWER, of(Flows, lambda f: f.stretch),
+           "hops taken, divided by those of the shortest radio path", shown="known", compared=True),
 
     *(_loss_metric(reason, description) for reason, description in REASONS.items()),
 
@@ -230,6 +241,9 @@ METRICS: list[Metric] = [
     Metric("misordered_recovered", "Order", "out of order after a loss", "count", LOWER,
            of(Ordered, lambda f: f.recovered), "those of them that replay or recovery brought late", shown="some"),
 
+    Metric("routing_load", "Overhead", "normalized routing load", "number", LOWER,
+           of(Sent, lambda f: share(f.control, f.deliveries)), "control messages per delivery, in the whole run",
+           compared=True),
     Metric("messages_per_delivery", "Overhead", "messages per delivery", "number", LOWER,
            of(Sent, _messages_per_delivery),
            "messages sent in the whole run, per delivery to a host other than the publisher's", compared=True,
@@ -475,6 +489,7 @@ UNITS = {
     "seconds": "s",
     "bytes": "B",
     "rate": "B/s",
+    "bitrate": "bit/s",
     "frequency": "1/min",
     "power": "dBm",
     "gain": "dB",

@@ -21,7 +21,7 @@ from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
-from roamcast.analysis.metrics import aggregate, overhead
+from roamcast.analysis.metrics import aggregate, flows, overhead
 from roamcast.analysis.metrics.facts import AfterWarmUp, Cost, LatencyParts, Repairs, Safety, Sent
 from roamcast.analysis.metrics.registry import compute_metrics
 from roamcast.analysis.network import roaming, tree
@@ -143,6 +143,7 @@ class MetricsCollector:
         facts: list[object] = [
             aggregate.delivery_facts(aggregate.class_totals(classes, "counted"), radio_known=True),
             aggregate.all_pairs(classes),
+            flows.flow_facts(flows.samples(outcomes), self._window),
             measure_churn(self._intervals.uptime, self._intervals.contacts, len(self._scenario.names), self._window),
             Safety(**{name: totals.safety.counts[name] for name in PROPERTIES}),
             sent,
@@ -168,7 +169,8 @@ class MetricsCollector:
             self._arrivals(since) if skip_warm_up else (totals.counts["remote"], self.counts["duplicate"])
         )
         host_seconds = total_uptime(self._intervals.uptime, start, end)
-        return Sent(deliveries, int(sent["messages"].sum()), int(sent["bytes"].sum()), host_seconds), Cost(
+        control = overhead.control_messages(sent)
+        return Sent(deliveries, int(sent["messages"].sum()), int(sent["bytes"].sum()), host_seconds, control), Cost(
             normalized=overhead.cost(sent, self.treeless),
             lost_links=tree.link_changes(self._tables, since).broken,
             event_messages=totals.counts["sent"],

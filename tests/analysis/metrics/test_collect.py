@@ -144,5 +144,7 @@ def test_the_breakdown_does_not_depend_on_how_outcomes_are_split(analysed):
     outcomes = result.tables.read("outcomes")
     window = result.run.window
     parts = [aggregate.partial_counts(part, window) for part in (outcomes[100:], outcomes[:0], outcomes[:100])]
-    for merged, single in zip(aggregate.merge_counts(parts, window)[:-1], result.breakdown[:-1], strict=True):
+    breakdown = aggregate.merge_counts(parts, window)
+    assert breakdown.flows == pytest.approx(result.breakdown.flows)
+    for merged, single in zip(breakdown[:-2], result.breakdown[:-2], strict=True):
         pd.testing.assert_frame_equal(merged, single)

@@ -81,7 +81,8 @@ def test_each_loss_cause_has_a_metric():
 
 def test_metric_names_are_meaningful_without_their_heading():
     assert BY_KEY["latency_median"].name == "median latency"
-    assert BY_KEY["ratio"].name == "delivery ratio"
+    assert BY_KEY["ratio"].name == "packet delivery ratio"
+    assert BY_KEY["latency_mean"].name == "mean end-to-end delay"
     assert BY_KEY["lost_stale_route"].name == "lost, stale route"
     assert BY_KEY["hops_mean"].name == "hops, mean"
 

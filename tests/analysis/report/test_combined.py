@@ -68,7 +68,7 @@ def test_the_runs_of_a_scenario_share_one_report(seeds):
         f"{100 * counted(folder / name)['in_time'].mean():.1f} %" for name in ("seed-1", "seed-2")
     ]
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
-    assert numbers["Delivery: delivery ratio"] == [
+    assert numbers["Delivery: packet delivery ratio"] == [
         format_estimate(summary.estimate("ratio"), "share"),
         runs[0][2],
         runs[1][2],
@@ -115,7 +115,7 @@ def test_several_settings_are_compared_in_one_report(seeds):
     assert [row[1] for row in runs] == [pair.left.label] * 2 + [pair.right.label] * 2
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
     assert (
-        numbers["Delivery: delivery ratio"]
+        numbers["Delivery: packet delivery ratio"]
         == comparison_table.cells(pair)[1 + [row.metric.key for row in pair.rows].index("ratio")][2:]
     )
     assert comparison_table.conclusions(pair)[0] in html.unescape(page)

@@ -38,7 +38,7 @@ def test_several_runs_show_mean_and_interval():
     assert half == pytest.approx(4.30265 * 0.1 / math.sqrt(3), rel=1e-4)
     assert format_estimate(summary.estimate("ratio"), "share") == "90.0 [65.2, 100.0] %"  # no share is above 1
     lines = Summary("park", summary.numbers, seeds=[4, 7, 12]).table().splitlines()
-    assert [line for line in lines if " 7: delivery ratio 90.0 %" in line]
+    assert [line for line in lines if " 7: packet delivery ratio 90.0 %" in line]
 
 
 @pytest.mark.parametrize(
