@@ -57,6 +57,7 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
         _table(node, "parameters").setdefault(name, parameter.default)
     workload.setdefault("kinds", 0 if _is_explicit(workload) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
+    _inherit_payload(workload)
     for table, key in ((workload, "log"), (radio.get("obstacles"), "file"), (tables.get("mininet"), "topology")):
         if isinstance(table, dict) and isinstance(table.get(key), str):
             # The file's reader reports an invalid path.
@@ -72,7 +73,16 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
 
 def _is_explicit(workload: Tables) -> bool:
     """Return whether [workload] has explicit events or subscriptions, which switch the generator off by default."""
-    return any(workload.get(key) for key in ("subscribe", "publish", "log"))
+    return "flows" in workload or any(workload.get(key) for key in ("subscribe", "publish", "log"))
+
+
+def _inherit_payload(workload: Tables) -> None:
+    """Give workload.payload to the tables without a payload of their own."""
+    payload = workload.get("payload")
+    publish = workload.get("publish")
+    for table in (workload.get("flows"), *(publish if isinstance(publish, list) else ())):
+        if isinstance(table, dict) and type(payload) is int:
+            table.setdefault("payload", payload)
 
 
 def _table(tables: Tables, name: str) -> Tables:
@@ -175,12 +185,15 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
             problems.append(format_problem(path, key_text(location), error.found, error.hint))
             return 0
 
+    def resolve_all(value: Any, location: tuple[Any, ...]) -> Any:
+        if isinstance(value, list):
+            return [resolve_all(item, (*location, k)) for k, item in enumerate(value)]
+        return resolve(value, location)
+
     for location, table, keys in _host_references(tables):
         for key in keys:
-            if key not in HOST_LISTS and key in table:
-                table[key] = resolve(table[key], (*location, key))
-            elif isinstance(table.get(key), list):  # the schema reports other types
-                table[key] = [resolve(item, (*location, key, k)) for k, item in enumerate(table[key])]
+            if isinstance(table.get(key), list) or (key in table and key not in HOST_LISTS):
+                table[key] = resolve_all(table[key], (*location, key))
     node = _table(tables, "node")
     if node.get("tree") == "fixed" and node.get("seeds", "") in ("", []):
         node["seeds"] = seeds.join(seeds.FIRST_HOST + host for host in range(min(naming.count, DEFAULT_SEEDS)))
@@ -231,6 +244,8 @@ def _host_references(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tupl
     radio = _table(tables, "radio")
     references: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
     references.append((("node",), _table(tables, "node"), ("root",)))
+    if "flows" in workload:
+        references.append((("workload", "flows"), _table(workload, "flows"), ("hosts", "to", "pairs")))
     if "churn" in tables:
         references.append((("churn",), _table(tables, "churn"), ("hosts",)))
     references += [(("groups", name), group, ("hosts",)) for name, group in subtables(tables.get("groups")).items()]

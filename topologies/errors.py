@@ -21,7 +21,7 @@ from roamcast.topologies.schema.run import NAME
 Finding = tuple[str, str, str]  # key, the value found, hint
 PLUGIN_KEYS = tuple(f"node.{key}" for key in config.PLUGIN_KEYS)
 MAX_REPORTED = 20
-HOST_LISTS = ("hosts", "link", "roam")  # keys that name several hosts
+HOST_LISTS = ("hosts", "link", "roam", "pairs")  # keys that name several hosts
 HOST_KEYS = ("host", "from", "to", *HOST_LISTS)
 MAX_LISTED = 32  # known words in one line
 UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "degrees", "m", "m/s", "rad", "s")  # prefixes of field descriptions

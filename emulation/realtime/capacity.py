@@ -64,7 +64,7 @@ def events(scenario: Scenario, hosts: int) -> float:
     """Return the workload's peak publication rate over all hosts, in events per second."""
     workload = scenario.workload
     rate = hosts / workload.publish_interval if workload.kinds and workload.publish_interval else 0.0
-    explicit = (len(entry.hosts or range(hosts)) * entry.peak_rate() for entry in workload.publish)
+    explicit = (table.source_count(hosts) * table.peak_rate() for table in workload.sources.values())
     log = scenario.logged_publications()
     return rate + sum(explicit) + (len(log) / max(log[-1].time - log[0].time, 1.0) if log else 0.0)
 

@@ -17,7 +17,7 @@ from scipy.sparse.csgraph import breadth_first_order
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.studies.markov.recursive import Array, Traffic, Tree
-from roamcast.emulation.workload import schedule
+from roamcast.emulation.workload import flows, schedule
 from roamcast.emulation.workload.plan import MAX_COUNTED_EVENTS, all_events, generate
 from roamcast.mobility import Movement, TraceError
 from roamcast.mobility.models import Model, ParameterError
@@ -133,6 +133,8 @@ def _subscription_periods(scenario: Scenario) -> Iterator[tuple[int, schedule.Su
     all_hosts = range(len(scenario.names))
     for host in all_hosts if plan.hosts is None else plan.hosts:
         yield host, schedule.SubscriptionPeriod(plan.start, None, tuple(generate(plan, host, seed, end)[0]))
+    for host, text in flows.subscriptions(flows.draw(plan.flows, len(all_hosts), seed)).items():
+        yield host, schedule.SubscriptionPeriod(0.0, None, (text,))
     for number, row in enumerate(plan.subscribe):
         hosts = all_hosts if row.hosts is None else row.hosts
         for host in hosts:

@@ -12,6 +12,7 @@ from contextlib import suppress
 from roamcast.node.filters import Constraint, Filter, FilterError
 from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.distributions import Choice, Distribution, Scalar, Zipf
+from roamcast.topologies.schema.workload import DESTINATION
 
 
 def for_table(event: Mapping[str, Scalar | Distribution]) -> Filter:
@@ -24,6 +25,11 @@ def for_generator(kinds: Sequence[str], event: Mapping[str, Scalar | Distributio
     return _membership_filter(
         _discrete_values(event) if "kind" in event else {"kind": kinds, **_discrete_values(event)}
     )
+
+
+def for_flow(destinations: Sequence[int]) -> Filter:
+    """Return a filter that matches every event for one of these hosts."""
+    return _membership_filter({DESTINATION: destinations})
 
 
 def for_log(rows: Sequence[Publication]) -> Filter:

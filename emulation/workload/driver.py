@@ -10,8 +10,8 @@ from itertools import chain
 from typing import Any, Protocol
 
 from roamcast.emulation.scheduler import Scheduler
-from roamcast.emulation.workload import advertisements, schedule
-from roamcast.emulation.workload.plan import Event, generate, kind_names, logged_event, table_events
+from roamcast.emulation.workload import advertisements, flows, schedule
+from roamcast.emulation.workload.plan import Event, flow_events, generate, kind_names, logged_event, table_events
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
 from roamcast.node.filters import Filter, parse
@@ -103,6 +103,14 @@ class Driver:
                 if host in driven:
                     events = table_events(publish, index, host, rank, len(members), seed, end)
                     self._add_source(host, events, publish.at, partial(advertisements.for_table, publish.event))
+        drawn = flows.draw(workload.flows, hosts, seed)
+        for host, text in flows.subscriptions(drawn).items():
+            if host in driven:
+                self._at(0.0, self._subscribe, host, text)
+        for rank, flow in enumerate(drawn):
+            if workload.flows and flow.source in driven:
+                events = flow_events(workload.flows, flow, rank, len(drawn), seed, end)
+                self._add_source(flow.source, events, 0.0, partial(advertisements.for_flow, flow.destinations))
         for host, rows in _group_by_host(log, driven).items():
             self._add_source(host, map(logged_event, rows), 0.0, partial(advertisements.for_log, rows))
 

@@ -97,7 +97,7 @@ def _retained_sources(scenario: Scenario) -> set[str]:
 def _check_sources(scenario: Scenario, measured: set[str]) -> Iterator[Diagnostic]:
     workload = scenario.workload
     run = scenario.run
-    sources = [f"workload.publish[{index}]" for index in range(len(workload.publish))]
+    sources = list(workload.sources)
     if workload.kinds and workload.publish_interval and not scenario.has_external_programs:
         sources.append("workload")
     if workload.log is not None:

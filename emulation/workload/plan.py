@@ -12,13 +12,13 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.workload import sampling, schedule
+from roamcast.emulation.workload import flows, sampling, schedule
 from roamcast.node.location.attributes import destination_attributes
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.distributions import Scalar
-from roamcast.topologies.schema.workload import Publish, Workload
+from roamcast.topologies.schema.workload import DESTINATION, Flows, Publish, Workload
 
 MAX_COUNTED_EVENTS = 200_000  # `describe` estimates larger workloads instead of drawing them
 
@@ -82,6 +82,16 @@ def table_events(
     )
 
 
+def flow_events(table: Flows, flow: flows.Flow, rank: int, count: int, seed: int, end: float) -> Iterator[Event]:
+    """Yield the events before `end` (s) of the flow that has the position `rank` among `count` flows."""
+    key = f"flow{rank}"
+    rng = keyed_random.stream(seed, f"workload.values/{key}")
+    options = EventOptions(table.lifetime)
+    times = schedule.publication_times(table, key, flow.source, rank, count, seed, end)
+    for time, payload in zip(times, schedule.payloads(table, key, flow.source, seed)):
+        yield Event(time, {DESTINATION: flow.draw_destination(rng)}, payload, options)
+
+
 def logged_event(row: Publication) -> Event:
     """Return the event of a row in workload.log."""
     return Event(row.time, row.event, bytes(row.payload), EventOptions(row.lifetime, row.retain, row.clear))
@@ -103,6 +113,11 @@ def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:
             if runs_node(host):
                 for event in table_events(table, index, host, rank, len(hosts), seed, end):
                     yield f"workload.publish[{index}]", host, event
+    drawn = flows.draw(workload.flows, len(all_hosts), seed)
+    for rank, flow in enumerate(drawn):
+        if workload.flows and runs_node(flow.source):
+            for event in flow_events(workload.flows, flow, rank, len(drawn), seed, end):
+                yield "workload.flows", flow.source, event
     for row in scenario.logged_publications():
         if row.time < end:
             yield "workload.log", row.host, logged_event(row)

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.workload import sampling
 from roamcast.topologies.schema.distributions import Amount, Exponential, Normal, Walk, bounds
-from roamcast.topologies.schema.workload import MAX_PAYLOAD, MIN_INTERVAL, Publish, Subscribe, snap_time
+from roamcast.topologies.schema.workload import MAX_PAYLOAD, MIN_INTERVAL, Source, Subscribe, snap_time
 
 BISECTION_STEPS = 60
 MAX_REJECTIONS = 10_000
@@ -74,11 +74,11 @@ def _upper_quantile(span: Amount) -> float:
 
 
 def publication_times(
-    table: Publish, index: int, host: int, rank: int, hosts: int, seed: int, end: float
+    table: Source, index: int | str, host: int, rank: int, hosts: int, seed: int, end: float
 ) -> Iterator[float]:
-    """Yield, in ascending order, the times before `end` (s) at which a host publishes from workload.publish[index].
+    """Yield, in ascending order, the times before `end` (s) at which a host publishes from a table.
 
-    The table has `hosts` publishers, among which this host has the position `rank`.
+    `index` keys the random streams. The table has `hosts` publishers, among which this host has the position `rank`.
     """
     key = f"{index}/{host}"
     rng = keyed_random.stream(seed, f"workload.times/{key}")
@@ -95,7 +95,7 @@ def publication_times(
         yield heapq.heappop(pending)
 
 
-def _arrival_times(table: Publish, key: str, rank: int, hosts: int, seed: int, stop: float) -> Iterator[float]:
+def _arrival_times(table: Source, key: str, rank: int, hosts: int, seed: int, stop: float) -> Iterator[float]:
     """Yield the start times (s) of a host's events or bursts.
 
     Arrivals are drawn in operational time, which runs only during on periods and at the diurnal rate.
@@ -137,7 +137,7 @@ def _arrival_times(table: Publish, key: str, rank: int, hosts: int, seed: int, s
             time = snap_time(first + (count + shift) * table.every)
 
 
-def _to_run_time(table: Publish, span: tuple[float, float], elapsed: float) -> float:
+def _to_run_time(table: Source, span: tuple[float, float], elapsed: float) -> float:
     """Return the time (s) at which `elapsed` of operational time has passed since the start of `span`."""
     if table.day is None:
         moment = snap_time(span[0] + elapsed)
@@ -171,7 +171,7 @@ def subscription_periods(
         yield SubscriptionPeriod(begin, table.until if until >= stop else until, picked)
 
 
-def payloads(table: Publish, index: int, host: int, seed: int) -> Iterator[bytes]:
+def payloads(table: Source, index: int | str, host: int, seed: int) -> Iterator[bytes]:
     """Yield the payload of each of a host's events, without end."""
     rng = keyed_random.stream(seed, f"workload.payload/{index}/{host}")
     size = sampling.number_sampler(table.payload)

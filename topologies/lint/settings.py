@@ -59,7 +59,7 @@ def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
         message = f"every hop takes over radio.delay = {radio.delay:g} s, so the stabilization time does not hold"
         yield "hop_delay_max", message, "raise the value"
     lifetime = node.carry_lifetime * node.time_scale
-    has_lifetimes = any(table.lifetime for table in scenario.workload.publish)
+    has_lifetimes = any(table.lifetime for table in scenario.workload.sources.values())
     if node.carry != "none" and lifetime < run.deadline and not has_lifetimes:
         message = f"events are carried for {lifetime:g} s, but expected for run.deadline = {run.deadline:g} s"
         yield "carry_lifetime", message, "raise the value, or shorten the deadline"

@@ -10,7 +10,7 @@ from roamcast.topologies.scenario import Scenario
 
 _ROAMING_CLIENT = ("roam_margin", "roam_dwell")
 _ROAMING_BROKER = ("max_devices", "client_buffer", "client_age", "handoff_wait")
-_GENERATED_EVENTS = ("publish_jitter", "payload", "until", "radius", "event")
+_GENERATED_EVENTS = ("publish_jitter", "until", "radius", "event")
 
 
 def check(scenario: Scenario) -> Iterator[Diagnostic]:
@@ -37,11 +37,13 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
         # An external program may roam, but brings its own client settings.
         names = _ROAMING_CLIENT if scenario.has_external_programs else _ROAMING_CLIENT + _ROAMING_BROKER
         yield "node", names, "roaming hosts (workload.roam)"
+    is_inherited = any(table.payload == workload.payload for table in workload.sources.values())
+    generated = _GENERATED_EVENTS if is_inherited else (*_GENERATED_EVENTS, "payload")
     if not workload.kinds:
         requirement = "the generator, which explicit tables switch off unless workload.kinds is set"
-        yield "workload", ("publish_interval", "start", "hosts", *_GENERATED_EVENTS), requirement
+        yield "workload", ("publish_interval", "start", "hosts", *generated), requirement
     elif not workload.publish_interval:
-        yield "workload", _GENERATED_EVENTS, "generated events (workload.publish_interval = 0)"
+        yield "workload", generated, "generated events (workload.publish_interval = 0)"
     if getattr(scenario.radio, "shadowing", None) == 0:
         yield "radio", ("coherence",), "shadowing (radio.shadowing = 0)"
     if scenario.run.world == "mininet":

@@ -24,7 +24,7 @@ def _check_completeness(scenario: Scenario) -> Iterator[Diagnostic]:
     """Explicit tables switch the generator off, which can leave one side of the workload empty."""
     workload = scenario.workload
     publishes = bool(workload.publish or workload.log)
-    if workload.kinds or scenario.has_external_programs or publishes == bool(workload.subscribe):
+    if workload.kinds or workload.flows or scenario.has_external_programs or publishes == bool(workload.subscribe):
         return
     missing = "subscribe" if publishes else "publish"
     message = f"no host {'subscribes' if publishes else 'publishes'}, so nothing is delivered"
@@ -36,8 +36,8 @@ def _check_capacity(scenario: Scenario) -> Iterator[Diagnostic]:
     workload = scenario.workload
     names = scenario.names
     sources = {  # key -> events per second, payload bytes
-        f"workload.publish[{index}]": (len(table.hosts or names) * table.peak_rate(), mean(table.payload))
-        for index, table in enumerate(workload.publish)
+        key: (table.source_count(len(names)) * table.peak_rate(), mean(table.payload))
+        for key, table in workload.sources.items()
     }
     if workload.kinds and workload.publish_interval:
         sources["workload"] = len(workload.hosts or names) / workload.publish_interval, workload.payload

@@ -1,7 +1,7 @@
 """[workload]: the subscriptions and publications of a run.
 
 The generator has `kinds` kinds of events, "k00", "k01" and so on. Every host subscribes to some kinds and publishes
-events of a random kind. [[workload.subscribe]], [[workload.publish]] and a log switch the generator off by default.
+events of a random kind. Explicit subscriptions, events, flows and a log switch the generator off by default.
 """
 
 from __future__ import annotations
@@ -16,10 +16,13 @@ from roamcast.topologies.schema.distributions import Amount, Distribution, Value
 
 MAX_FILTERS = 1024  # a node's limit per client
 MAX_PAYLOAD = 262_144  # bytes
+DEFAULT_PAYLOAD = 512  # bytes, as in Das, Perkins and Royer, INFOCOM 2000
+DESTINATION = "to"  # the attribute that addresses an event to one host, by its id
 MIN_INTERVAL = 1e-3  # s: of an on or off period, and between two events of a table
 
 Filter = Annotated[str, Field(min_length=1, max_length=4096)]
 Area = Annotated[tuple[Annotated[float, Field(ge=-1e9, le=1e9)], ...], AsTuple]
+Pair = Annotated[tuple[Host, ...], AsTuple, Field(min_length=2, max_length=2)]
 Radius = Annotated[float, Field(gt=0, le=1e9)]
 
 
@@ -81,8 +84,8 @@ class Subscribe(Section):
         return 2.0 * self.filter_count * cycles
 
 
-class Publish(Section):
-    """[[workload.publish]]: explicit events."""
+class Source(Section):
+    """The keys that say who publishes, when, and how much."""
 
     hosts: Hosts | None = Field(None, description="publishers, by id or name; by default all")
     at: NotNegative = Field(0.0, description="s: time at which publishing starts")
@@ -110,21 +113,13 @@ class Publish(Section):
     )
     night: Share = Field(0.0, description="lowest rate of the day as a share of the highest")
     noon: NotNegative | None = Field(None, description="s: time of the highest rate; by default `day` / 2")
-    payload: Amount = Field(0, description="bytes: payload size, rounded, at most 262,144; a number or a distribution")
-    area: Area | None = Field(
-        None, description="m: deliver only to subscribers in [x_min, y_min, x_max, y_max]; by default anywhere"
+    payload: Amount = Field(
+        DEFAULT_PAYLOAD,
+        description="bytes: payload size, at most 262,144; a number or a distribution; by default workload.payload",
     )
-    radius: Radius | None = Field(None, description="m: deliver only within this distance of the publisher")
     lifetime: Annotated[float, Field(gt=0, le=30 * 86400)] | None = Field(
         None, description="s: how long an event may be stored and delivered late; by default the node's settings decide"
     )
-    retain: bool | Annotated[str, Field(min_length=1, max_length=256)] = Field(
-        False,
-        description="keep the last event for later subscribers, under this key; with true, per `topic`, or else per "
-        "publisher and `kind`",
-    )
-    clear: bool = Field(False, description="delete the retained event of that key instead")
-    event: Event = Field(min_length=1, max_length=64, description="attributes of the event: values or distributions")
 
     @property
     def amplitude(self) -> float:
@@ -138,9 +133,13 @@ class Publish(Section):
         noon = self.day / 2 if self.noon is None else self.noon
         return time + self.amplitude * self.day / math.tau * math.sin(math.tau * (time - noon) / self.day)
 
+    def source_count(self, hosts: int) -> int:
+        """Return the number of the table's event streams in a run of `hosts` hosts."""
+        return hosts if self.hosts is None else len(self.hosts)
+
     def expected_events(self, hosts: int, duration: float) -> float:
         """Return the mean number of the table's events in a run of `hosts` hosts and `duration` s."""
-        publishers = hosts if self.hosts is None else len(self.hosts)
+        publishers = self.source_count(hosts)
         end = min(duration, math.inf if self.until is None else self.until)
         burst = max(mean(self.burst), 0.0)
         if self.every is None:
@@ -155,6 +154,38 @@ class Publish(Section):
     def peak_rate(self) -> float:
         """Return one host's events per second at the diurnal peak, averaged over bursts."""
         return 0.0 if self.every is None else max(mean(self.burst), 0.0) * (1.0 + self.amplitude) / self.every
+
+
+class Publish(Source):
+    """[[workload.publish]]: explicit events."""
+
+    area: Area | None = Field(
+        None, description="m: deliver only to subscribers in [x_min, y_min, x_max, y_max]; by default anywhere"
+    )
+    radius: Radius | None = Field(None, description="m: deliver only within this distance of the publisher")
+    retain: bool | Annotated[str, Field(min_length=1, max_length=256)] = Field(
+        False,
+        description="keep the last event for later subscribers, under this key; with true, per `topic`, or else per "
+        "publisher and `kind`",
+    )
+    clear: bool = Field(False, description="delete the retained event of that key instead")
+    event: Event = Field(min_length=1, max_length=64, description="attributes of the event: values or distributions")
+
+
+class Flows(Source):
+    """[workload.flows]: events for one host each. Without `count` or `pairs`, each event goes to a random host."""
+
+    every: Annotated[float, Field(ge=MIN_INTERVAL)] = Field(1.0, description="s: interval between a flow's events")
+    to: Hosts | None = Field(None, description="destinations to draw from, by id or name; by default all")
+    count: Annotated[int, Field(ge=1, le=100_000)] | None = Field(
+        None, description="number of flows, each between two hosts that are drawn once"
+    )
+    pairs: Annotated[tuple[Pair, ...], AsTuple] = Field(
+        (), description="[source, destination] of each flow, by id or name, in place of `count`, `hosts` and `to`"
+    )
+
+    def source_count(self, hosts: int) -> int:
+        return len(self.pairs) or self.count or super().source_count(hosts)
 
 
 class Workload(Section):
@@ -174,7 +205,12 @@ class Workload(Section):
     publish_jitter: Annotated[float, Field(ge=0, le=0.5)] = Field(
         0.1, description="largest share of the interval by which an event is early or late"
     )
-    payload: int = Field(0, ge=0, le=MAX_PAYLOAD, description="bytes: payload size of the generator's events")
+    payload: int = Field(
+        DEFAULT_PAYLOAD,
+        ge=0,
+        le=MAX_PAYLOAD,
+        description="bytes: payload size for the generator, and for tables without their own",
+    )
     start: NotNegative = Field(0.0, description="s: time at which the generator starts")
     until: Positive | None = Field(None, description="s: when the generator stops publishing; by default never")
     hosts: Hosts | None = Field(None, description="hosts that the generator drives, by id or name; by default all")
@@ -195,6 +231,15 @@ class Workload(Section):
     )
     subscribe: Annotated[tuple[Subscribe, ...], AsTuple] = Field((), description="explicit subscriptions")
     publish: Annotated[tuple[Publish, ...], AsTuple] = Field((), description="explicit events")
+    flows: Flows | None = Field(None, description="one-to-one flows, or messages to random hosts")
+
+    @property
+    def sources(self) -> dict[str, Source]:
+        """The tables that publish events, by scenario key."""
+        tables: dict[str, Source] = {f"workload.publish[{index}]": table for index, table in enumerate(self.publish)}
+        if self.flows is not None:
+            tables["workload.flows"] = self.flows
+        return tables
 
     @property
     def uses_areas(self) -> bool:
@@ -209,7 +254,7 @@ class Workload(Section):
 
     def expected_events(self, hosts: int, duration: float) -> float:
         """Return the mean number of events in a run of `hosts` hosts and `duration` s, without those of the log."""
-        explicit = sum(table.expected_events(hosts, duration) for table in self.publish)
+        explicit = sum(table.expected_events(hosts, duration) for table in self.sources.values())
         if not self.kinds or not self.publish_interval:
             return explicit
         span = max(min(duration, self.until or math.inf) - self.start, 0.0)

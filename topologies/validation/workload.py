@@ -11,7 +11,15 @@ from roamcast.topologies import publications
 from roamcast.topologies.errors import Finding
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import bounds, mean
-from roamcast.topologies.schema.workload import MAX_FILTERS, MAX_PAYLOAD, MIN_INTERVAL, Publish, Subscribe
+from roamcast.topologies.schema.workload import (
+    MAX_FILTERS,
+    MAX_PAYLOAD,
+    MIN_INTERVAL,
+    Flows,
+    Publish,
+    Source,
+    Subscribe,
+)
 from roamcast.topologies.validation.hosts import check_id, first_duplicate
 
 MAX_EVENTS = 100_000_000  # published in a run; each takes some hundred bytes of records
@@ -41,15 +49,19 @@ def check(scenario: Scenario) -> Iterator[Finding]:
     yield from _check_roaming(scenario)
     if workload.kinds and workload.start >= duration:
         yield "workload.start", f"{workload.start:g} in a run of {duration:g} s", "expected a time within the run"
-    for name in ("subscribe", "publish"):
-        for k, table in enumerate(getattr(workload, name)):
-            key = f"workload.{name}[{k}]"
-            yield from _check_hosts(scenario, f"{key}.hosts", table.hosts or ())
-            if table.at >= duration:
-                yield f"{key}.at", f"{table.at:g} in a run of {duration:g} s", "expected a time within the run"
-            if table.until is not None and table.until <= table.at:
-                yield f"{key}.until", f"{table.until:g}", f"expected a time after at = {table.at:g}"
-            yield from _check_table(key, table)
+    tables: dict[str, Subscribe | Source] = {
+        f"workload.subscribe[{k}]": row for k, row in enumerate(workload.subscribe)
+    }
+    tables.update(workload.sources)
+    for key, table in tables.items():
+        yield from _check_hosts(scenario, f"{key}.hosts", table.hosts or ())
+        if table.at >= duration:
+            yield f"{key}.at", f"{table.at:g} in a run of {duration:g} s", "expected a time within the run"
+        if table.until is not None and table.until <= table.at:
+            yield f"{key}.until", f"{table.until:g}", f"expected a time after at = {table.at:g}"
+        yield from _check_table(key, table)
+    if workload.flows is not None:
+        yield from _check_flows(scenario, workload.flows)
     yield from _check_hosts(scenario, "workload.hosts", workload.hosts or ())
     if workload.kinds and workload.until is not None and workload.until <= workload.start:
         yield "workload.until", f"{workload.until:g}", f"expected a time after start = {workload.start:g}"
@@ -67,6 +79,22 @@ def _check_hosts(scenario: Scenario, key: str, hosts: Sequence[int]) -> Iterator
             yield key, found, "leave it out; there, only the host's own programs subscribe and publish"
     if len(set(hosts)) < len(hosts):
         yield key, f"{scenario.naming.describe(first_duplicate(hosts))} twice", "give each host once"
+
+
+def _check_flows(scenario: Scenario, flows: Flows) -> Iterator[Finding]:
+    """Check that each flow has two distinct ends that run a node."""
+    if flows.pairs:
+        for k, pair in enumerate(flows.pairs):
+            yield from _check_hosts(scenario, f"workload.flows.pairs[{k}]", pair)
+        for name in ("count", "hosts", "to"):
+            if getattr(flows, name):
+                yield f"workload.flows.{name}", "it beside `pairs`", "give one of the two"
+        return
+    everyone = range(len(scenario.names))
+    destinations = flows.to or everyone
+    yield from _check_hosts(scenario, "workload.flows.to", destinations)
+    if len({*destinations, *(flows.hosts or everyone)}) < 2:
+        yield "workload.flows", "one host as the only source and destination", "give at least two hosts"
 
 
 def _node_disabled_by(scenario: Scenario, host: int) -> str:
@@ -140,10 +168,11 @@ def _check_size(scenario: Scenario) -> Iterator[Finding]:
         )
 
 
-def _check_table(key: str, table: Subscribe | Publish) -> Iterator[Finding]:
+def _check_table(key: str, table: Subscribe | Source) -> Iterator[Finding]:
     """Check the keys of one explicit table against each other."""
     yield from _check_on_off(key, table.on, table.off)
-    yield from _check_area(key, table)
+    if isinstance(table, Subscribe | Publish):
+        yield from _check_area(key, table)
     if isinstance(table, Subscribe):
         yield from _check_filters(key, table)
     else:
@@ -190,7 +219,7 @@ def _check_filters(key: str, row: Subscribe) -> Iterator[Finding]:
         yield f"{key}.filters", "a filter twice", "give each once"
 
 
-def _check_timing(key: str, row: Publish) -> Iterator[Finding]:
+def _check_timing(key: str, row: Source) -> Iterator[Finding]:
     if row.every is None:
         for name, default in (("process", "periodic"), ("jitter", 0.0), ("on", None), ("day", None)):
             if getattr(row, name) != default:

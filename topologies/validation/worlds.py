@@ -84,8 +84,8 @@ def check_middleware(scenario: Scenario) -> Iterator[Finding]:
         yield "middleware.system", f'{system} in world "{scenario.run.world}"', 'use the world "netns" or "hwsim"'
     used = {"workload.roam": bool(scenario.workload.roam), "run.journal": scenario.run.journal}
     used |= {f"faults[{k}]": isinstance(fault, Corruption) for k, fault in enumerate(scenario.faults)}
-    for k, table in enumerate(scenario.workload.publish):
-        used |= {f"workload.publish[{k}].{key}": bool(getattr(table, key)) for key in ("lifetime", "retain", "clear")}
+    for source, table in scenario.workload.sources.items():
+        used |= {f"{source}.{key}": bool(getattr(table, key, None)) for key in ("lifetime", "retain", "clear")}
     for key in filter(used.get, used):
         yield key, f"a feature of Roamcast's nodes with middleware.system = {system}", "leave it out"
     if scenario.workload.uses_areas:
