@@ -60,6 +60,8 @@ def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tabl
         if isinstance(value, Mapping) and isinstance(merged.get(key), dict):
             if not inner and _changes_model(key, merged[key], value):
                 merged[key] = {name: merged[key][name] for name in _shared_keys(key, value) if name in merged[key]}
+            if not inner and key == "mobility":
+                _match_pair_notation(merged[key], value)
             if not inner and key == "node" and "strategy" in value:
                 if merged[key].get("tree") not in config.suitable_trees(value["strategy"]):
                     merged[key].pop("tree", None)
@@ -70,6 +72,19 @@ def merge(base: Tables, overlay: Mapping[str, Any], inner: bool = False) -> Tabl
         else:
             merged[key] = copy.deepcopy(value)
     return merged
+
+
+def _match_pair_notation(base: Tables, overlay: Mapping[str, Any]) -> None:
+    """Rewrite a base's [mobility] so that `maxspeed` overrides one half of `speed`, and `speed` both halves."""
+    for pair, halves in PAIRS.items():
+        if pair in overlay:
+            for name in halves:
+                base.pop(name, None)
+        elif pair in base and not overlay.keys().isdisjoint(halves):
+            values = base[pair] if isinstance(base[pair], list) else [base[pair]] * 2
+            if len(values) == 2:
+                del base[pair]
+                base.update(zip(halves, values))
 
 
 def _changes_model(key: str, base: Mapping[str, Any], overlay: Mapping[str, Any]) -> bool:

@@ -167,8 +167,19 @@ def test_changing_the_model_inherits_minspeed_and_ignore(tmp_path):
     text = 'mobility = { model = "gauss_markov", maxspeed = 20 }'
     motion = extend(tmp_path, base + "mobility.minspeed = 5\nmobility.maxspeed = 10", text).mobility
     assert (motion.speed, motion.ignore) == ((5, 20), 70)
-    with pytest.raises(topologies.ScenarioError, match="give either speed or minspeed and maxspeed"):
-        extend(tmp_path, base + "mobility.speed = [5, 10]", text)
+    assert extend(tmp_path, base + "mobility.speed = [5, 10]", text).mobility.speed == (5, 20)
+
+
+@pytest.mark.parametrize(
+    ("base", "override", "speed"),
+    [
+        ("speed = [1, 9]", "maxspeed = 5", (1, 5)),
+        ("speed = 2", "maxspeed = 5", (2, 5)),
+        ("maxspeed = 9", "speed = 3", (3, 3)),
+    ],
+)
+def test_a_range_and_its_ends_override_each_other(tmp_path, base, override, speed):
+    assert extend(tmp_path, f"{DOTTED}mobility.{base}", f"mobility.{override}").mobility.speed == speed
 
 
 @pytest.mark.parametrize(
