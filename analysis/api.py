@@ -15,7 +15,7 @@ from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.filesystem import AnyPath, PathLike
 from roamcast.analysis.io.schema import TABLES, column_name
 from roamcast.analysis.io.warehouse import Warehouse, is_warehouse, read_table
-from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.metrics.registry import BY_KEY, require_metric
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.stats import compare, groups
 from roamcast.analysis.stats.confidence import estimate
@@ -226,10 +226,9 @@ class Results:
             row = {column_name(key): group.runs[0].value(key) for key in keys}
             row |= {"runs": len(group.runs), "seeds": len(group.seeds)}
             for metric in [metrics] if isinstance(metrics, str) else metrics:
-                if metric not in BY_KEY:
-                    raise AnalysisError(f"{metric}: unknown metric; give one such as ratio or latency_median")
+                form = require_metric(metric).form
                 mean = estimate(group.values(metric).values())
-                low, high = mean.interval(BY_KEY[metric].form) if mean.runs > 1 else (math.nan, math.nan)
+                low, high = mean.interval(form) if mean.runs > 1 else (math.nan, math.nan)
                 row |= {metric: mean.mean, f"{metric}_low": low, f"{metric}_high": high}
             rows.append(row)
         return pd.DataFrame(rows)

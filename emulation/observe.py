@@ -10,6 +10,7 @@ from roamcast.emulation.runner import check
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 from roamcast.emulation.worlds.sim.involvement import Involvement
+from roamcast.emulation.worlds.sim.plugin_errors import locate_plugin_errors
 from roamcast.emulation.worlds.sim.world import ScenarioSimulation
 from roamcast.node.broker import Broker
 from roamcast.topologies import Scenario
@@ -30,7 +31,8 @@ def observe(scenario: Scenario, listener: Listener, involvement: Involvement | N
         simulated = ScenarioSimulation(
             scenario, scenario.movement(), _ListenerRecorders(clock, listener), clock, make_broker=make
         )
-        clock.run(scenario.run.duration)
+        with locate_plugin_errors(scenario, simulated.simulation):
+            clock.run(scenario.run.duration)
         simulated.simulation.flush_records()
         del simulated, clock
 

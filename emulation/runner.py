@@ -6,6 +6,8 @@ Ctrl-C and a full disk stop a run cleanly and keep its records. A second Ctrl-C 
 from __future__ import annotations
 
 import json
+import os
+import shlex
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -29,6 +31,7 @@ from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.node import plugins as node_plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
+from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies import Scenario, lint
 from roamcast.topologies.churn import churn
 from roamcast.topologies.schema.mobility import PluginModel, Trace
@@ -119,6 +122,13 @@ def run(
         if refused:
             directory.discard()
     return path
+
+
+def run_command(*arguments: str) -> str:
+    """Return the shell command `roamcast run ARGUMENTS`, with the variables that name this process's plug-ins."""
+    variables = [variable for _, variable, _ in (PARTS, plugins.MODELS, plugins.METRICS) if os.environ.get(variable)]
+    assignments = [f"{variable}={shlex.quote(os.environ[variable])}" for variable in variables]
+    return " ".join([*assignments, shlex.join(["roamcast", "run", *arguments])])
 
 
 def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]:

@@ -33,6 +33,7 @@ class Clock:
     def __init__(self) -> None:
         self.time = 0.0
         self.stopping = False
+        self.failed_owner: TimerOwner | None = None  # of the timer whose action raised an exception
         self._heap: list[tuple[float, int, Callable[[], object] | Timer]] = []
         self._order = 0  # tie-breaker, and count of scheduled actions
         self._cancelled = 0  # cancelled timers still in the heap
@@ -80,7 +81,11 @@ class Clock:
             else:
                 action.action = None
                 if action.owner.alive:
-                    callback()
+                    try:
+                        callback()
+                    except Exception:
+                        self.failed_owner = action.owner
+                        raise
         if not self.stopping:
             self.time = until
 

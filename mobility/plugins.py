@@ -5,9 +5,19 @@ node/schema/plugins.py finds them by entry point or by file, just as it finds no
 
 from __future__ import annotations
 
-from roamcast.node.schema.plugins import Plugin, PluginError, PluginKind, discover, load, source_digest
+from roamcast.node.schema.plugins import Plugin, PluginError, PluginKind, describe_error, discover, load, source_digest
 
-__all__ = ["METRICS", "MODELS", "Plugin", "PluginError", "discover", "load", "models", "source_digest"]
+__all__ = [
+    "METRICS",
+    "MODELS",
+    "Plugin",
+    "PluginError",
+    "describe_error",
+    "discover",
+    "load",
+    "models",
+    "source_digest",
+]
 
 # group of entry points, variable with files, name in a file
 MODELS: PluginKind = ("roamcast.mobility", "ROAMCAST_MOBILITY_PLUGINS", "MODELS")

@@ -19,7 +19,7 @@ from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema import encryption
 from roamcast.node.schema.config import builtin_keys, keys, selected_plugins
-from roamcast.node.schema.plugins import Plugin, PluginError
+from roamcast.node.schema.plugins import Plugin, PluginError, describe_error
 from roamcast.node.strategy import MeshStrategy, SubscriptionStrategy
 from roamcast.node.types import Address, NodeId
 
@@ -52,7 +52,8 @@ def check(config: NodeConfig) -> None:
         names = ", ".join(f"{plugin.source}: {plugin.name}" for plugin in plugins.values())
         lacks_tables = isinstance(error, AttributeError) and "_handlers" in str(error)
         fix = "call super().__init__ in the constructor" if lacks_tables else "fix the plug-in"
-        raise PluginError(f"{names}: the node cannot start ({type(error).__name__}: {error}); {fix}") from None
+        cause = describe_error(error, [plugin.file for plugin in plugins.values()])
+        raise PluginError(f"{names}: the node cannot start ({cause}); {fix}") from None
 
 
 def _interface_errors(key: str, plugin: Plugin) -> Iterator[str]:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.metrics.registry import METRICS, Metric
+from roamcast.analysis.metrics.registry import Metric, with_counters
 from roamcast.analysis.report.text import Summary, notes_cell
 from roamcast.analysis.stats.confidence import CONFIDENCE
 from roamcast.util.atomic_write import write_atomic
@@ -76,7 +76,7 @@ def _document(label: str, summary: Summary) -> dict[str, Any]:
         "correct": summary.correct,
         "invalid_because": summary.invalid,
         "notes": summary.notes,
-        "metrics": [_row(summary, metric) for metric in METRICS if metric.key in summary],
+        "metrics": [_row(summary, metric) for metric in with_counters(summary) if metric.key in summary],
     }
 
 

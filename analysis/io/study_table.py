@@ -22,7 +22,7 @@ import pyarrow.parquet as pq
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.filesystem import AnyPath
-from roamcast.analysis.metrics.registry import METRICS, UNITS
+from roamcast.analysis.metrics.registry import UNITS, with_counters
 from roamcast.util.atomic_write import write_atomic
 
 NAME = "runs.parquet"
@@ -59,7 +59,7 @@ def write(folder: Path, table: Table) -> None:
     arrays = {Column("setting", "", "", "label of the setting"): pa.array([row.setting for row in rows])}
     arrays |= {key: _key_array([row.values.get(key.name) for row in rows]) for key in table.keys}
     arrays[Column("seed", "", "", "seed of all random streams")] = pa.array([row.seed for row in rows])
-    for metric in METRICS:
+    for metric in with_counters(key for row in rows for key in row.numbers):
         column = Column(metric.key, UNITS[metric.form], metric.better, f"{metric.name}: {metric.description}")
         arrays[column] = pa.array([row.numbers.get(metric.key) for row in rows], pa.float64(), from_pandas=True)
     for name, description in (
@@ -91,7 +91,7 @@ def read(folder: AnyPath) -> Table:
             for field in arrow.schema
             if (field.metadata or {}).get(b"is") == b"key"
         ]
-        metrics = [metric.key for metric in METRICS if metric.key in arrow.column_names]
+        metrics = [metric.key for metric in with_counters(arrow.column_names) if metric.key in arrow.column_names]
         rows = [
             Row(
                 row["setting"],

@@ -53,6 +53,7 @@ KEPT = {
 COUNTED = {
     "identity_conflict": (["peer", "epochs"], [], []),
     "limit_reached": (["name", "limit"], [], []),
+    "counted": (["name"], ["amount"], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),
     "queueing": (["t"], ["dropped"], ["max_delay"]),

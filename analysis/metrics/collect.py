@@ -93,6 +93,7 @@ def _optional(result: RunResult) -> Iterator[object]:
     counts = result.ingest.counts
     yield result.order.facts if result.order else None
     yield result.healing
+    yield overhead.counter_facts(result.ingest.sums["counted"])
     yield tree.exchange_facts(
         result.ingest.sums["exchange_ended"], counts.get("exchange_started", 0), result.run.exchanges
     )

@@ -185,6 +185,12 @@ class Healing(NamedTuple):
     bound: float  # nan if the strategy has none
 
 
+class Counters(NamedTuple):
+    """A strategy's own counters."""
+
+    totals: Mapping[str, float]  # by name, over all hosts and the whole run
+
+
 class Protocol(NamedTuple):
     """Counts of events that occur in normal operation."""
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 import pandas as pd
 
-from roamcast.analysis.metrics.facts import Protocol
+from roamcast.analysis.metrics.facts import Counters, Protocol
 from roamcast.analysis.metrics.weights import WEIGHTS, Weight
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.node.schema import records as record_kinds
@@ -84,6 +84,11 @@ def drops(sums: Mapping[str, pd.DataFrame]) -> pd.DataFrame:
     """Return the number of `datagrams` that nodes dropped for each `reason`, in descending order."""
     dropped = _sum_by(sums["dropped"], "reason", {"datagrams": "int64"})
     return dropped.sort_values(["datagrams", "reason"], ascending=[False, True], ignore_index=True)
+
+
+def counter_facts(counted: pd.DataFrame) -> Counters:
+    """Return the totals of a strategy's counters, from partial sums with the columns `name` and `amount`."""
+    return Counters(counted.groupby("name")["amount"].sum().to_dict() if len(counted) else {})
 
 
 def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:

@@ -6,19 +6,22 @@ docs/reference/metrics.md all use it. To add a metric, add a row here (docs/deve
 
 from __future__ import annotations
 
+import difflib
 import math
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
 from typing import Any, Literal, NamedTuple, TypeVar
 
 import numpy as np
 
 from roamcast.analysis.delivery.reasons import REASONS
+from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.facts import (
     AfterWarmUp,
     AllPairs,
     Churn,
     Cost,
+    Counters,
     Delivered,
     Exchanges,
     Excluded,
@@ -52,6 +55,7 @@ Shown = Literal["always", "known", "some", "never"]
 HIGHER: Better = "higher"
 LOWER: Better = "lower"
 NEITHER: Better = ""
+COUNTER_PREFIX = "counter_"  # of the keys of a strategy's own counters, which are known only from a run's records
 
 
 class NumberFormat(NamedTuple):
@@ -474,10 +478,23 @@ def _plugin_metrics() -> list[Metric]:
                     f"{plugin.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group "
                     f"of facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
                 )
-            metrics.append(
-                replace(metric, description=f"{metric.description} (from {plugin.source}, sha256 {plugin.sha256[:12]})")
-            )
+            description = f"{metric.description} (from {plugin.source}, sha256 {plugin.sha256[:12]})"
+            metrics.append(replace(metric, description=description, formula=_locating_errors(metric, plugin)))
     return metrics
+
+
+def _locating_errors(metric: Metric, plugin: plugins.Plugin) -> Formula:
+    """Return a plugin's formula, changed to raise AnalysisError with the file and line of any exception."""
+
+    def compute(facts: object) -> float:
+        try:
+            return metric.formula.function(facts)
+        except Exception as error:  # a plugin may raise anything
+            raise AnalysisError(
+                f"the metric {metric.key} failed: {plugins.describe_error(error, [plugin.file])}"
+            ) from error
+
+    return Formula(metric.formula.facts, compute)
 
 
 METRICS += _plugin_metrics()
@@ -496,11 +513,37 @@ UNITS = {
 }
 
 
+def find_metric(key: str) -> Metric | None:
+    """Return the metric with this key, which may be a strategy's counter, or None."""
+    if key in BY_KEY or not key.startswith(COUNTER_PREFIX):
+        return BY_KEY.get(key)
+    name = key.removeprefix(COUNTER_PREFIX)
+    formula = of(Counters, lambda f: f.totals[name])
+    description = "counted by the strategy, on all hosts in the whole run"
+    return Metric(
+        key, "Counters", name.replace("_", " "), "number", NEITHER, formula, description, compared=True, plain=True
+    )
+
+
+def require_metric(key: str) -> Metric:
+    """Return the metric with this key. Raises AnalysisError."""
+    if (metric := find_metric(key)) is None:
+        examples = difflib.get_close_matches(key, BY_KEY) or ["ratio", "latency_median", "bytes_per_delivery"]
+        raise AnalysisError(f"{key}: unknown metric; give one such as {' or '.join(examples)}")
+    return metric
+
+
+def with_counters(keys: Iterable[str]) -> list[Metric]:
+    """Return METRICS, followed by the strategies' counters among `keys`."""
+    return [*METRICS, *filter(None, map(find_metric, sorted(set(keys) - BY_KEY.keys())))]
+
+
 def compute_metrics(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
     """Return the metrics of these groups of facts by key, in the order of METRICS. Those of `unknown` types are NaN."""
     groups = {type(group): group for group in facts}
     values = {}
-    for metric in (*METRICS, *STREAMING_METRICS):
+    counters = [COUNTER_PREFIX + name for group in facts if isinstance(group, Counters) for name in group.totals]
+    for metric in (*with_counters(counters), *STREAMING_METRICS):
         group_type, function = metric.formula
         if group_type in groups:
             values[metric.key] = function(groups[group_type])

@@ -149,6 +149,7 @@ class MetricsCollector:
             sent,
             cost,
             AfterWarmUp(*self._overhead(self._results[1].totals, skip_warm_up=True)),
+            overhead.counter_facts(self._sums()["counted"]),
             overhead.protocol_facts(self.counts, overhead.by_type(self._sums())),
         ]
         if not self.treeless and self._scenario.node.tree != "colored":

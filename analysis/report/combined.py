@@ -15,7 +15,7 @@ from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io import means
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.metrics import aggregate
-from roamcast.analysis.metrics.registry import BY_KEY, METRICS
+from roamcast.analysis.metrics.registry import BY_KEY, with_counters
 from roamcast.analysis.report import charts, comparison_table
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.text import SAFETY, Summary, format_estimate
@@ -42,7 +42,7 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], path: Path) -> None
             format_estimate(mean, metric.form),
             *(format_cell(numbers[metric.key], metric.form) for numbers in summary.numbers),
         ]
-        for metric in METRICS
+        for metric in with_counters(summary)
         if metric.key in summary and (mean := summary.estimate(metric.key)).runs
     ]
     footnote = "Means have 95 % confidence intervals (Student's t) over the seeds that have a value."

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from roamcast.analysis.metrics.registry import BUILTIN_METRICS, FORMS, METRICS, Metric
+from roamcast.analysis.metrics.registry import BUILTIN_METRICS, FORMS, METRICS, Metric, with_counters
 from roamcast.analysis.stats.confidence import Estimate, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
@@ -92,7 +92,7 @@ class Summary(Mapping[str, float]):
 
     def brief_rows(self) -> list[Row]:
         """Return about a dozen rows: delivery, latency, cost and the most frequent reasons for losses."""
-        known = [m for m in METRICS if m.key in self and not math.isnan(self[m.key])]
+        known = [m for m in with_counters(self) if m.key in self and not math.isnan(self[m.key])]
         has_churn = self.get("host_churn", 0) > 0 or self.get("ratio_all", 1) < self.get("ratio", 0)
         headline = CHURN_HEADLINE if has_churn else HEADLINE
         if math.isnan(self.get("messages", 0)):  # airtime is the only known cost of another system
@@ -118,7 +118,7 @@ class Summary(Mapping[str, float]):
 
     def rows(self) -> list[Row]:
         """Return the rows of the full table."""
-        return [self._row(m) for m in METRICS if m.key in self and _is_shown(m, self.estimate(m.key))]
+        return [self._row(m) for m in with_counters(self) if m.key in self and _is_shown(m, self.estimate(m.key))]
 
     def _row(self, metric: Metric) -> Row:
         value = self.estimate(metric.key)

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import termios
 import threading
+import traceback
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
@@ -134,6 +135,23 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    from roamcast.node.schema.plugins import PluginCrash
+
+    try:
+        return _run(args)
+    except PluginCrash as error:
+        from roamcast.emulation.runner import run_command
+
+        options = [word for value in args.values for word in ("--set", value)]
+        for flag, given in (("--seed", args.seed), ("--world", args.world)):
+            options += [] if given is None else [flag, str(given)]
+        traceback.print_exception(error.__cause__)
+        print_error(f"roamcast: {error}")
+        print_error(f"To repeat the run: {run_command(str(args.scenario), *options, '--measure')}")
+        return FAILED
+
+
+def _run(args: Arguments) -> int:
     if args.json and not args.measure:
         raise UserError("--json needs --measure; other runs write their numbers to summary.json")
     if args.measure:

@@ -30,6 +30,7 @@ from roamcast.emulation import rundir, runner
 from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.engine import Params, Result
 from roamcast.emulation.worlds.sim.involvement import Involvement
+from roamcast.node.schema.plugins import PluginCrash
 from roamcast.topologies import Scenario
 from roamcast.topologies.keys import split_key
 
@@ -55,6 +56,8 @@ class Backend(NamedTuple):
         try:
             with _time_limit(TIMEOUT):
                 result = self.run(params)
+        except PluginCrash as error:
+            result = {"parameters": params, "failed": str(error)}
         except Exception as error:  # the other runs continue
             result = {"parameters": params, "failed": f"{type(error).__name__}: {error}"}
         except _Timeout:

@@ -2,7 +2,7 @@
 
 The output folder holds `study` (the name), results/ (one file per run), the warehouse tables/, the table of metrics
 (analysis/io/study_table.py) and, on request, the run directories in runs/. A run is identified by the content of its
-scenario and input files. Results from the same code are reused.
+scenario and input files. Results from the same code and plug-ins are reused. failed/ has each failed run's scenario.
 """
 
 from __future__ import annotations
@@ -17,11 +17,13 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+import tomli_w
+
 from roamcast.analysis.api import MAX_DEFAULT_REPORTS, Results
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, filesystem, study_table
 from roamcast.analysis.io.warehouse import COMMITS, Warehouse
-from roamcast.analysis.metrics.registry import BY_KEY
+from roamcast.analysis.metrics.registry import BY_KEY, find_metric
 from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, engine, store
@@ -36,7 +38,7 @@ from roamcast.topologies.keys import split_key
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.aliases import PAIRS
 from roamcast.topologies.study import Setting, Stop, Study
-from roamcast.util.atomic_write import check_destination
+from roamcast.util.atomic_write import check_destination, write_atomic
 from roamcast.util.stages import stage
 
 if TYPE_CHECKING:
@@ -86,7 +88,7 @@ def check(study: Study, keep: str = "tables") -> list[str]:
             runner.check(setting.scenario)
         except WorkloadError as error:
             raise ScenarioError([f"{study.path}: {line}" for line in str(error).splitlines()]) from None
-    if study.stop is not None and study.stop.metric not in BY_KEY:
+    if study.stop is not None and find_metric(study.stop.metric) is None:
         matches = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
         hint = f'did you mean "{matches[0]}"?' if matches else "docs/reference/metrics.md lists them by their keys"
         raise ScenarioError.at(study.path, "stop.metric", f"{show(study.stop.metric)}, which is not a metric", hint)
@@ -185,9 +187,13 @@ class _Sweep:
         self._done = self._reused = self._other_code = 0
         self._tables = [_tables(setting.scenario) for setting in study.settings]
         self._inputs = Inputs(self._tables)
+        self._plugin_digests = {
+            setting.label: _plugin_digest(tables) for setting, tables in zip(study.settings, self._tables, strict=True)
+        }
 
     def outcome(self) -> Outcome:
         self._check_same_study()
+        self._check_plugins_are_current()
         seeds = self._study.seeds
         stop = self._study.stop
         widest = math.nan
@@ -225,11 +231,22 @@ class _Sweep:
                 "otherwise give another `out=`, or remove the folder"
             )
 
+    def _check_plugins_are_current(self) -> None:
+        """Refuse to go on in a notebook whose plug-in was edited, because Python would keep running the old code."""
+        for plugin in {plugin.file: plugin for tables in self._tables for plugin in _plugins(tables)}.values():
+            if plugin.is_stale():
+                raise AnalysisError(
+                    f"{plugin.file}: its code has changed since it was loaded; restart Python, and the sweep will "
+                    "repeat the affected runs"
+                )
+
     def _execute(self, planned: list[PlannedRun]) -> None:
         """Load or compute the result of each run."""
         pending = []
         for run in planned:
             stored = store.lookup(self._folder / f"{run.key}.json", self._code)
+            if isinstance(stored, dict) and stored.get("plugins") != self._plugin_digests[run.setting.label]:
+                stored = store.Miss.OTHER_CODE
             if isinstance(stored, store.Miss) or not self._has_files(run):
                 self._other_code += stored is store.Miss.OTHER_CODE
                 pending.append(self._params(run))
@@ -245,8 +262,15 @@ class _Sweep:
                 raise AnalysisError(f"{path}: changed during the sweep; earlier runs are kept, so start it again")
             if result.get("code", self._code) != self._code:
                 result = result | {"notes": [OTHER_CODE, *result.get("notes", ())]}
-            if "failed" not in result:
+            scenario_file = self._out / "failed" / f"{params['run_id']}.toml"
+            if "failed" in result:
+                scenario_file.parent.mkdir(exist_ok=True)
+                write_atomic(scenario_file, tomli_w.dumps(_without_plugin_hashes(params["scenario"])))
+                result["failed"] += f"; to repeat the run: {runner.run_command(str(scenario_file))}"
+            else:
+                scenario_file.unlink(missing_ok=True)
                 self._store_tables(params["run_id"], result.pop("files", {}))
+            result["plugins"] = self._plugin_digests[params["setting"]]
             store.write(self._folder / f"{key}.json", result | {"key": key, "parameters": params["scenario"]})
             self._results[key] = result
             ended = ended + 1
@@ -324,7 +348,7 @@ def _tables(scenario: Scenario) -> dict[str, Any]:
 
 
 def _key(scenario: dict[str, Any]) -> str:
-    """Return the key of a run. Input files and plug-ins count by their content, not by their path."""
+    """Return the key of a run. Input files count by their content, and plug-ins by their name."""
     mobility = dict(scenario["mobility"])
     workload = dict(scenario["workload"])
     if "trace" in mobility:
@@ -338,16 +362,25 @@ def _key(scenario: dict[str, Any]) -> str:
     drawn = [[name for name, value in event.items() if isinstance(value, dict)] for event in events]
     if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose
         workload["order"] = drawn
-    if mobility.get("model") == "plugin":
-        mobility["sha256"] = plugins.source_digest(plugins.models()[mobility["name"]])
-        if files := list(files_in(mobility.get("parameters"))):
-            mobility["files"] = [_digest(name, with_sidecars=True) for name in files]
-    if parts := config.selected_plugins(scenario["node"]):
-        scenario = scenario | {"parts": {part.name: plugins.source_digest(part) for part in parts.values()}}
-    metrics = sorted(map(plugins.source_digest, plugins.discover(plugins.METRICS)))
-    return store.key(
-        scenario | {"mobility": mobility, "workload": workload} | ({"metrics": metrics} if metrics else {})
-    )
+    if files := list(files_in(mobility.get("parameters"))):
+        mobility["files"] = [_digest(name, with_sidecars=True) for name in files]
+    return store.key(_without_plugin_hashes(scenario) | {"mobility": mobility, "workload": workload})
+
+
+def _without_plugin_hashes(scenario: dict[str, Any]) -> dict[str, Any]:
+    return {name: table for name, table in scenario.items() if name != "parts"}
+
+
+def _plugins(scenario: dict[str, Any]) -> Iterator[plugins.Plugin]:
+    """Yield the plug-ins that affect a run's result."""
+    yield from config.selected_plugins(scenario["node"]).values()
+    if scenario["mobility"].get("model") == "plugin":
+        yield plugins.models()[scenario["mobility"]["name"]]
+    yield from plugins.discover(plugins.METRICS)
+
+
+def _plugin_digest(scenario: dict[str, Any]) -> str:
+    return ",".join(sorted(map(plugins.source_digest, _plugins(scenario))))
 
 
 @cache

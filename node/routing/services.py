@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from types import SimpleNamespace
@@ -25,6 +26,7 @@ class BaseStrategy(Strategy):
 
     Attributes:
         messages: The NamedTuple classes of the strategy's own messages. Set this in the class body.
+        counters: The names of the strategy's own counters; see `count`. Set this in the class body.
         node: This node's id.
         epoch: A number that changes when this node restarts.
         parameters: The plug-in's own parameters and the keys of `[node]`, as attributes.
@@ -32,6 +34,7 @@ class BaseStrategy(Strategy):
     """
 
     messages: ClassVar[Sequence[type]] = ()
+    counters: ClassVar[Sequence[str]] = ()
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
@@ -49,6 +52,8 @@ class BaseStrategy(Strategy):
             message_codec.check(cls)
             if len(cls.__name__.encode()) > MAX_NAME_BYTES:
                 raise TypeError(f"the name of the message {cls.__name__} is longer than {MAX_NAME_BYTES} bytes")
+        if isinstance(self.counters, str) or not all(name.isidentifier() for name in self.counters):
+            raise TypeError(f'counters: found {self.counters!r}; expected a list of names, such as ["copies_sent"]')
         self.__classes = {cls.__name__: cls for cls in self.messages}
         self._register_handler(wire.StrategyControl, self.__received)
 
@@ -107,9 +112,22 @@ class BaseStrategy(Strategy):
         if envelope := self.__wrap(message):
             self.__transport.unicast(neighbor, envelope, retransmit)
 
+    def count(self, name: str, amount: float = 1) -> None:
+        """Add to a counter. Raises ValueError unless `name` is in `counters` and `amount` is finite.
+
+        The sum over all hosts and the whole run is the metric `counter_NAME`. Each call writes a record `counted`.
+        """
+        if name not in self.counters:
+            raise ValueError(f"{name!r} is not in {type(self).__name__}.counters")
+        if not math.isfinite(amount):
+            raise ValueError(f"found {amount} for the counter {name}, expected a finite number")
+        self._env.record("counted", name=name, amount=float(amount))
+
     # ---- the broker's side
     def start(self) -> None:
         super().start()
+        for name in self.counters:
+            self.count(name, 0)  # or a run that never counts would have no value, and drop out of the mean
         self.on_start()
 
     def neighbor_up(self, peer: Peer) -> None:

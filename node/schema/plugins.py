@@ -13,7 +13,8 @@ import os
 import site
 import sys
 import sysconfig
-from collections.abc import Iterator
+import traceback
+from collections.abc import Iterable, Iterator
 from functools import cache, lru_cache
 from pathlib import Path
 from types import ModuleType
@@ -34,6 +35,10 @@ _LIBRARIES = tuple(
 
 class PluginError(RoamcastError, ImportError):
     """A plugin cannot be loaded. The message says how to fix that."""
+
+
+class PluginCrash(RoamcastError):
+    """A plugin raised an exception, which is the `__cause__`, during a run. The message says where and when."""
 
 
 class Plugin(NamedTuple):
@@ -58,6 +63,10 @@ class Plugin(NamedTuple):
         if hashlib.sha256(text).hexdigest() != self.sha256:
             raise PluginError(f"{self.file}: has changed since it was loaded; start again")
         return text
+
+    def is_stale(self) -> bool:
+        """Return whether the file, or a module of its author that it imports, has changed since it was loaded."""
+        return _digest(self.file) != self.sha256 or _imported(self.file) != _imported.__wrapped__(self.file)
 
 
 def discover(kind: PluginKind) -> tuple[Plugin, ...]:
@@ -99,8 +108,10 @@ def _installed(group: str) -> Iterator[Plugin]:
             value = point.load()
             spec = importlib.util.find_spec(point.module)
         except Exception as error:
+            frames = traceback.extract_tb(error.__traceback__)
+            files = [Path(frame.filename) for frame in frames if frame.name == "<module>"]
             raise PluginError(
-                f"{source}: {group}: {point.value}: cannot be loaded ({type(error).__name__}: {error}); "
+                f"{source}: {group}: {point.value}: cannot be loaded ({describe_error(error, files)}); "
                 "correct or uninstall it"
             ) from None
         file = Path(spec.origin) if spec is not None and spec.origin is not None else Path(point.module)
@@ -119,13 +130,15 @@ def _load_file(file: Path, variable: str, attribute: str) -> Plugin:
         raise PluginError(f"{variable}: {file}: not a Python file; give one whose name ends in .py")
     module: ModuleType = importlib.util.module_from_spec(spec)
     sys.modules[spec.name] = module  # dataclasses and type hints look their module up
+    if (folder := str(file.resolve().parent)) not in sys.path:
+        sys.path.append(folder)  # for the plugin's own modules; last, so that they shadow nothing
     try:
         spec.loader.exec_module(module)
     except Exception as error:
         if "partially initialized module 'roamcast." in str(error):
             raise PluginError(f"{variable}: {file} {_IMPORT_CYCLE}") from None
         raise PluginError(
-            f"{variable}: {file}: cannot be loaded ({type(error).__name__}: {error}); correct it"
+            f"{variable}: {file}: cannot be loaded ({describe_error(error, [file])}); correct it"
         ) from None
     if not hasattr(module, attribute):
         raise PluginError(f"{variable}: {file}: found no {attribute} in it; see docs/how-to/plugins.md")
@@ -139,16 +152,33 @@ def _digest(file: Path) -> str:
         return ""
 
 
+def error_locations(error: BaseException, files: Iterable[Path]) -> list[str]:
+    """Return FILE:LINE for each frame of a traceback in these plugin files or their own modules, innermost first."""
+    sources = {path.resolve() for file in files for path in (file, *_imported(file))}
+    frames = reversed(traceback.extract_tb(error.__traceback__))
+    return list(
+        dict.fromkeys(
+            f"{frame.filename}:{frame.lineno}" for frame in frames if Path(frame.filename).resolve() in sources
+        )
+    )
+
+
+def describe_error(error: BaseException, files: Iterable[Path]) -> str:
+    """Return one line with an exception and its `error_locations`."""
+    locations = ", called from ".join(error_locations(error, files))
+    return f"{type(error).__name__}: {error}" + (f", at {locations}" if locations else "")
+
+
 def source_digest(plugin: Plugin) -> str:
     """Return a digest of a plugin's file, the author's modules that it imports, and its package version."""
     version = "" if plugin.source == plugin.file.name else plugin.source
-    if not (dependencies := version + _imported(plugin.file)):
+    if not (dependencies := version + "".join(sorted(_imported(plugin.file).values()))):
         return plugin.sha256
     return hashlib.sha256((plugin.sha256 + dependencies).encode()).hexdigest()
 
 
 @cache
-def _imported(file: Path) -> str:
+def _imported(file: Path) -> dict[Path, str]:
     """Return the digests of the modules that `file` imports, directly or indirectly."""
     found: dict[Path, str] = {}
     todo = [start := file.resolve()]
@@ -161,7 +191,7 @@ def _imported(file: Path) -> str:
             todo += _imports(ast.parse(text), path, start)
         except (OSError, SyntaxError, ValueError):  # no such module, or none that Python could load
             continue
-    return "".join(sorted(digest for path, digest in found.items() if path != start))
+    return {path: digest for path, digest in found.items() if path != start}
 
 
 def _imports(tree: ast.AST, path: Path, start: Path) -> Iterator[Path]:

@@ -113,6 +113,8 @@ def test_a_model_from_an_installed_package_has_its_version(parts, monkeypatch):
     ("text", "message"),
     [
         ("MODELS = {", "cannot be loaded (SyntaxError"),
+        ("x = 1\nx / 0", "circle.py:2"),
+        ("\n\nMODELS = {'circle': lambda *given: 1 / 0}", "circle.py:3"),
         ("x = 1", "found no MODELS in it"),
         ("MODELS = {'circle': 3}", "found no function"),
         (
@@ -211,7 +213,7 @@ PACKAGE = {
 
 
 def key_of(folder: Path) -> str:
-    return study._key(study._tables(topologies.load(folder / "circle.toml")))
+    return study._plugin_digest(study._tables(topologies.load(folder / "circle.toml")))
 
 
 @pytest.mark.parametrize("installed", [False, True])
@@ -238,10 +240,10 @@ def test_the_cache_key_covers_the_version_and_input_files(site):
     folder = site(PACKAGE | {"trajectories.csv": "1"})
     tables = study._tables(topologies.load(folder / "circle.toml"))
     tables["mobility"]["parameters"] = {"files": [str(folder / "trajectories.csv")]}
-    keys = {study._key(tables)}
+    keys = {(study._key(tables), study._plugin_digest(tables))}
     for files in ({"trajectories.csv": "2"}, {"my_walks-1.0.dist-info/METADATA": "Name: my_walks\nVersion: 1.1\n"}):
         site(files)
-        keys.add(study._key(tables))
+        keys.add((study._key(tables), study._plugin_digest(tables)))
     assert len(keys) == 3
 
 

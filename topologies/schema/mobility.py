@@ -38,10 +38,11 @@ class PluginModel(Section):
         try:
             movement = part.value(hosts, duration, seed, **self.parameters)
         except Exception as error:  # a plug-in may raise anything
+            cause = plugins.describe_error(error, [part.file])
             raise TraceError(
                 part.file,
                 None,
-                f"{self.name} failed: {type(error).__name__}: {error}; correct its parameters, or the model",
+                f"{self.name} failed: {cause}; correct its parameters, or the model",
             ) from None
         if not isinstance(movement, Movement) or len(movement) != hosts:
             actual = (

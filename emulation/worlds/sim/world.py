@@ -18,6 +18,7 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Counts, Driver
 from roamcast.emulation.worlds.base import Notify, Progress, Report, WorldError
 from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
+from roamcast.emulation.worlds.sim.plugin_errors import locate_plugin_errors
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from roamcast.node.broker import Broker
@@ -162,7 +163,8 @@ class SimRun:
     def _simulate(self, simulated: ScenarioSimulation) -> None:
         self._counts = simulated.workload.counts
         try:
-            self._clock.run(self._scenario.run.duration)
+            with locate_plugin_errors(self._scenario, simulated.simulation):
+                self._clock.run(self._scenario.run.duration)
             simulated.simulation.flush_records()
         finally:
             self._receptions = simulated.simulation.medium.receptions

@@ -268,11 +268,12 @@ def test_a_changed_log_or_model_invalidates_cached_runs(tmp_path, monkeypatch):
         (tmp_path / "log.csv").write_text(f"time,host,a\n1,0,{value}\n")
         for cached in (plugins.load, study._digest):
             cached.cache_clear()
-        keys.append(study._key(study._tables(topologies.load(tmp_path / "x.toml"))))
+        tables = study._tables(topologies.load(tmp_path / "x.toml"))
+        keys.append((study._key(tables), study._plugin_digest(tables)))
     plugins.load.cache_clear()
     study._digest.cache_clear()
     assert len(set(keys)) == 3
     assert keys[2] == keys[3]
     (tmp_path / "more.py").write_text("METRICS = []\n")
     monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(tmp_path / "more.py"))
-    assert study._key(study._tables(topologies.load(tmp_path / "x.toml"))) not in keys
+    assert (study._key(tables), study._plugin_digest(tables)) not in keys

@@ -1,0 +1,43 @@
+"""Locates a plug-in's exception in the source, in the network and in simulated time."""
+
+from __future__ import annotations
+
+import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from roamcast.emulation.records import DiskFull
+from roamcast.emulation.worlds.sim.simulation import SimEnvironment, Simulation
+from roamcast.node.broker import Broker
+from roamcast.node.schema import config, plugins
+from roamcast.topologies import Scenario
+
+
+@contextmanager
+def locate_plugin_errors(scenario: Scenario, simulation: Simulation) -> Iterator[None]:
+    """Raise PluginCrash in place of an exception that has passed through a plug-in's code."""
+    try:
+        yield
+    except (DiskFull, MemoryError):
+        raise
+    except Exception as error:
+        files = [plugin.file for plugin in config.selected_plugins(scenario.node.model_dump()).values()]
+        if not plugins.error_locations(error, files):
+            raise
+        host = _failed_host(error, simulation)
+        where = "" if host is None else f" on {scenario.naming.describe(host)}"
+        cause = plugins.describe_error(error, files)
+        raise plugins.PluginCrash(f"a plug-in failed{where} at {simulation.clock.time:.6f} s: {cause}") from error
+
+
+def _failed_host(error: Exception, simulation: Simulation) -> int | None:
+    """Return the host whose timer, strategy or reconciler was running. Tracking it would slow down every run."""
+    if isinstance(owner := simulation.clock.failed_owner, SimEnvironment):
+        return owner.host
+    running = {
+        id(frame.f_locals["self"]) for frame, _ in traceback.walk_tb(error.__traceback__) if "self" in frame.f_locals
+    }
+    for host, broker in enumerate(simulation.brokers):
+        if isinstance(broker, Broker) and running & {id(broker.routing), id(broker.core.reconciler)}:
+            return host
+    return None
