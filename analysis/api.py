@@ -16,6 +16,7 @@ from roamcast.analysis.io.filesystem import AnyPath, PathLike
 from roamcast.analysis.io.schema import TABLES, column_name
 from roamcast.analysis.io.warehouse import Warehouse, is_warehouse, read_table
 from roamcast.analysis.metrics.registry import BY_KEY, require_metric
+from roamcast.analysis.report import line_styles
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.stats import compare, groups
 from roamcast.analysis.stats.confidence import estimate
@@ -24,15 +25,17 @@ from roamcast.util.stages import default_progress
 
 if TYPE_CHECKING:
     import pandas as pd
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
     from pyspark.sql import DataFrame, SparkSession
 
     from roamcast.analysis.report.comparison import ComparisonReport
-    from roamcast.analysis.report.figures import Chart
     from roamcast.analysis.sql.views import Views
+    from roamcast.analysis.stats.points import Chart
 
 MAX_DEFAULT_REPORTS = 10  # a report costs more than its run's analysis
 OVERVIEW_METRICS = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery")
+PLOTTED_METRICS = ("ratio", "latency_mean", "routing_load")
 Keys = str | Sequence[str]
 T = TypeVar("T")
 
@@ -139,6 +142,7 @@ class Results:
         self.runs = list(runs)
         self.failed = list(failed)
         self._deployment = (spark, master, remote)
+        self._loaded = self.runs  # before any selection, which must not change the colors
         self._views: Views | None = None
         self._bins: dict[str, pd.DataFrame] = {}
 
@@ -174,18 +178,18 @@ class Results:
         runs = self.runs
         for name, value in {**values, **keys}.items():
             [key] = groups.resolve_keys(self.runs, name)
-            present = [groups.format_value(run.value(key)) for run in runs]
-            has_lists = any(text.startswith("[") for text in present)
-            is_choice = isinstance(value, set) or (isinstance(value, list | tuple | range) and not has_lists)
+            present = [groups.spellings(run.value(key)) for run in runs]
+            is_one_value = any(texts[0].startswith("[") or groups.format_value(value) in texts for texts in present)
+            is_choice = isinstance(value, set) or (isinstance(value, list | tuple | range) and not is_one_value)
             wanted = sorted(map(groups.format_value, value if is_choice else [value]))
-            if not (runs := [run for run, text in zip(runs, present, strict=True) if text in wanted]):
-                choices = "; ".join(list(dict.fromkeys(present))[:12])
+            if not (runs := [run for run, texts in zip(runs, present, strict=True) if set(texts) & set(wanted)]):
+                choices = "; ".join(list(dict.fromkeys(texts[0] for texts in present))[:12])
                 raise AnalysisError(f"{key}: no run has the value {' or '.join(wanted)}; give one of {choices}")
-        return Results(runs, self.failed, *self._deployment)
+        return self._select(runs, self.failed)
 
     def settings(self) -> dict[str, Results]:
         """Return the runs of each setting, by label. The runs of a setting differ only in their seed."""
-        return {group.label: Results(group.runs, (), *self._deployment) for group in self._groups()}
+        return {group.label: self._select(group.runs) for group in self._groups()}
 
     def metrics(self) -> pd.DataFrame:
         """Return the table `runs`: a row per run, with its seed, scenario keys and metrics. This needs no Spark."""
@@ -264,7 +268,7 @@ class Results:
             notes.append(Diagnostic("mixed-runs", "run.seed", "runs with the same seed are averaged into one sample"))
         return Summary(title, numbers, notes, [run.report for run in self.runs if run.report], group.seeds, invalid)
 
-    def compare(self, by: Keys | Results = (), *, other: Results | None = None) -> ComparisonReport:
+    def compare(self, by: Keys | Results = (), *, other: Results | None = None, metrics: Keys = ()) -> ComparisonReport:
         """Test the differences between settings, paired by seed where possible.
 
         Args:
@@ -272,40 +276,77 @@ class Results:
                 By default, every setting is compared with the first.
             other: Compare these runs with `other` instead, as before and after a change of the code.
                 `before.compare(after)` means the same.
+            metrics: The metrics to test, or `"all"`. By default, a few main ones and those of plug-ins.
         """
         from roamcast.analysis.report.comparison import ComparisonReport
 
         if isinstance(by, Results):
-            return self.compare(other=by)
+            return self.compare(other=by, metrics=metrics)
+        metrics = [metrics] if isinstance(metrics, str) else metrics
         if other is None:
             if self.failed and not groups.factors(self.runs):  # the other setting is probably among the failed runs
                 raise AnalysisError(self.failed[0])
             pairs, warnings = compare.pair_by(self.runs, groups.resolve_keys(self.runs, by))
-            return ComparisonReport(compare.compare(pairs), warnings + self.warnings)
+            return ComparisonReport(
+                compare.compare(pairs, metrics), warnings + self.warnings, line_styles.of_runs(self._loaded)
+            )
         both = Results(self.runs + other.runs, self.failed + other.failed)
-        return ComparisonReport(compare.compare([compare.pair_sides(self.runs, other.runs)]), both.warnings)
+        comparisons = compare.compare([compare.pair_sides(self.runs, other.runs)], metrics)
+        return ComparisonReport(comparisons, both.warnings, line_styles.of_runs(self._loaded + other._loaded))
 
     def plot(
         self,
-        metric: str = "ratio",
+        metric: Keys = (),
         *,
         x: str | None = None,
         by: Keys = (),
         over: str | None = None,
         against: str | None = None,
+        panels: str | None = None,
+        title: str | None = None,
+        xlabel: str | None = None,
+        ylabel: Keys = (),
+        xscale: str | None = None,
+        yscale: Keys = (),
+        ax: Axes | None = None,
     ) -> Figure:
-        """Return a Matplotlib figure of a metric's means over seeds, with 95 % intervals.
+        """Return a Matplotlib figure of means over seeds, with 95 % intervals. Its `axes` are the panels.
 
         Args:
-            metric: The metric on the y axis.
+            metric: The metric on the y axis, or several for a panel each. By default, delivery ratio, delay and routing
+                load; with `over` or `ax`, only the delivery ratio.
             x: A key, or a measured metric such as `host_churn`. By default, the numeric key with the most values.
             by: The keys that make the lines; any remaining keys are averaged. By default, all other keys that vary.
             over: Instead of `x`, bin each run's deliveries by `time`, `speed`, `distance` or `change`. Needs Spark.
             against: The label of a line, or a value of `x`. The figure then shows paired differences from it.
+            panels: A key whose values get a panel each.
+            title: A title above the figure.
+            xlabel: The label of the x axis.
+            ylabel: The label of the metric's axis, or one for each metric.
+            xscale: `"linear"` or `"log"`. By default, it depends on the values.
+            yscale: The same for the metric's axis, or one for each metric.
+            ax: Your own Axes to draw a single panel into.
         """
         from roamcast.analysis.report import figures
 
-        return figures.draw(self.chart(metric, x=x, by=by, over=over, against=against))
+        metric = metric or (() if ax is None else "ratio")
+        charts = self.charts(metric, x=x, by=by, over=over, against=against, panels=panels)
+        ylabels = figures.by_metric(charts, "ylabel", ylabel)
+        yscales = figures.by_metric(charts, "yscale", yscale)
+        return figures.draw(charts, figures.Appearance(title, xlabel, xscale, ylabels, yscales), ax)
+
+    def charts(self, metric: Keys = (), *, panels: str | None = None, **options: Any) -> list[Chart]:
+        """Return the data of each panel that `plot` draws. `options` are those of `chart`."""
+        parts = groups.group_runs(self.runs, groups.resolve_keys(self.runs, panels or ()))
+        metrics = [metric] if isinstance(metric, str) else metric
+        if not metrics and not options.get("over"):
+            metrics = [key for key in PLOTTED_METRICS if all(part.values(key) for part in parts)]
+        selections = {part.label: self._select(part.runs) if panels else self for part in parts}
+        return [
+            replace(selection.chart(key, **options), panel=label)
+            for key in dict.fromkeys(metrics or ["ratio"])
+            for label, selection in selections.items()
+        ]
 
     def chart(
         self,
@@ -316,19 +357,25 @@ class Results:
         over: str | None = None,
         against: str | None = None,
     ) -> Chart:
-        """Return the data that `plot` draws. Its attribute `points` is a pandas DataFrame."""
+        """Return the data of one panel; see `plot`. Its attribute `points` is a pandas DataFrame."""
         from roamcast.analysis.sql.bins import AXIS_LABELS
         from roamcast.analysis.stats import axes
 
         keys = groups.resolve_keys(self.runs, by)
+        styles = line_styles.of_runs(self._loaded)
         if over is None:
-            return axes.chart_runs(self.runs, metric, x, keys, against)
+            return axes.chart_runs(self.runs, metric, x, keys, against, styles)
         if over not in AXIS_LABELS or x is not None:
             raise AnalysisError(f"over: give one of {', '.join(AXIS_LABELS)}, and no x")
         if over not in self._bins:
             query = f"SELECT * FROM delivery_bins WHERE dimension = '{over}'"
             self._bins[over] = self._query(lambda views: views.sql(query).toPandas())
-        return axes.chart_bins(self.runs, self._bins[over], metric, over, keys, against)
+        return axes.chart_bins(self.runs, self._bins[over], metric, over, keys, against, styles)
+
+    def _select(self, runs: Sequence[RunSummary], failed: Sequence[str] = ()) -> Results:
+        selection = Results(runs, failed, *self._deployment)
+        selection._loaded = self._loaded
+        return selection
 
     def _groups(self) -> list[groups.RunGroup]:
         return groups.group_runs(self.runs, groups.factors(self.runs))

@@ -40,6 +40,11 @@ class RunSummary:
     def __str__(self) -> str:
         return str(self.path) if self.path and not self.setting else f"{self.setting or self.name}, seed {self.seed}"
 
+    @property
+    def has_label(self) -> bool:
+        """Whether the run belongs to a labeled table of [[settings]] that runs a grid, and thus to a named curve."""
+        return bool(self.value("label") != self.setting)
+
     def value(self, key: str) -> Any:
         """Return the value of a dotted key, or None. `label` is `setting` without the values of the study's grid."""
         if key in ("setting", "label"):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -21,10 +21,10 @@ _RESERVED = {  # the files of a run or a study, by the file that marks its folde
 }
 
 
-def check_name(path: Path) -> None:
+def check_name(path: Path, formats: Sequence[str] = FORMATS) -> None:
     """Raise AnalysisError unless `path` is a suitable output file."""
-    if path.suffix not in FORMATS:
-        raise AnalysisError(f"{path}: unknown file format; end the name with {' or '.join(FORMATS)}")
+    if path.suffix not in formats:
+        raise AnalysisError(f"{path}: unknown file format; end the name with {' or '.join(formats)}")
     if not path.parent.is_dir():
         raise AnalysisError(f"{path}: there is no folder {path.parent}; make it, or choose another")
     if any(path.name in names and path.with_name(mark).exists() for mark, names in _RESERVED.items()):

@@ -13,7 +13,6 @@ import textwrap
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from itertools import cycle
 from typing import Any, NamedTuple
 
 import matplotlib
@@ -24,6 +23,7 @@ from matplotlib.backends.backend_svg import FigureCanvasSVG
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 
+from roamcast.analysis.report.line_styles import BLACK, LineStyle
 from roamcast.analysis.report.text import format_seconds
 from roamcast.analysis.stats.confidence import estimate
 
@@ -33,7 +33,6 @@ _PLACEHOLDERS = {
     name: f"#0a010{index}" for index, name in enumerate(("ink", "faint", "rule", "main", "bound", "warm", "bad"))
 }
 INK, FAINT, GRID, MAIN, BOUND, WARM, BAD = _PLACEHOLDERS.values()
-GROUP_COLORS = (MAIN, WARM, "#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#4aa3a2", "#8b93a1")
 _QUANTILES = np.arange(101) / 100
 _GUIDE: dict[str, Any] = {"color": FAINT, "linewidth": 0.8, "linestyle": (0, (3, 3))}
 _STYLE: dict[Any, Any] = {
@@ -212,46 +211,59 @@ def queueing(series: pd.DataFrame, width: float) -> Chart:
         return _export(axes, "Queueing delay over time", waits.join(drops).reset_index(names="from_s"))
 
 
-def delivery_of_runs(groups: Mapping[str, Mapping[str, pd.DataFrame]], width: float) -> Chart:
+def delivery_of_runs(
+    groups: Mapping[str, Mapping[str, pd.DataFrame]], width: float, styles: Mapping[str, LineStyle]
+) -> Chart:
     """Draw the delivery ratio over time, thin for each run and thick for each group, from bins by group and run."""
     ratios = {}
     with _axes("published at (s)") as axes:
-        for (group, runs), color in zip(groups.items(), cycle(GROUP_COLORS)):
+        for group, runs in groups.items():
+            color = _color(styles[group])
             for name, bins in runs.items():
                 ratios[name] = (bins["delivered"] / bins["expected"]).set_axis(bins["bin"])
                 axes.plot(*_steps(ratios[name], width), color=color, linewidth=0.8, alpha=0.35)
             total = pd.concat(runs.values()).groupby("bin")[["delivered", "expected"]].sum()
-            axes.plot(*_steps(total["delivered"] / total["expected"], width), color=color, label=group or "all runs")
+            line = _steps(total["delivered"] / total["expected"], width)
+            axes.plot(
+                *line, color=color, linestyle=styles[group].linestyle if group else "-", label=group or "all runs"
+            )
         _percent_axis(axes)
         _legend(axes)
         data = pd.DataFrame(ratios).sort_index().reset_index(names="published_from_s")
         return _export(axes, "Delivery ratio by time of publication, for each run", data)
 
 
-def losses_of_runs(groups: Mapping[str, Mapping[str, pd.Series]]) -> Chart:
+def losses_of_runs(groups: Mapping[str, Mapping[str, pd.Series]], styles: Mapping[str, LineStyle]) -> Chart:
     """Draw a dot for each run and loss cause, and each group's mean, from the lost pairs by group, run and cause."""
     counts = pd.DataFrame({name: pairs for runs in groups.values() for name, pairs in runs.items()}).fillna(0)
     counts = counts.loc[counts.sum(axis=1).sort_values(ascending=False).index].astype(int)
     reasons = [name.replace("_", " ") for name in counts.index]
     with _axes("pairs not delivered in time, one dot per run", rows=reasons) as axes:
-        for index, ((group, runs), color) in enumerate(zip(groups.items(), cycle(GROUP_COLORS))):
+        for index, (group, runs) in enumerate(groups.items()):
+            color = _color(styles[group])
             ys = np.arange(len(counts)) + 0.5 * (index - (len(groups) - 1) / 2) / len(groups)
             values = counts[list(runs)].to_numpy()
-            axes.plot(values, ys, "o", color=color, markersize=4, alpha=0.6)
-            axes.plot(values.mean(axis=1), ys, "|", color=color, markersize=18, mew=2.5, label=group or "mean")
+            dots = axes.plot(values, ys, styles[group].marker, color=color, markersize=4, alpha=0.6)
+            dots[0].set_label(group or "run")
+            axes.plot(
+                values.mean(axis=1), ys, "|", color=color, markersize=18, mew=2.5, label=None if group else "mean"
+            )
         axes.set_xlim(left=0)
         _legend(axes)
         return _export(axes, "Pairs not delivered in time, by reason, for each run", counts.reset_index(names="reason"))
 
 
-def metric_of_runs(name: str, form: str, groups: Mapping[str, Mapping[int, float]]) -> Chart:
+def metric_of_runs(
+    name: str, form: str, groups: Mapping[str, Mapping[int, float]], styles: Mapping[str, LineStyle]
+) -> Chart:
     """Draw a dot for each run, and each group's mean with its 95 % interval, from the values by group and seed."""
     rows = [(group, seed, value) for group, runs in groups.items() for seed, value in runs.items()]
     data = pd.DataFrame(rows, columns=["side", "seed", "value"])
     time_unit = (1000, " (ms)") if data["value"].max() < 1 else (1, " (s)")
     factor, unit = {"share": (100, " (%)"), "seconds": time_unit}.get(form, (1, ""))
     with _axes(name + unit, rows=[group or "runs" for group in groups], height=1.5 + 0.4 * len(groups)) as axes:
-        for y, (runs, color) in enumerate(zip(groups.values(), cycle(GROUP_COLORS))):
+        for y, (group, runs) in enumerate(groups.items()):
+            color = _color(styles[group])
             mean = estimate(runs.values())
             axes.plot([value * factor for value in runs.values()], [y - 0.14] * len(runs), "o", color=color, alpha=0.55)
             axes.plot(np.multiply(mean.interval(form), factor), [y + 0.14] * 2, color=color, linewidth=2.5)
@@ -295,6 +307,11 @@ def _export(axes: Axes, description: str, data: pd.DataFrame | Mapping[str, Any]
         f'<svg role="img" aria-label="{html.escape(description)}" class="chart"{svg}',
         pd.DataFrame(data).to_csv(index=False, lineterminator="\n"),
     )
+
+
+def _color(style: LineStyle) -> str:
+    """Return the style's color, with the page's text color for black, which a dark page would hide."""
+    return INK if style.color == BLACK else style.color
 
 
 def _plot_shares(axes: Axes, x: np.ndarray, shares: np.ndarray, color: str, label: str | None = None) -> None:

@@ -16,7 +16,7 @@ from roamcast.analysis.io import means
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.metrics.registry import BY_KEY, with_counters
-from roamcast.analysis.report import charts, comparison_table
+from roamcast.analysis.report import charts, comparison_table, line_styles
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.text import SAFETY, Summary, format_estimate
 from roamcast.analysis.stats.compare import Comparison
@@ -47,10 +47,12 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], path: Path) -> None
     ]
     footnote = "Means have 95 % confidence intervals (Student's t) over the seeds that have a value."
     table = _Table("All metrics", ["metric", "mean", *(f"seed {seed}" for seed in summary.seeds)], rows, [footnote])
-    _write(path, summary.title, [RunGroup("", runs)], [table], summary.diagnostics)
+    _write(path, summary.title, [RunGroup("", runs)], [table], summary.diagnostics, line_styles.of_runs(runs))
 
 
-def write_comparison(comparisons: Sequence[Comparison], diagnostics: Sequence[Diagnostic], path: Path) -> None:
+def write_comparison(
+    comparisons: Sequence[Comparison], diagnostics: Sequence[Diagnostic], styles: line_styles.RunStyles, path: Path
+) -> None:
     """Write the report of a comparison. Raises AnalysisError."""
     groups = {group.label: group for pair in comparisons for group in (pair.left, pair.right)}
     tables = []
@@ -61,11 +63,16 @@ def write_comparison(comparisons: Sequence[Comparison], diagnostics: Sequence[Di
             _Table(comparison_table.title(pair), ["metric", *header[2:]], rows, comparison_table.conclusions(pair))
         )
     title = f"{comparisons[0].left.runs[0].name}: {' | '.join(groups)}"
-    _write(path, title, list(groups.values()), tables, diagnostics)
+    _write(path, title, list(groups.values()), tables, diagnostics, styles)
 
 
 def _write(
-    path: Path, title: str, groups: list[RunGroup], tables: list[_Table], diagnostics: Sequence[Diagnostic]
+    path: Path,
+    title: str,
+    groups: list[RunGroup],
+    tables: list[_Table],
+    diagnostics: Sequence[Diagnostic],
+    styles: line_styles.RunStyles,
 ) -> None:
     metrics = [BY_KEY[key] for key in LISTED if any(group.values(key) for group in groups)]
     runs = [
@@ -92,19 +99,22 @@ def _write(
         infos=[item for item in diagnostics if item.level == "info"],
         invalid=[f"{run}: {reason}" for group in groups for run in group.runs for reason in run.invalid_because],
         correct=not any(run["is_unsafe"] for run in runs),
-        charts=list(_draw_charts(groups)),
+        charts=list(_draw_charts(groups, styles)),
         has_groups=len(groups) > 1,
     )
     means.write_text(path, page)
 
 
-def _draw_charts(groups: list[RunGroup]) -> Iterator[tuple[str, str, charts.Chart]]:
+def _draw_charts(groups: list[RunGroup], run_styles: line_styles.RunStyles) -> Iterator[tuple[str, str, charts.Chart]]:
     """Yield the title, key and drawing of each chart that has data."""
+    styles = line_styles.distinguish(
+        {group.label: line_styles.shared_style(group.runs, run_styles) for group in groups}
+    )
     for key in PLOTTED:
         metric = BY_KEY[key]
         values = {group.label: group.values(key) for group in groups}
         if any(values.values()):
-            yield metric.name.capitalize(), key, charts.metric_of_runs(metric.name, metric.form, values)
+            yield metric.name.capitalize(), key, charts.metric_of_runs(metric.name, metric.form, values, styles)
     windows = [t for group in groups for run in group.runs for t in run.keys.get("run.window", (0.0,))]
     window = min(windows), max(windows)  # gives all runs the same bins
     bins: dict[str, dict[str, pd.DataFrame]] = {}
@@ -117,9 +127,9 @@ def _draw_charts(groups: list[RunGroup]) -> Iterator[tuple[str, str, charts.Char
             if len(counts := _count_by_time(run, window)):
                 bins.setdefault(group.label, {})[name] = counts
     if bins:
-        yield "Delivery over time", "delivery", charts.delivery_of_runs(bins, aggregate.bin_width(window))
+        yield "Delivery over time", "delivery", charts.delivery_of_runs(bins, aggregate.bin_width(window), styles)
     if any(len(lost) for runs in losses.values() for lost in runs.values()):
-        yield "Why pairs were lost", "losses", charts.losses_of_runs(losses)
+        yield "Why pairs were lost", "losses", charts.losses_of_runs(losses, styles)
 
 
 def _count_by_time(run: RunSummary, window: tuple[float, float]) -> pd.DataFrame:

@@ -1,4 +1,4 @@
-"""Comparisons as text, as a DataFrame, and as JSON, CSV or HTML files."""
+"""Comparisons as text, as a DataFrame, and as JSON, CSV, LaTeX or HTML files."""
 
 from __future__ import annotations
 
@@ -13,11 +13,14 @@ import pandas as pd
 
 from roamcast.analysis.io import means
 from roamcast.analysis.report import comparison_table
+from roamcast.analysis.report.line_styles import RunStyles
 from roamcast.analysis.report.text import notes_cell
 from roamcast.analysis.stats.compare import Comparison, MetricDifference
 from roamcast.analysis.stats.confidence import CONFIDENCE
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
+
+FORMATS = (*means.FORMATS, ".tex")
 
 
 @dataclass(frozen=True, repr=False)
@@ -25,7 +28,8 @@ class ComparisonReport:
     """The result of `Results.compare`. It prints as one table per comparison."""
 
     comparisons: Sequence[Comparison]
-    diagnostics: Sequence[Diagnostic] = ()
+    diagnostics: Sequence[Diagnostic]
+    styles: RunStyles
 
     def __repr__(self) -> str:
         tables = "\n\n".join(map(comparison_table.as_text, self.comparisons))
@@ -50,13 +54,20 @@ class ComparisonReport:
             for row in comparison.rows
         )
 
+    def to_latex(self) -> str:
+        """Return a `tabular` for the package booktabs, with the tests and warnings as comments."""
+        notes = "".join(f"% {one_line(item.format())}\n" for item in self.diagnostics)
+        return notes + comparison_table.as_latex(self.comparisons)
+
     def save(self, path: str | Path) -> None:
-        """Write a .json, .csv or .html file. Raises AnalysisError."""
-        means.check_name(path := Path(path))
+        """Write a .json, .csv, .tex or .html file. Raises AnalysisError."""
+        means.check_name(path := Path(path), FORMATS)
         if path.suffix == ".html":
             from roamcast.analysis.report import combined
 
-            combined.write_comparison(self.comparisons, self.diagnostics, path)
+            combined.write_comparison(self.comparisons, self.diagnostics, self.styles, path)
+        elif path.suffix == ".tex":
+            means.write_text(path, self.to_latex())
         elif path.suffix == ".json":
             documents = [self._document(comparison) for comparison in self.comparisons]
             means.write_text(path, json.dumps(documents if documents[1:] else documents[0], indent=1) + "\n")

@@ -1,8 +1,9 @@
-"""The title, cells and conclusions of one comparison, which its text and HTML forms share."""
+"""The title, cells and conclusions of one comparison, which its text, LaTeX and HTML forms share."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 
 from roamcast.analysis.metrics.registry import FORMS
 from roamcast.analysis.report.text import OBSERVED_BOUND, has_observed_bound
@@ -12,6 +13,11 @@ from roamcast.analysis.stats.groups import format_value
 from roamcast.topologies.errors import one_line
 
 MAX_KEYS = 6  # in a title
+_LATEX_ESCAPES = str.maketrans(
+    {character: f"\\{character}" for character in "&%$#_{}"}
+    | {character: f"${character}$" for character in "<>|"}
+    | {"\\": r"\textbackslash{}", "~": r"\~{}", "^": r"\^{}", "±": r"$\pm$"}
+)
 
 
 def title(comparison: Comparison) -> str:
@@ -67,6 +73,19 @@ def as_text(comparison: Comparison) -> str:
             "  ".join(f"{cell:{align}{width}}" for cell, align, width in zip(shown, "<<>>>><", widths)).rstrip()
         )
     return "\n".join(map(one_line, [title(comparison), *lines, "", *conclusions(comparison)]))
+
+
+def as_latex(comparisons: Sequence[Comparison]) -> str:
+    """Return one `tabular` with a block of rows for each comparison."""
+    lines = [r"% Needs \usepackage{booktabs}", r"\begin{tabular}{lrrrrl}"]
+    for index, comparison in enumerate(comparisons):
+        header, *rows = ([one_line(cell).translate(_LATEX_ESCAPES) for cell in row] for row in cells(comparison))
+        lines += [f"% {one_line(title(comparison))}", f"% {conclusions(comparison)[0]}"]
+        lines += [r"\midrule" if index else r"\toprule", " & ".join(header[1:]) + r" \\", r"\midrule"]
+        for row, (_, label, *values) in zip(comparison.rows, rows, strict=True):
+            name = label if label == OBSERVED_BOUND else row.metric.name.translate(_LATEX_ESCAPES)
+            lines.append(" & ".join([name, *(value.replace("-", "$-$") for value in values)]) + r" \\")
+    return "\n".join([*lines, r"\bottomrule", r"\end{tabular}", ""])
 
 
 def _cells(row: MetricDifference, comparison: Comparison) -> list[str]:

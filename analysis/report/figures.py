@@ -1,6 +1,7 @@
-"""Figures for papers: a metric's mean over seeds, or its paired difference, with 95 % confidence intervals.
+"""Figures for papers, drawn from the charts of stats/points.py.
 
-A figure is one column wide. Its lines differ in color, dashes and marker, so that it also works in black and white.
+A single panel is one column wide, and a row of panels spans a page. Lines differ in color, dashes and marker, so that a
+figure also works in black and white.
 """
 
 from __future__ import annotations
@@ -9,35 +10,34 @@ import io
 import math
 import textwrap
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import matplotlib
 import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from pandas.api.types import is_any_real_numeric_dtype
+from matplotlib.ticker import LogLocator
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.metrics.registry import BY_KEY, FORMS, UNITS, Metric
-from roamcast.analysis.quality.messages import enumerate_briefly
+from roamcast.analysis.metrics.registry import FORMS, find_metric
+from roamcast.analysis.report.line_styles import LineStyle, distinguish
 from roamcast.analysis.report.text import notes_cell
-from roamcast.analysis.stats.confidence import difference, estimate
+from roamcast.analysis.stats.points import Chart, format_x, is_ordered, value_label
 from roamcast.util.atomic_write import check_destination, write_atomic
 
 COLUMN_WIDTH = 3.5  # inches
-MAX_LINES = 8
-MAX_CATEGORIES = 30
-MAX_TICKS = 8
+PAGE_WIDTH = 7.16  # inches
+MAX_COLUMNS = 3
+MIN_TICK_GAP = 0.09  # of the axis; closer values of x do not get a tick each
+LOG_X_SPAN = 8  # the ratio of the largest value to the smallest, from which an axis is logarithmic by default
+LOG_Y_SPAN = 30
 LABEL_WIDTH = 24  # characters
-COLORS = ("#000000", "#0072B2", "#D55E00", "#009E73", "#7F3C8D", "#56B4E9", "#8C6D00", "#CC79A7")
-DASHES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (8, 2)), (0, (3, 1)), (0, (1, 1)))
-MARKERS = "os^Dv<>P"
 STYLE: Any = {
     "font.size": 8,
     "axes.labelsize": 8,
+    "axes.titlesize": 8,
     "xtick.labelsize": 7,
     "ytick.labelsize": 7,
     "legend.fontsize": 7,
@@ -56,29 +56,16 @@ STYLE: Any = {
     "pdf.fonttype": 42,
 }
 _ERROR_BARS: dict[str, Any] = {"capsize": 2, "elinewidth": 0.8, "capthick": 0.8}
-_Samples = dict[tuple[str, Any], dict[int, float]]  # (line, x) -> seed -> value
 
 
-@dataclass(frozen=True)
-class Chart:
-    """The data of a figure.
+class Appearance(NamedTuple):
+    """Labels and scales that replace the defaults. The y axis is the metric's, even in a sideways dot plot."""
 
-    Attributes:
-        points: Columns `line`, `x`, `mean`, `low`, `high` and `runs`, in the metric's unit. The interval's ends
-            `low` and `high` are NaN for a single run.
-        x: The name of the column on the x axis.
-        against: The baseline if the means are differences, otherwise None.
-        missing: Labels of the points for which no run has a value.
-        averaged: The scenario keys whose values were averaged within each point.
-    """
-
-    metric: Metric
-    points: pd.DataFrame
-    x: str
-    xlabel: str
-    against: str | None
-    missing: list[str]
-    averaged: Sequence[str] = ()
+    title: str | None = None
+    xlabel: str | None = None
+    xscale: str | None = None  # "linear" or "log"
+    ylabels: Mapping[str, str] = {}  # by metric
+    yscales: Mapping[str, str] = {}
 
 
 class _NotebookFigure(Figure):
@@ -88,99 +75,82 @@ class _NotebookFigure(Figure):
         return _render(self, "png", dpi=160)
 
 
-def summarize(
-    runs: pd.DataFrame,
-    metric: str = "ratio",
-    *,
-    x: str,
-    by: str | Sequence[str] = (),
-    against: str | None = None,
-    position: str | None = None,
-    xlabel: str | None = None,
-) -> Chart:
-    """Return the mean of a metric over seeds, for each value of `x` and each line.
+def by_metric(charts: Sequence[Chart], option: str, values: str | Sequence[str]) -> dict[str, str]:
+    """Assign an option's values to the charts' metrics: one to all, or one to each. Raises AnalysisError."""
+    metrics = list(dict.fromkeys(chart.metric.key for chart in charts))
+    values = [values] if isinstance(values, str) else list(values)
+    if len(values) not in (0, 1, len(metrics)):
+        raise AnalysisError(f"`{option}=`: found {len(values)} values; give one, or one each for {', '.join(metrics)}")
+    return dict(zip(metrics, values * len(metrics)))
 
-    Args:
-        runs: A row per run, or per run and bin, with the column `seed` and those named below. Rows that share a
-            point and a seed are averaged first, because they are not independent samples.
-        metric: The column to plot, which is a metric's key.
-        x: A column. Numbers and ordered categories give lines, and other values give a dot plot.
-        by: The columns whose values make a line each.
-        against: A line's label or a value of `x`. The chart then shows differences from it, paired by seed.
-        position: A measured column, such as `host_churn`. Each point is drawn at its own mean of that column.
-        xlabel: By default, the name of `position` or `x`.
 
-    Raises:
-        AnalysisError: A name is unknown, no run has a value, or there are too many lines.
+def draw(charts: Sequence[Chart], appearance: Appearance = Appearance(), ax: Axes | None = None) -> Figure:
+    """Return a figure with a panel per chart, which is not registered with pyplot, or else draw one chart into `ax`.
+
+    Panels of the same metric share their axis. Raises AnalysisError.
     """
-    by = [by] if isinstance(by, str) else list(by)
-    if metric not in BY_KEY:
-        raise AnalysisError(f"{metric}: unknown metric; give one such as ratio, latency_median or bytes_per_delivery")
-    for column in (metric, x, *by, position or x):
-        if column not in runs or runs[column].isna().all():
-            raise AnalysisError(f"{column}: no run has a value for it; choose another one")
-    samples = _group(runs, metric, x, by)
-    rows = _means(samples) if against is None else _differences(samples, against)
-    points = pd.DataFrame(rows, columns=["line", "x", "mean", "low", "high", "runs"]).astype({"x": runs[x].dtype})
-    empty = points[points["mean"].isna()]
-    missing = [f"{line}, {_label(x, value)}".removeprefix(", ") for line, value in zip(empty["line"], empty["x"])]
-    missing += [f"runs without {x}"] if runs[x].isna().any() else []
-    points = points.dropna(subset="mean", ignore_index=True)
-    if position is not None:
-        measured = _group(runs, position, x, by)
-        points["x"] = [estimate(measured[point].values()).mean for point in zip(points["line"], points["x"])]
-        if points["x"].isna().any():
-            raise AnalysisError(f"{position}: some settings have no value for this metric; choose another one")
-    _check_size(points, metric)
-    return Chart(BY_KEY[metric], points, position or x, xlabel or _axis_label(position or x), against, missing)
-
-
-def draw(chart: Chart) -> Figure:
-    """Return the chart as a Matplotlib figure, which is not registered with pyplot."""
-    points = chart.points.copy()
-    is_share = chart.metric.form == "share" and chart.against is None
-    if is_share:  # only total airtime can exceed 1
-        points["low"] = points["low"].clip(lower=0)
-        points["high"] = points["high"].where(points["mean"] > 1, points["high"].clip(upper=1))
-    factor, label = _scale(chart)
-    points[["mean", "low", "high"]] *= factor
+    if unknown := {appearance.xscale, *appearance.yscales.values()} - {None, "linear", "log"}:
+        raise AnalysisError(f'found the scale {unknown.pop()!r}; give "linear" or "log"')
+    styles = distinguish({line: chart.styles.get(line) for chart in charts for line in chart.points["line"]})
+    if ax is not None:
+        if len(charts) > 1:
+            raise AnalysisError(f"ax: found {len(charts)} panels for one Axes; give one metric, and no `panels=`")
+        _draw_metric([ax], charts, styles, appearance)
+        if appearance.title:
+            ax.set_title(appearance.title)
+        if any(styles):
+            ax.legend()
+        root = ax.get_figure(root=True)
+        assert root is not None
+        return root
+    metrics = list(dict.fromkeys(chart.metric.key for chart in charts))
+    if 1 < len(metrics) < len(charts):
+        rows = len(metrics)
+    else:
+        rows = math.ceil(len(charts) / MAX_COLUMNS)
+    columns = math.ceil(len(charts) / rows)
     with matplotlib.rc_context(STYLE):
-        figure = _NotebookFigure(figsize=(COLUMN_WIDTH, 2.5), layout="constrained")
-        axes = figure.subplots()
-        if is_vertical := _is_ordered(points["x"]):
-            _draw_lines(axes, points, is_measured=chart.x in BY_KEY)
-            axes.set(xlabel=chart.xlabel, ylabel=label)
-        else:
-            figure.set_figheight(_draw_dots(axes, points, chart.x))
-            axes.set(xlabel=label)
-        if chart.against is not None:
-            (axes.axhline if is_vertical else axes.axvline)(0, color="#555555", linewidth=0.7)
-        if is_share:  # around equal values, Matplotlib would extend the axis to 104 %
-            low, high = axes.get_ylim() if is_vertical else axes.get_xlim()
-            top = max(factor, points[["mean", "high"]].max(axis=None))
-            margin = 0.05 * (min(high, top) - max(low, 0.0))
-            (axes.set_ylim if is_vertical else axes.set_xlim)(max(low, -margin), min(high, top + margin))
-        if any(lines := list(points["line"].unique())):
-            columns = max(1, min(4, int((COLUMN_WIDTH - 0.2) / (0.55 + 0.062 * max(map(len, lines))))))
-            figure.set_figheight(figure.get_figheight() + 0.16 * math.ceil(len(lines) / columns))
-            figure.legend(loc="outside lower center", ncols=columns)
+        size = (COLUMN_WIDTH if columns == 1 else PAGE_WIDTH, rows * max(_height(chart, columns) for chart in charts))
+        figure = _NotebookFigure(figsize=size, layout="constrained")
+        grid = figure.add_gridspec(rows, columns)
+        for metric in metrics:
+            panels = {
+                figure.add_subplot(grid[index]): chart
+                for index, chart in enumerate(charts)
+                if chart.metric.key == metric
+            }
+            _draw_metric(list(panels), list(panels.values()), styles, appearance)
+        if len({tuple(chart.points["x"].unique()) for chart in charts}) == 1 and not is_ordered(charts[0].points["x"]):
+            for index, axes in enumerate(figure.axes):  # a row of dot plots names its categories once
+                axes.tick_params(labelleft=index % columns == 0)
+        if appearance.title:
+            figure.suptitle(appearance.title)
+        if any(styles):
+            _add_legend(figure)
     return figure
 
 
-def save(chart: Chart, stem: Path, notes: Sequence[object] = ()) -> list[Path]:
-    """Write STEM.svg, .pdf and .png, and the points with `notes` as STEM.csv. Raises AnalysisError."""
+def export(
+    charts: Sequence[Chart], stem: Path, notes: Sequence[object] = (), appearance: Appearance = Appearance()
+) -> dict[Path, bytes]:
+    """Return the contents of STEM.svg, .pdf and .png, and the points with `notes` as STEM.csv. Raises AnalysisError."""
+    table = pd.concat(
+        [chart.points.assign(metric=chart.metric.key, panel=chart.panel) for chart in charts], ignore_index=True
+    )
     try:
-        images = render_images(draw(chart), stem)
+        images = render_images(draw(charts, appearance), stem)
     except ValueError:
-        if not (labels := {text for text in map(str, [*chart.points["line"], *chart.points["x"]]) if "$" in text}):
+        texts = [*table["line"], *table["x"], *table["panel"], appearance.title, appearance.xlabel]
+        if not (labels := {text for text in map(str, [*texts, *appearance.ylabels.values()]) if "$" in text}):
             raise
         raise AnalysisError(
-            f"label: found {'; '.join(sorted(labels))}, with a formula that cannot be drawn; correct it in the study, "
+            f"label: found {'; '.join(sorted(labels))}, with a formula that cannot be drawn; correct it, "
             "or write \\$ for a dollar sign"
         ) from None
-    table = chart.points.assign(x=chart.points["x"].map(_format), notes="").rename(columns={"x": chart.x})
+    table = table[[*(name for name in ("metric", "panel") if table[name].nunique() > 1), *charts[0].points]]
+    table = table.assign(x=table["x"].map(format_x), notes="").rename(columns={"x": charts[0].x})
     table.loc[0, "notes"] = notes_cell(notes)
-    return write_files(images | {Path(f"{stem}.csv"): table.to_csv(index=False, lineterminator="\n").encode()})
+    return images | {Path(f"{stem}.csv"): table.to_csv(index=False, lineterminator="\n").encode()}
 
 
 def render_images(figure: Figure, stem: Path) -> dict[Path, bytes]:
@@ -209,82 +179,43 @@ def _render(figure: Figure, suffix: str, dpi: int = 300) -> bytes:
     return buffer.getvalue()
 
 
-def _group(runs: pd.DataFrame, metric: str, x: str, by: list[str]) -> _Samples:
-    labels = [", ".join(map(_label, by, values)) for _, *values in runs[by].itertuples()]
-    return {
-        (label, value): rows.groupby("seed")[metric].mean().dropna().to_dict()
-        for label, line in runs.groupby(np.array(labels, dtype=object), sort=False)
-        for value, rows in line.groupby(x, sort=_is_ordered(runs[x]), observed=True)
-    }
+def _draw_metric(
+    panels: Sequence[Axes], charts: Sequence[Chart], styles: Mapping[str, LineStyle], appearance: Appearance
+) -> None:
+    """Draw the charts of one metric, with the same unit, scale and limits."""
+    first = charts[0]
+    values = pd.concat(chart.points[["mean", "low", "high"]] for chart in charts)
+    factor, label = _unit(first, values["mean"])
+    values *= factor
+    is_share = first.metric.form == "share" and first.against is None
+    is_wide = first.against is None and not is_share and _spans(values["mean"], LOG_Y_SPAN)
+    is_log = appearance.yscales.get(first.metric.key, "log" if is_wide else "linear") == "log"
+    for axes, chart in zip(panels, charts, strict=True):
+        points = chart.points.copy()
+        points[["mean", "low", "high"]] *= factor
+        if is_ordered(points["x"]):
+            axis = "y"
+            _draw_lines(axes, points, styles, appearance.xscale, is_measured=find_metric(chart.x) is not None)
+            axes.set_xlabel(appearance.xlabel or chart.xlabel)
+        else:
+            axis = "x"
+            _draw_dots(axes, points, styles, chart)
+            axes.set_ylabel(appearance.xlabel or "")
+        if chart.panel:
+            axes.set_title(chart.panel)
+        if chart.against is not None:
+            (axes.axhline if axis == "y" else axes.axvline)(0, color="#555555", linewidth=0.7)
+        if is_log:
+            _set_log_scale(axes, axis, values["mean"])
+        limits = _limits(axes, axis, values, is_share, includes_zero=chart.against is not None)
+        axes.set(**{f"{axis}label": appearance.ylabels.get(chart.metric.key, label), f"{axis}lim": limits})
 
 
-def _means(samples: _Samples) -> list[tuple[Any, ...]]:
-    rows = []
-    for point, values in samples.items():
-        mean, half_width, count = estimate(values.values())
-        half_width = half_width if count > 1 else math.nan
-        rows.append((*point, mean, mean - half_width, mean + half_width, count))
-    return rows
-
-
-def _differences(samples: _Samples, against: str) -> list[tuple[Any, ...]]:
-    lines = list(dict.fromkeys(line for line, _ in samples if line))
-    xs = {_format(x): x for _, x in samples}
-    if against not in lines and against not in xs:
-        choices = enumerate_briefly(map(repr, [*lines, *xs]))
-        raise AnalysisError(f"{against}: neither a line nor a value on the x axis; give one of {choices}")
-    rows = []
-    for (line, x), values in samples.items():
-        point = (against, x) if against in lines else (line, xs[against])
-        if point != (line, x):
-            baseline = samples.get(point, {})
-            paired = difference(baseline, values, paired=True)
-            rows.append((line, x, paired.mean, paired.low, paired.high, len(baseline.keys() & values.keys())))
-    return rows
-
-
-def _check_size(points: pd.DataFrame, metric: str) -> None:
-    if points.empty:
-        raise AnalysisError(f"{metric}: no point has a value; a difference needs two settings with the same seeds")
-    categories = 0 if _is_ordered(points["x"]) else points["x"].nunique()
-    for count, limit, noun in (
-        (points["line"].nunique(), MAX_LINES, "lines"),
-        (categories, MAX_CATEGORIES, "settings"),
-    ):
-        if count > limit:
-            raise AnalysisError(
-                f"found {count} {noun} for one figure; at most {limit} can be told apart: choose another x axis, or "
-                "fewer runs"
-            )
-
-
-def _is_ordered(values: pd.Series) -> bool:
-    return bool(is_any_real_numeric_dtype(values) or getattr(values.dtype, "ordered", False))
-
-
-def _format(value: object) -> str:
-    return f"{value:.15g}" if isinstance(value, float) else str(value)
-
-
-def _label(column: str, value: object) -> str:
-    """Return a word as it is, and any other value with its column's name."""
-    if isinstance(value, str) and value and not value.startswith("["):
-        return value
-    name = column.replace("_", " ")
-    return f"no {name}" if pd.isna(value) is True else f"{name} {_format(value)}"
-
-
-def _axis_label(column: str) -> str:
-    if (metric := BY_KEY.get(column)) is None:
-        return column.replace("_", " ")
-    return f"{metric.name} ({UNITS[metric.form]})" if UNITS[metric.form] else metric.name
-
-
-def _scale(chart: Chart) -> tuple[float, str]:
+def _unit(chart: Chart, means: pd.Series) -> tuple[float, str]:
     """Return the factor from the metric's unit to the displayed unit, and the label of the value axis."""
     metric = chart.metric
     factor, unit, *_ = FORMS[metric.form]
-    if metric.form == "seconds" and chart.points["mean"].abs().max() < 1:
+    if metric.form == "seconds" and means.abs().max() < 1:
         factor = 1000
         unit = "ms"
     if metric.form == "share" and chart.against is not None:
@@ -293,44 +224,101 @@ def _scale(chart: Chart) -> tuple[float, str]:
     return factor, textwrap.fill(f"{name} ({unit.strip()})" if unit else name, 30)
 
 
-def _draw_lines(axes: Axes, points: pd.DataFrame, is_measured: bool) -> None:
+def _spans(values: pd.Series, ratio: float) -> bool:
+    return bool(values.min() > 0 and values.max() / values.min() >= ratio)
+
+
+def _set_log_scale(axes: Axes, name: str, values: pd.Series) -> None:
+    """Make the axis "x" or "y" logarithmic. If it must show zero, as for pause times, it is linear around zero."""
+    set_scale = axes.set_xscale if name == "x" else axes.set_yscale
+    axis = axes.xaxis if name == "x" else axes.yaxis
+    if values.min() > 0:
+        set_scale("log")
+        axis.set_major_locator(LogLocator(subs=(1,) if _spans(values, 100) else (1, 2, 5)))
+    else:
+        set_scale("symlog", linthresh=min(values[values != 0].abs(), default=1), linscale=0.5)
+    axis.set_major_formatter("{x:g}")
+    axis.set_minor_formatter("")
+
+
+def _limits(axes: Axes, name: str, values: pd.DataFrame, is_share: bool, includes_zero: bool) -> tuple[float, float]:
+    """Return limits for the axis "x" or "y" that show all means and intervals, but no impossible ticks."""
+    axis = axes.xaxis if name == "x" else axes.yaxis
+    low = values.min(axis=None)
+    high = values.max(axis=None)
+    if axis.get_scale() == "log":  # an interval may reach zero
+        low = max(low, values["mean"].min() / 3)
+    elif includes_zero:
+        low = min(low, 0)
+        high = max(high, 0)
+    if math.isclose(low, high):
+        spread = 0.05 * abs(high) or 1
+        low -= spread if low else 0
+        high += 0 if is_share and high + spread > 100 else spread
+    scale = axis.get_transform()
+    ends = scale.transform([low, high])
+    low, high = scale.inverted().transform(ends + 0.05 * np.ptp(ends) * np.array([-1, 1]))
+    return low, high
+
+
+def _draw_lines(
+    axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle], xscale: str | None, is_measured: bool
+) -> None:
     is_categorical = isinstance(points["x"].dtype, pd.CategoricalDtype)
     positions = (points["x"].cat.codes if is_categorical else points["x"]).astype(float)
-    ticks = sorted(set(positions))
-    is_log = not is_categorical and not is_measured and ticks[0] > 0 and ticks[-1] / ticks[0] >= 8
-    if is_log:
-        axes.set_xscale("log")
+    ticks = np.unique(positions)
+    is_geometric = not is_measured and _spans(positions, LOG_X_SPAN) and _spans(pd.Series(np.diff(ticks)), 3)
+    if not is_categorical and (xscale == "log" or (xscale is None and is_geometric)):
+        _set_log_scale(axes, "x", positions)
+    scale = axes.xaxis.get_transform()
+    span = np.ptp(scale.transform(ticks))
     lines = points.assign(x=positions).groupby("line", sort=False)
     for index, (label, line) in enumerate(lines):
         line = line.sort_values("x")
-        shift = (index - (len(lines) - 1) / 2) * 0.012  # keeps the error bars of different lines apart
-        xs = line["x"] * (ticks[-1] / ticks[0]) ** shift if is_log else line["x"] + shift * (ticks[-1] - ticks[0])
-        axes.errorbar(xs, line["mean"], _errors(line), label=label, linestyle=DASHES[index], **_style(index))
+        shift = (index - (len(lines) - 1) / 2) * 0.012 * span  # keeps the error bars of different lines apart
+        xs = scale.inverted().transform(scale.transform(line["x"].to_numpy()) + shift)
+        axes.errorbar(xs, line["mean"], _errors(line), label=label, **styles[label]._asdict(), **_ERROR_BARS)
     if is_categorical:
         names = list(map(str, points["x"].cat.categories))
         axes.set_xticks(range(len(names)), names, rotation=35, ha="right", rotation_mode="anchor")
-    elif len(ticks) <= MAX_TICKS and not is_measured:
+    elif not is_measured and (np.diff(scale.transform(ticks)) >= MIN_TICK_GAP * span).all():
         axes.set_xticks(ticks, [f"{tick:g}" for tick in ticks])
-        axes.minorticks_off()
+        axes.set_xticks([], minor=True)
     axes.margins(x=0.06)
 
 
-def _draw_dots(axes: Axes, points: pd.DataFrame, column: str) -> float:
-    """Draw a row for each value of x, and return the height that the figure needs, in inches."""
+def _draw_dots(axes: Axes, points: pd.DataFrame, styles: Mapping[str, LineStyle], chart: Chart) -> None:
+    """Draw a row for each value of x."""
     rows, values = pd.factorize(points["x"])
-    lines = points.assign(x=rows).groupby("line", sort=False)
-    for index, (label, line) in enumerate(lines):
-        ys = line["x"] + 0.7 * (index - (len(lines) - 1) / 2) / len(lines)
-        axes.errorbar(line["mean"], ys, xerr=_errors(line), label=label, linestyle="", **_style(index))
-    labels = [textwrap.fill(_label(column, value), LABEL_WIDTH) for value in values]
-    axes.set_yticks(range(len(labels)), labels)
-    axes.set_ylim(len(labels) - 0.5, -0.5)
+    offsets, lines = pd.factorize(points["line"])
+    points = points.assign(y=rows + 0.7 * (offsets - (len(lines) - 1) / 2) / len(lines))
+    for name, dots in points.groupby("line" if any(lines) else "x", sort=False):
+        style = (styles[name] if any(lines) else chart.styles.get(name) or styles[""])._replace(linestyle="")
+        axes.errorbar(dots["mean"], dots["y"], xerr=_errors(dots), label=name, **style._asdict(), **_ERROR_BARS)
+    axes.set_yticks(range(len(values)), _row_labels(points, chart.x))
+    axes.set_ylim(len(values) - 0.5, -0.5)
     axes.grid(axis="y", visible=False)
-    return 0.7 + len(labels) * (0.1 + 0.12 * max(len(lines), *(label.count("\n") + 1 for label in labels)))
 
 
-def _style(index: int) -> dict[str, Any]:
-    return {"color": COLORS[index], "marker": MARKERS[index], **_ERROR_BARS}
+def _row_labels(points: pd.DataFrame, column: str) -> list[str]:
+    return [textwrap.fill(value_label(column, value), LABEL_WIDTH) for value in points["x"].unique()]
+
+
+def _height(chart: Chart, columns: int) -> float:
+    """Return the height of a panel, in inches."""
+    if is_ordered(chart.points["x"]):
+        return 2.5 if columns < MAX_COLUMNS else 2.2
+    labels = _row_labels(chart.points, chart.x)
+    return 0.7 + len(labels) * (
+        0.1 + 0.12 * max(len(set(chart.points["line"])), *(label.count("\n") + 1 for label in labels))
+    )
+
+
+def _add_legend(figure: Figure) -> None:
+    handles = {label: handle for axes in figure.axes for handle, label in zip(*axes.get_legend_handles_labels())}
+    columns = max(1, int((figure.get_figwidth() - 0.2) / (0.55 + 0.062 * max(map(len, handles), default=0))))
+    figure.set_figheight(figure.get_figheight() + 0.16 * math.ceil(len(handles) / columns))
+    figure.legend(list(handles.values()), list(handles), loc="outside lower center", ncols=columns)
 
 
 def _errors(line: pd.DataFrame) -> np.ndarray:

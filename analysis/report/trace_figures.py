@@ -10,7 +10,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
-from roamcast.analysis.report.figures import COLORS, COLUMN_WIDTH, DASHES, STYLE, render_images, write_files
+from roamcast.analysis.report.figures import COLUMN_WIDTH, STYLE, render_images, write_files
+from roamcast.analysis.report.line_styles import COLORS, DASHES
 from roamcast.mobility.statistics import Legs, Network
 
 MAX_VECTOR_LEGS = 20_000  # legs; more are drawn as an image, so that SVG and PDF files stay small

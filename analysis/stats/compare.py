@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.metrics.registry import METRICS, Metric
+from roamcast.analysis.metrics.registry import BUILTIN_METRICS, Metric, require_metric, with_counters
 from roamcast.analysis.stats.confidence import CONFIDENCE, Difference, Estimate, difference, estimate, holm
 from roamcast.analysis.stats.groups import RunGroup, Runs, factors, format_value, group_runs, varying_keys
 from roamcast.diagnostics import Diagnostic
@@ -24,6 +24,8 @@ NOISE = "noise"
 EQUAL = "equal"
 CONSTANT = "constant"
 UNTESTED = "-"
+# Each further test weakens the others, through Holm's correction.
+MAIN_METRICS = ("ratio", "bound", "latency_mean", "latency_p99", "routing_load", "bytes_per_delivery")
 Pair = tuple[RunGroup, RunGroup]
 
 
@@ -118,14 +120,15 @@ def pair_sides(left: Runs, right: Runs) -> Pair:
     return RunGroup(left_label, left), RunGroup(right_label, right)
 
 
-def compare(pairs: Sequence[Pair]) -> list[Comparison]:
-    """Test every compared metric in every pair of groups."""
+def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]:
+    """Test the metrics `keys` in every pair of groups: by default the main ones, or "all". Raises AnalysisError."""
+    metrics = _select_metrics(RunGroup("", [run for pair in pairs for group in pair for run in group.runs]), keys)
     comparisons = []
     for left, right in pairs:
         shared = set(left.seeds) & set(right.seeds)
         # The settings of a study have the same seeds, except for failed runs.
         paired = shared == {*left.seeds, *right.seeds} or (bool(left.runs[0].setting) and len(shared) > 1)
-        comparisons.append(Comparison(left, right, paired, list(_differences(left, right, paired))))
+        comparisons.append(Comparison(left, right, paired, list(_differences(left, right, paired, metrics))))
     p_values = holm([row.difference.p for comparison in comparisons for row in comparison.rows])
     test_count = sum(not math.isnan(p) for p in p_values)
     adjusted = iter(p_values)
@@ -137,12 +140,33 @@ def compare(pairs: Sequence[Pair]) -> list[Comparison]:
     ]
 
 
-def _differences(left: RunGroup, right: RunGroup, paired: bool) -> Iterator[MetricDifference]:
-    for metric in (metric for metric in METRICS if metric.compared):
+def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
+    named = [require_metric(key) for key in keys if key != "all"]
+    for metric in named:
+        if not group.values(metric.key):
+            raise AnalysisError(f"{metric.key}: no run has a value for it; choose another one")
+    compared = [
+        metric
+        for metric in with_counters(key for run in group.runs for key in run.metrics)
+        if metric.compared and (metric.shown in ("always", "known") or any(group.values(metric.key).values()))
+    ]
+    if keys:
+        return list({metric.key: metric for metric in (compared if "all" in keys else []) + named}.values())
+    main = set(MAIN_METRICS)
+    if any(group.values("host_churn").values()):
+        main.add("ratio_all")
+    if any(run.value("middleware.system") for run in group.runs):  # airtime is the only known cost of another system
+        main.add("airtime_share")
+    return [metric for metric in compared if metric.key in main or metric not in BUILTIN_METRICS]
+
+
+def _differences(
+    left: RunGroup, right: RunGroup, paired: bool, metrics: Sequence[Metric]
+) -> Iterator[MetricDifference]:
+    for metric in metrics:
         a, b = left.values(metric.key), right.values(metric.key)
-        values = [*a.values(), *b.values()]
         shared = a.keys() & b.keys()
-        if not values or (metric.shown in ("some", "never") and not any(values)):
+        if not a and not b:
             continue
         if paired and shared:  # the means must cover the same seeds as their difference
             a, b = ({seed: sample[seed] for seed in sorted(shared)} for sample in (a, b))

@@ -125,6 +125,13 @@ def format_value(value: object) -> str:
     return "unset" if value is None else value if isinstance(value, str) else json.dumps(value, default=str)
 
 
+def spellings(value: object) -> list[str]:
+    """Return the texts that stand for a value, shortest first. The range [10, 10] can also be written as 10."""
+    if isinstance(value, list) and len(value) == 2 and value[0] == value[1]:
+        return [format_value(value[0]), format_value(value)]
+    return [format_value(value)]
+
+
 def check_runs(runs: Runs) -> list[Diagnostic]:
     """Return the runs' own diagnostics, with repeats condensed, and a warning if their versions differ."""
     if len(runs) == 1:
@@ -164,10 +171,10 @@ def _describe(run: RunSummary, key: str) -> str:
     value = run.value(key)
     section = key.partition(".")[0]
     name = key.rpartition(".")[2]
-    if isinstance(value, str) and value[:1].isalpha() and section != "sha256":
+    if isinstance(value, str) and (key == "label" or value[:1].isalpha()) and section != "sha256":
         return value
     if value is None and any(other.startswith(f"{key}[") for other in run.keys):
         return name  # a list of tables, which is empty in other runs
     if value in (None, []):
         return f"no {name if any(other.startswith(f'{section}.') for other in run.keys) else section}"
-    return f"{name}={format_value(value)}"
+    return f"{name}={spellings(value)[0]}"

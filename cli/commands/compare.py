@@ -13,6 +13,7 @@ HELP = "compare settings and separate real differences from noise"
 
 
 class Arguments(SelectionArguments):
+    metric: list[str]
     by: list[str]
     right: list[str]
     out: Path | None
@@ -20,6 +21,13 @@ class Arguments(SelectionArguments):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = "exit codes: 0 done; 2 the runs cannot be compared; 3 a run is not valid"
+    parser.add_argument(
+        "--metric",
+        action="append",
+        default=[],
+        metavar="KEY",
+        help="metric to test, or `all`; may be repeated (default: a few main ones, and those of plug-ins)",
+    )
     grouping = parser.add_mutually_exclusive_group()
     grouping.add_argument(
         "--by",
@@ -38,17 +46,23 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="runs for the right-hand side, if both sides have the same settings",
     )
     parser.add_argument(
-        "--out", type=Path, metavar="FILE", help="also write the numbers as .json or .csv, or a report as .html"
+        "--out",
+        type=Path,
+        metavar="FILE",
+        help="also write the numbers as .json or .csv, a LaTeX table as .tex, or a report as .html",
     )
     add_selection(parser)
 
 
 def run(args: Arguments) -> int:
     from roamcast.analysis.io import means
+    from roamcast.analysis.report.comparison import FORMATS
 
     if args.out is not None:
-        means.check_name(args.out)
-    report = load(args, args.paths).compare(args.by, other=load(args, args.right) if args.right else None)
+        means.check_name(args.out, FORMATS)
+    report = load(args, args.paths).compare(
+        args.by, other=load(args, args.right) if args.right else None, metrics=args.metric
+    )
     print_report(str(report))
     if args.out is not None:
         report.save(args.out)

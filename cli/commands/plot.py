@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Iterator
+from itertools import groupby
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from roamcast.cli.console import warn
 from roamcast.cli.results import SelectionArguments, add_selection, load
 
+if TYPE_CHECKING:
+    from roamcast.analysis.stats.points import Chart
+
 HELP = "plot metrics against a scenario key, churn, time, speed or distance, with 95 % intervals"
 OVER = ("time", "speed", "distance", "change")
+SCALES = ("linear", "log")
 
 
 class Arguments(SelectionArguments):
@@ -18,12 +25,22 @@ class Arguments(SelectionArguments):
     over: str | None
     by: list[str]
     against: str | None
+    panels: str | None
+    title: str | None
+    xlabel: str | None
+    ylabel: list[str]
+    xscale: str | None
+    yscale: list[str]
     out: Path | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--metric", action="append", default=[], metavar="KEY", help="metric to plot; repeat for more (default: ratio)"
+        "--metric",
+        action="append",
+        default=[],
+        metavar="KEY",
+        help="metric to plot; repeat for a panel each (default: ratio, latency_mean and routing_load)",
     )
     axis = parser.add_mutually_exclusive_group()
     axis.add_argument(
@@ -45,6 +62,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="draw a line for each value of this scenario key; may be repeated (default: all other keys that vary)",
     )
     parser.add_argument("--against", metavar="NAME", help="plot per-seed differences from this line or value of x")
+    parser.add_argument("--panels", metavar="KEY", help="draw a panel for each value of this scenario key")
+    parser.add_argument("--title", metavar="TEXT", help="title above the figure")
+    parser.add_argument("--xlabel", metavar="TEXT", help="label of the x axis")
+    parser.add_argument(
+        "--ylabel",
+        action="append",
+        default=[],
+        metavar="TEXT",
+        help="label of the metric's axis; repeat for each metric",
+    )
+    parser.add_argument("--xscale", choices=SCALES, help="scale of the x axis (default: depends on the values)")
+    parser.add_argument(
+        "--yscale",
+        action="append",
+        default=[],
+        choices=SCALES,
+        help="scale of the metric's axis; give one for all metrics, or repeat for each",
+    )
     parser.add_argument(
         "--out", type=Path, metavar="DIR", help="folder for the figures (default: a study's own, else the current one)"
     )
@@ -59,23 +94,36 @@ def run(args: Arguments) -> int:
     folder = args.out or (first if len(args.paths) == 1 and is_study(first) else Path())
     suffix = (f"-over-{args.over}" if args.over else "") + ("-difference" if args.against else "")
     results = load(args, args.paths)
-    charts = [
-        results.chart(metric, x=args.x, by=args.by, over=args.over, against=args.against)
-        for metric in dict.fromkeys(args.metric or ["ratio"])
-    ]
-    for chart in charts:
-        paths = figures.save(chart, folder / f"figure-{chart.metric.key}{suffix}", results.warnings)
-        counts = sorted({chart.points["runs"].min(), chart.points["runs"].max()})
+    charts = results.charts(args.metric, x=args.x, by=args.by, over=args.over, against=args.against, panels=args.panels)
+    ylabels = figures.by_metric(charts, "ylabel", args.ylabel)
+    yscales = figures.by_metric(charts, "yscale", args.yscale)
+    appearance = figures.Appearance(args.title, args.xlabel, args.xscale, ylabels, yscales)
+    panels = {key: list(group) for key, group in groupby(charts, lambda chart: chart.metric.key)}
+    if len(panels) > 1:
+        panels["panels"] = charts
+    files = {
+        name: figures.export(group, folder / f"figure-{name}{suffix}", results.warnings, appearance)
+        for name, group in panels.items()
+    }
+    figures.write_files({path: content for contents in files.values() for path, content in contents.items()})
+    for name, group in panels.items():
+        seeds = [count for chart in group for count in chart.points["runs"]]
         print(
-            f"{chart.metric.name}: {len(chart.points)} points, {' to '.join(map(str, counts))} seeds each, "
-            f"bars are 95 % intervals: {', '.join(map(str, paths))}"
+            f"{'all panels' if name == 'panels' else group[0].metric.name}: {len(seeds)} points, "
+            f"{' to '.join(map(str, sorted({min(seeds), max(seeds)})))} seeds each, "
+            f"bars are 95 % intervals: {', '.join(map(str, files[name]))}"
         )
-        if chart.averaged:
-            print(f"note: each point averages the values of {', '.join(chart.averaged)}; --where selects one")
-        if chart.missing:
-            print(f"note: not drawn because there is no value: {'; '.join(chart.missing)}")
-        if counts[0] == 1:
-            print("note: points with one seed have no interval")
+    for note in dict.fromkeys(note for chart in charts for note in _notes(chart)):
+        print(f"note: {note}")
     for warning in results.warnings:
         warn(warning)
     return 0
+
+
+def _notes(chart: Chart) -> Iterator[str]:
+    if chart.averaged:
+        yield f"each point averages the values of {', '.join(chart.averaged)}; --where selects one"
+    if chart.missing:
+        yield f"not drawn because there is no value of {chart.metric.key}: {'; '.join(chart.missing)}"
+    if chart.points["runs"].min() == 1:
+        yield "points with one seed have no interval"

@@ -42,6 +42,7 @@ RANGES: dict[str, tuple[float, float]] = {
     "depth": (0, 2**16),
     "unix_time": (0, 1e10),  # s of unix time: the year 2286
     **dict.fromkeys(("seconds", "detached_seconds", "airtime"), (0, MAX_UPTIME)),  # s
+    "amount": (-sys.float_info.max, sys.float_info.max),  # of a strategy's counter
     # values that come from other nodes
     **dict.fromkeys(("n", "published", "cost", "expected"), (-sys.float_info.max, sys.float_info.max)),
 }

@@ -34,7 +34,7 @@ def test_case_16_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch)
         path = log.write(Path(name))
         assert known(analyse(path).summary()) == wanted, name
         assert (path / "report.html").is_file(), name
-    [found] = analyse("plain").compare(other=analyse(path)).comparisons
+    [found] = analyse("plain").compare(other=analyse(path), metrics="all").comparisons
     assert {row.difference.mean for row in found.rows if row.difference.mean == row.difference.mean} == {0.0}
 
 

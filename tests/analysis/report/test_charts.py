@@ -10,7 +10,9 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis.report import charts
+from roamcast.analysis.report.line_styles import PALETTE
 
+STYLES = {f"node.reconcile = {index}": PALETTE[index] for index in range(6)}
 BINS = pd.DataFrame({"bin": [0.0, 200.0, 205.0], "expected": [1, 8, 8], "delivered": [0, 8, 4], "reachable": [1, 8, 8]})
 
 
@@ -30,7 +32,7 @@ def test_hops_have_integer_ticks(counts):
 def test_lines_cover_only_bins_with_events(return_axes):
     lines = [
         *charts.delivery_over_time(BINS, 5.0, (0.0, 210.0), "physical bound").lines,
-        *charts.delivery_of_runs({"": {"seed 1": BINS}}, 5.0).lines,
+        *charts.delivery_of_runs({"": {"seed 1": BINS}}, 5.0, {"": PALETTE[0]}).lines,
     ]
     points = [line.get_xydata().T for line in lines]
     assert [np.diff(x)[~np.isnan(y[1:] + y[:-1])].sum() for x, y in points] == [15] * 4
@@ -42,7 +44,7 @@ def test_lines_cover_only_bins_with_events(return_axes):
         lambda: charts.hops(pd.DataFrame({"hops": [1], "expected": [800_000]})),
         lambda: charts.latency(np.linspace(0.1, 0.9, 101)),
         lambda: charts.overhead(pd.DataFrame({"type": ["UNADVERTISE_COMMAND"], "bytes": [9e8]})),
-        lambda: charts.delivery_of_runs({f"node.reconcile = {index}": {"1": BINS} for index in range(6)}, 5.0),
+        lambda: charts.delivery_of_runs({label: {"1": BINS} for label in STYLES}, 5.0, STYLES),
     ],
 )
 def test_labels_fit_within_the_fixed_margins(return_axes, draw):

@@ -11,6 +11,7 @@ from scipy import stats
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report import figures
+from roamcast.analysis.stats.points import summarize
 
 RUNS = pd.DataFrame(
     {"reconcile": name, "pace": pace, "seed": seed, "ratio": 0.5 + 0.02 * math.sin(7 * seed + pace * len(name))}
@@ -27,14 +28,14 @@ def ratios(reconcile: str, pace: int) -> list[float]:
 
 
 def test_points_have_the_t_interval():
-    point = figures.summarize(RUNS, x="pace", by="reconcile").points.set_index(["line", "x"]).loc["timed", 2]
+    point = summarize(RUNS, x="pace", by="reconcile").points.set_index(["line", "x"]).loc["timed", 2]
     interval = stats.ttest_1samp(ratios("timed", 2), 0).confidence_interval()
     assert [point.low, point.high, point.runs] == pytest.approx([*interval, 3])
 
 
 @pytest.mark.parametrize(("against", "baseline"), [("path", ("path", 2)), ("20", ("timed", 20))])
 def test_differences_are_paired_by_seed(against, baseline):
-    chart = figures.summarize(RUNS.sample(frac=1, random_state=1), x="pace", by="reconcile", against=against)
+    chart = summarize(RUNS.sample(frac=1, random_state=1), x="pace", by="reconcile", against=against)
     point = chart.points.set_index(["line", "x"]).loc["timed", 2]
     interval = stats.ttest_rel(ratios("timed", 2), ratios(*baseline)).confidence_interval()
     assert [point.low, point.high] == pytest.approx(list(interval))
@@ -42,18 +43,18 @@ def test_differences_are_paired_by_seed(against, baseline):
 
 
 def test_rows_with_one_seed_are_one_sample():
-    assert figures.summarize(RUNS, x="pace").points["runs"].tolist() == [3, 3, 3]
+    assert summarize(RUNS, x="pace").points["runs"].tolist() == [3, 3, 3]
 
 
 def test_a_measured_column_positions_the_points():
-    chart = figures.summarize(RUNS.assign(host_churn=20 / RUNS["pace"] + RUNS["seed"]), x="pace", position="host_churn")
+    chart = summarize(RUNS.assign(host_churn=20 / RUNS["pace"] + RUNS["seed"]), x="pace", position="host_churn")
     assert chart.points["x"].tolist() == [22, 12, 3]
     assert chart.xlabel == "host churn (1/min)"
 
 
 def test_points_without_a_value_are_listed():
     runs = RUNS.assign(ratio=RUNS["ratio"].where(RUNS.index > 2))
-    assert figures.summarize(runs, x="pace", by="reconcile").missing == ["path, pace 1"]
+    assert summarize(runs, x="pace", by="reconcile").missing == ["path, pace 1"]
 
 
 @pytest.mark.parametrize(
@@ -67,7 +68,7 @@ def test_points_without_a_value_are_listed():
 )
 def test_errors(options, message):
     with pytest.raises(AnalysisError, match=message):
-        figures.summarize(RUNS, x="pace", **options)
+        summarize(RUNS, x="pace", **options)
 
 
 @pytest.mark.extended_after(2)
@@ -81,7 +82,7 @@ def test_errors(options, message):
     ],
 )
 def test_labels_fit_and_do_not_overlap(options):
-    figure = figures.draw(figures.summarize(RUNS, **options))
+    figure = figures.draw([summarize(RUNS, **options)])
     figure.draw_without_rendering()
     [axes] = figure.axes
     content = figure.get_tightbbox()
@@ -91,13 +92,14 @@ def test_labels_fit_and_do_not_overlap(options):
         assert not any(a.overlaps(b) for a, b in pairwise(label.get_window_extent() for label in labels))
     assert not any(legend.get_window_extent().overlaps(axes.bbox) for legend in figure.legends)
     assert ("(points)" if "against" in options else "(%)") in axes.get_xlabel() + axes.get_ylabel()
-    assert len({bars[0].get_marker() for bars in axes.containers}) == len(axes.containers)
+    if "by" in options:
+        assert len({bars[0].get_marker() for bars in axes.containers}) == len(axes.containers)
 
 
 @pytest.mark.parametrize("x", ["pace", "setting"])
 @pytest.mark.parametrize("value", [0.0, 1.0])
 def test_the_axis_of_a_share_has_no_impossible_ticks(x, value):
-    [axes] = figures.draw(figures.summarize(RUNS.assign(ratio=value), x=x)).axes
+    [axes] = figures.draw([summarize(RUNS.assign(ratio=value), x=x)]).axes
     axis = axes.yaxis if x == "pace" else axes.xaxis
     low, high = axis.get_view_interval()
     assert low < 100 * value < high
@@ -107,14 +109,14 @@ def test_the_axis_of_a_share_has_no_impossible_ticks(x, value):
 @pytest.mark.parametrize(("values", "length"), [([0.9], 0), ([0.8, 0.9, 1.0], 34.8), ([1.4, 1.5, 1.6], 49.7)])
 def test_error_bars_end_at_100_percent_unless_the_mean_is_higher(values, length):
     runs = pd.DataFrame({"pace": 1, "seed": range(len(values)), "airtime_share": values})
-    [axes] = figures.draw(figures.summarize(runs, "airtime_share", x="pace")).axes
+    [axes] = figures.draw([summarize(runs, "airtime_share", x="pace")]).axes
     assert math.dist(*axes.collections[0].get_segments()[0]) == pytest.approx(length, abs=0.1)
 
 
 @pytest.mark.extended
 def test_saved_files_are_reproducible(tmp_path):
-    chart = figures.summarize(RUNS.assign(pace=RUNS["pace"] + 2.0**20), x="pace", by="reconcile")
-    first, second = ([path.read_bytes() for path in figures.save(chart, tmp_path / name, ["a, note"])] for name in "ab")
+    chart = summarize(RUNS.assign(pace=RUNS["pace"] + 2.0**20), x="pace", by="reconcile")
+    first, second = (list(figures.export([chart], tmp_path / name, ["a, note"]).values()) for name in "ab")
     svg, pdf, png, csv = first
     assert first == second
     assert b"<svg" in svg
@@ -122,4 +124,4 @@ def test_saved_files_are_reproducible(tmp_path):
     assert png.startswith(b"\x89PNG")
     assert csv.startswith(b"line,pace,mean,low,high,runs,notes\npath,1048577,0.")
     assert b'"a, note"' in csv
-    assert figures.draw(chart)._repr_png_().startswith(b"\x89PNG")
+    assert figures.draw([chart])._repr_png_().startswith(b"\x89PNG")

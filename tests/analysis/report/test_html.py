@@ -30,6 +30,7 @@ def test_a_field_run_has_no_map_bound_or_partitions(tmp_path):
     text = html.render(analyse_run(log.write(tmp_path / "run")))
     playback = playback_data(text)
     assert '<p id="no-map">Host positions were not recorded, so there is no map.</p>' in text
+    assert text.index('class="cards"') < text.index('<h2 id="map-title"') == text.index("<h2")
     assert 'id="map"' not in text
     assert "there is no physical bound" in text
     assert "Ratio to the bound" not in text

@@ -1,9 +1,11 @@
 """The default axis and lines of a figure, and `roamcast plot`."""
 
+import pandas as pd
 import pytest
+from matplotlib.figure import Figure
 
 from roamcast.analysis import Results, load
-from tests.analysis.support.summaries import samples, write_grid
+from tests.analysis.support.summaries import pause_study, samples, write_grid
 from tests.support.command import here
 
 
@@ -53,6 +55,7 @@ def test_the_command_writes_into_the_studys_folder(results, tmp_path):
         (["--x", "uptim"], "uptim: not a scenario key"),
         (["--x", "uptime", "--over", "time"], "--over: not allowed with"),
         (["--against", "nobody"], "nobody: neither a line nor a value"),
+        (["--ylabel", "a", "--ylabel", "b"], "--ylabel: found 2 values"),
         (["--where", "uptime"], "--where: found"),
     ],
 )
@@ -70,3 +73,72 @@ def test_each_line_has_its_own_measured_positions():
         for speed in (2.0, 20.0)
     ]
     assert list(Results(runs).chart(x="link_churn").points.x) == [2, 20, 1, 10]
+
+
+@pytest.mark.parametrize(
+    "key, values, positions, label",
+    [
+        ("pause", [[0, 0], [10, 10]], [0, 10], "pause time (s)"),
+        ("speed", [[1, 5], [1, 20]], [5, 20], "maximum speed (m/s)"),
+        ("speed", [[1, 20], [5, 20]], [1, 5], "minimum speed (m/s)"),
+        ("speed", [[1, 3], [5, 15]], [2, 10], "speed, middle of the range (m/s)"),
+        ("speed", [[1, 9], [4, 6]], ["speed=[1, 9]", "speed=[4, 6]"], "mobility.speed"),
+        ("area", [[500, 300], [900, 300]], [500, 900], "width of the area (m)"),
+        ("area", [[1500, 300], [2200, 600]], [0.45, 1.32], "area (km²)"),
+    ],
+)
+def test_ranges_give_a_numeric_axis_unless_two_would_coincide(key, values, positions, label):
+    chart = Results([samples([1], {f"mobility.{key}": value})[0] for value in values]).chart()
+    assert list(chart.points.x) == positions
+    assert chart.xlabel == label
+
+
+def test_a_range_of_one_value_is_selected_by_that_value():
+    results = Results(pause_study())
+    assert len(results.where(mobility_pause=30)) == len(results.where(pause=[30, 30])) == 12
+    assert len(results.where(pause=[0, 30])) == 24
+
+
+def test_labeled_settings_are_the_curves():
+    chart = Results(pause_study()).chart()
+    assert chart.x == "mobility.pause"
+    assert list(chart.points.line.unique())[:3] == ["Tree, range=100", "Tree, range=200", "Flooding, range=100"]
+
+
+def test_the_default_figure_has_the_classic_panels():
+    figure = Results(pause_study()).where(range=100).plot()
+    labels = [axes.get_ylabel() for axes in figure.axes]
+    assert labels == ["packet delivery ratio (%)", "mean end-to-end delay (s)", "normalized routing load"]
+    assert [axes.get_yscale() for axes in figure.axes[:2]] == ["linear", "log"]
+    assert [text.get_text() for text in figure.legends[0].texts] == ["Tree", "Flooding", "Mine"]
+
+
+def test_a_drawn_interval_has_no_negative_delays():
+    assert set(Results(pause_study()).chart("latency_mean").points.low) == {0}
+
+
+def test_the_panels_of_a_key_share_their_axis():
+    near, far = Results(pause_study()).plot("ratio", panels="range").axes
+    assert [near.get_title(), far.get_title()] == ["range=100", "range=200"]
+    assert near.get_ylim() == far.get_ylim()
+    assert far.containers[0][0].get_ydata() == pytest.approx([51.5] * 3)
+
+
+def test_labels_and_log_scales_in_the_users_own_axes():
+    figure = Figure()
+    axes = figure.subplots()
+    options = {"title": "T", "xlabel": "X", "ylabel": "Y", "xscale": "log", "yscale": "log"}
+    assert Results(pause_study()).plot(ax=axes, **options) is figure
+    assert [axes.get_title(), axes.get_xlabel(), axes.get_ylabel(), axes.get_yscale()] == ["T", "X", "Y", "log"]
+    assert axes.get_xscale() == "symlog"
+    assert axes.get_xlim()[0] < 0  # the pause time 0 is drawn
+
+
+@pytest.mark.extended
+def test_the_command_writes_each_metric_and_all_panels(results, tmp_path):
+    options = "--metric ratio --metric host_churn --panels label --ylabel PDR --ylabel Churn --title Mine"
+    assert here("plot", ".", *options.split(), cwd=tmp_path).returncode == 0
+    assert "<!-- Churn -->" in (tmp_path / "figure-host_churn.svg").read_text()
+    assert "<!-- Mine -->" in (tmp_path / "figure-panels.svg").read_text()
+    points = pd.read_csv(tmp_path / "figure-panels.csv").set_index(["metric", "panel", "churn.uptime"])
+    assert points["mean"]["ratio", "new", 60] == pytest.approx(0.6)

@@ -16,7 +16,7 @@ PATH = {"node.reconcile": "path"}
 
 
 def compare(left, right, metric="ratio", first_seed=1):
-    return Results(samples(left, {}, metric) + samples(right, PATH, metric, first_seed)).compare()
+    return Results(samples(left, {}, metric) + samples(right, PATH, metric, first_seed)).compare(metrics="all")
 
 
 def rows(report):
@@ -132,3 +132,36 @@ def test_the_command_writes_json_and_csv(tmp_path):
     for name in ("x.txt", "runs.csv"):
         result = here("compare", ".", "--out", name, cwd=tmp_path)
         assert (result.returncode, result.stdout) == (2, "")
+
+
+def test_only_the_main_metrics_are_tested_unless_others_are_named():
+    right = [{"ratio": 0.9, "merges": 3}, {"ratio": 0.8, "merges": 4}]
+    results = Results(samples([1, 1]) + samples(right, PATH))
+    main = ["ratio", "bound", "latency_mean", "latency_p99", "routing_load", "bytes_per_delivery"]
+    assert list(rows(results.compare()).index) == main
+    assert results.compare().comparisons[0].test_count == 1
+    assert results.compare(metrics="all").comparisons[0].test_count == 2
+    assert list(rows(results.compare(metrics=["merges", "bytes"])).index) == ["merges", "bytes"]
+    with pytest.raises(AnalysisError, match="merge: unknown metric; give one such as merges"):
+        results.compare(metrics="merge")
+
+
+def test_the_command_writes_latex(tmp_path):
+    write_grid(tmp_path)
+    assert (
+        here("compare", ".", "--by", "label", "--metric", "host_churn", "--out", "x.tex", cwd=tmp_path).returncode == 0
+    )
+    assert (tmp_path / "x.tex").read_text().count("host churn & ") == 3
+
+
+def test_latex_is_escaped():
+    results = Results(samples([0.5, 0.6]) + samples([0.4, 0.5], {"node.reconcile": "a_b&c"}))
+    assert [line for line in results.compare(metrics="ratio").to_latex().splitlines() if line[0] != "%"] == [
+        r"\begin{tabular}{lrrrrl}",
+        r"\toprule",
+        r" & timed & a\_b\&c & difference [95\% CI] & p &  \\",
+        r"\midrule",
+        r"packet delivery ratio & 55 $\pm$ 64 \% & 45 $\pm$ 64 \% & $-$10 &  & constant \\",
+        r"\bottomrule",
+        r"\end{tabular}",
+    ]

@@ -41,3 +41,21 @@ def write_grid(folder):
     table = study_table.Table([study_table.Column(key, "", "", "a key") for key in rows[0].values], rows)
     study_table.write(folder, table)
     return table
+
+
+def pause_study():
+    """Return the runs of three labeled protocols at three pause times, with two ranges and two seeds."""
+    return [
+        run
+        for index, (label, strategy) in enumerate({"Tree": "subscription", "Flooding": "flood", "Mine": "mine"}.items())
+        for pause in (0.0, 30.0, 120.0)
+        for radius in (100.0, 200.0)
+        for run in samples(
+            [
+                {"ratio": radius / 400 + seed / 100, "latency_mean": seed * 10.0**-index, "routing_load": pause + seed}
+                for seed in (1, 2)
+            ],
+            {"node.strategy": strategy, "node.lease": index, "mobility.pause": [pause, pause], "radio.range": radius},
+            setting=f"{label}: pause={pause:g}, range={radius:g}",
+        )
+    ]

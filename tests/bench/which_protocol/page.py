@@ -11,12 +11,14 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from roamcast.analysis.metrics.registry import BY_KEY, HIGHER
-from roamcast.analysis.report.figures import COLORS, DASHES, MARKERS, STYLE
+from roamcast.analysis.report.figures import STYLE
+from roamcast.analysis.report.line_styles import protocol_style
 from roamcast.analysis.report.text import SAFETY, format_estimate, format_value
 from roamcast.analysis.stats.confidence import Estimate, difference, estimate
 from tests.bench.which_protocol.design import AXES, CONDITIONS, LABELS, METRICS, PROTOCOLS, SCENARIOS, SYSTEMS
 from tests.bench.which_protocol.measure import Sample
 
+STYLE_NAMES = {"tree": "timed", "flooding": "counter_flood", "roamcast": "adaptive"}
 FIGURES = "figures/which-protocol"
 MIN_DELIVERY_GAP, MIN_SAVING = 0.005, 0.1  # smaller differences are ties
 Data = Mapping[str, list[Sample]]  # by protocol or system
@@ -134,7 +136,7 @@ def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name
         for k, (part, samples) in enumerate(data.items()):
             estimates = [_estimate(samples, condition, metric) for condition in points.values()]
             means, low, high = factor * np.array([(one.mean, *one.interval(form)) for one in estimates]).T
-            style = {"color": COLORS[k], "marker": MARKERS[k], "linestyle": DASHES[k] if lines else "none"}
+            style = protocol_style(STYLE_NAMES.get(part, part))._asdict() | ({} if lines else {"linestyle": "none"})
             shift = (0.06 if lines else 0.2) * (k - (len(data) - 1) / 2)
             axes.errorbar(x + shift, means, [means - low, high - means], label=LABELS[part], elinewidth=0.7, **style)
             all_means += [*means[means > 0]]
