@@ -133,6 +133,14 @@ def late_starters(faults: Iterable[AnyFault]) -> set[int]:
     return {host for host, action in first.items() if action == "start"}
 
 
+def final_departures(movement: Movement) -> Iterator[tuple[float, int]]:
+    """Yield (time in s, host) for each host that leaves the movement for good."""
+    for host, trajectory in enumerate(movement.trajectories):
+        ends = [end for _, end in _presence_periods(trajectory, movement.duration)]
+        if ends and ends[-1] < movement.duration:
+            yield ends[-1], host
+
+
 def _presence_periods(trajectory: Trajectory, duration: float) -> Iterator[tuple[float, float]]:
     """Return the periods (s) in which a host is present, with adjacent periods merged."""
     borders: list[float] = []

@@ -74,7 +74,7 @@ def check_time_span(key: str, first: float, last: float, duration: float) -> Ite
 
 def check_disagreements(table: pa.Table) -> Iterator[Diagnostic]:
     """Summarize the table `disagreements`, without its counts by message type."""
-    # A crash loses the node's last traffic record, so a surplus of frames is normal under churn.
+    # A power cut loses a real node's last traffic record, so a surplus of frames is normal.
     unexpected = (
         row for row in table.to_pylist() if row["frames"] < row["records"] or not row["what"].endswith("sent")
     )

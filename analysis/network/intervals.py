@@ -58,7 +58,7 @@ def build_intervals(tables: Tables, end: float, truncated: pd.DataFrame | None =
         contacts=_contacts(radio),
         tree_links=_tree_links(ends, uptime),
         tree_ends=_tree_ends(ends, uptime),
-        requested=_without_lapses(requested, subscribed, uptime),
+        requested=_until_departure(_without_lapses(requested, subscribed, uptime), tables["host_left"]),
         registered=_registered(requested, subscribed, uptime),
     )
 
@@ -185,6 +185,13 @@ def _without_lapses(requested: pd.DataFrame, subscribed: pd.DataFrame, uptime: p
         if up <= down:
             rows.append((node, client, hash_, up, down))
     return pd.DataFrame(rows, columns=requested.columns).astype(requested.dtypes)
+
+
+def _until_departure(requested: pd.DataFrame, departures: pd.DataFrame) -> pd.DataFrame:
+    """End the subscriptions of each host that left the movement for good, such as a car that drove off the map."""
+    left = dict(iter_rows(departures, "host", "t"))
+    ends = [max(up, min(down, left.get(node, down))) for node, up, down in iter_rows(requested, "node", "up", "down")]
+    return requested.assign(down=np.array(ends, dtype=float))
 
 
 def _registered(requested: pd.DataFrame, subscribed: pd.DataFrame, uptime: pd.DataFrame) -> pd.DataFrame:

@@ -111,10 +111,14 @@ class Node:
     def stop(self) -> None:
         self.thaw()
         self._input(partial(daemon.shut_down, self._env, self._broker, self._control))
-        self.crash()
+        self._close()
 
     def crash(self) -> None:
-        """End the node without a word to its neighbors. Its records so far are kept."""
+        """End the node without a word to its neighbors. Its records and traffic counts so far are kept."""
+        self._input(self._broker.flush_records)
+        self._close()
+
+    def _close(self) -> None:
         self._env.callbacks.close()
         self._control.callbacks.close()
 

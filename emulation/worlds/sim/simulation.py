@@ -132,7 +132,9 @@ class Simulation:
 
     def crash(self, host: int) -> None:
         """Stop a node at once, without notifying its neighbors."""
-        if self.brokers[host] is not None:
+        broker = self.brokers[host]
+        if broker is not None:
+            broker.flush_records()  # the counters belong to the measurement, which does not crash
             self._shut_down(host, "crash", self.medium.host_down)
 
     def flush_records(self) -> None:
