@@ -114,10 +114,16 @@ def transmissions(frames: DataFrame) -> DataFrame:
         for count in ("initial", "repeated", "reported")
         for name, value in measures.items()
     }
+    sums["original_airtime"] = "sum(int(original) * estimated_airtime)"
+    sums["reported_original_airtime"] = "sum(if(reported IS NULL, NULL, estimated_airtime))"
     return _aggregate(
-        _aggregate(valid, [*keys, "capture", "host"], **sums, first="min(time)", last="max(time)"),
+        _aggregate(
+            valid, [*keys, "capture", "host"], **sums, wireless="any(wireless)", first="min(time)", last="max(time)"
+        ),
         keys,
         **{name: f"greatest(max(initial_{name}) + max(repeated_{name}), sum(reported_{name}))" for name in measures},
+        first_attempt_airtime="greatest(max(original_airtime), sum(reported_original_airtime))",
+        wireless="any(wireless)",
         first="min(first)",
         last="max(last)",
         captured_by_sender="any(host = sender)",
@@ -126,7 +132,11 @@ def transmissions(frames: DataFrame) -> DataFrame:
 
 
 def airtime(transmissions: DataFrame) -> DataFrame:
-    """Return messages, bytes and airtime (s) by message type. Messages share their frame's airtime by size."""
+    """Return messages, bytes and airtime (s) by message type. Messages share their frame's airtime by size.
+
+    `airtime` includes the radio's retries, and is null unless 802.11 captures show them.
+    `first_attempt_airtime` omits them.
+    """
     messages = transmissions.selectExpr("*", "explode_outer(messages) AS message")
     totals = _aggregate(
         messages,
@@ -134,11 +144,14 @@ def airtime(transmissions: DataFrame) -> DataFrame:
         messages="sum(attempts)",
         bytes="sum(coalesce(attempts * message.bytes, frame_bytes))",
         airtime="round(sum(airtime * coalesce(message.bytes / bytes, 1)), 9)",  # the order of summation varies
+        first_attempt_airtime="round(sum(first_attempt_airtime * coalesce(message.bytes / bytes, 1)), 9)",
+        wireless="every(wireless)",
     )
     families = ", ".join(f"'{spec.name}', '{spec.family}'" for spec in wire_schema.messages().values())
     family = f"try_element_at(map({families}), type) AS family"
     share = "try_divide(airtime, sum(airtime) OVER (PARTITION BY run_id)) AS share"
-    return totals.selectExpr("run_id", "type", family, "messages", "bytes", "airtime", share)
+    times = ("first_attempt_airtime", "if(wireless, airtime, NULL) AS airtime")
+    return totals.selectExpr("*", share).selectExpr("run_id", "type", family, "messages", "bytes", *times, "share")
 
 
 def links(frames: DataFrame) -> DataFrame:

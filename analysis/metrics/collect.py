@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from roamcast.analysis.metrics import aggregate, facts, overhead, recovery, registry
+from roamcast.analysis.metrics import aggregate, energy, facts, overhead, recovery, registry
 from roamcast.analysis.network import outages, roaming, tree, uptime
 
 if TYPE_CHECKING:
@@ -53,6 +53,7 @@ def _overhead(result: RunResult) -> Iterator[object]:
         return facts.Sent(result.deliveries["remote"], messages, size, host_seconds, control)
 
     yield total(sent)
+    yield energy.energy_facts(run.scenario.get("radio", {}), result.traffic, total(sent))
     yield facts.Families({family: total(sent[sent["family"] == family]) for family in registry.FAMILIES})
     yield facts.Cost(
         normalized=overhead.cost(sent, run.treeless),
@@ -61,6 +62,7 @@ def _overhead(result: RunResult) -> Iterator[object]:
         misrouted=result.misrouted["misrouted"],
         duplicates=math.nan if run.treeless else result.deliveries["duplicates"],
         airtime=result.traffic["airtime"],
+        retry_airtime=result.traffic["retry_airtime"],
         seconds=run.ended,
     )
     yield overhead.protocol_facts(result.ingest.counts, sent)

@@ -122,7 +122,16 @@ class Cost(NamedTuple):
     misrouted: int  # of these
     duplicates: float  # nan for a flood, whose nodes do not record them
     airtime: float  # s; nan on real radios
+    retry_airtime: float  # s, part of `airtime`
     seconds: float  # over which all this was counted
+
+
+class Energy(NamedTuple):
+    """The energy (J) of all radios in the whole run."""
+
+    total: float
+    above_idle: float  # the part that traffic causes
+    deliveries: float  # as in Sent
 
 
 class AfterWarmUp(NamedTuple):

@@ -21,7 +21,7 @@ from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
-from roamcast.analysis.metrics import aggregate, flows, overhead
+from roamcast.analysis.metrics import aggregate, energy, flows, overhead
 from roamcast.analysis.metrics.facts import AfterWarmUp, Cost, LatencyParts, Repairs, Safety, Sent
 from roamcast.analysis.metrics.registry import compute_metrics
 from roamcast.analysis.network import roaming, tree
@@ -148,6 +148,7 @@ class MetricsCollector:
             Safety(**{name: totals.safety.counts[name] for name in PROPERTIES}),
             sent,
             cost,
+            energy.energy_facts(dict(self._scenario.radio), overhead.totals(self._sums()), sent),
             AfterWarmUp(*self._overhead(self._results[1].totals, skip_warm_up=True)),
             overhead.counter_facts(self._sums()["counted"]),
             overhead.protocol_facts(self.counts, overhead.by_type(self._sums())),
@@ -170,6 +171,7 @@ class MetricsCollector:
             self._arrivals(since) if skip_warm_up else (totals.counts["remote"], self.counts["duplicate"])
         )
         host_seconds = total_uptime(self._intervals.uptime, start, end)
+        traffic = overhead.totals(sums)
         control = overhead.control_messages(sent)
         return Sent(deliveries, int(sent["messages"].sum()), int(sent["bytes"].sum()), host_seconds, control), Cost(
             normalized=overhead.cost(sent, self.treeless),
@@ -177,7 +179,8 @@ class MetricsCollector:
             event_messages=totals.counts["sent"],
             misrouted=totals.counts["misrouted"],
             duplicates=math.nan if self.treeless else duplicates,
-            airtime=overhead.totals(sums)["airtime"],
+            airtime=traffic["airtime"],
+            retry_airtime=traffic["retry_airtime"],
             seconds=end - start,
         )
 

@@ -14,6 +14,8 @@ from roamcast.topologies.schema.radio import AnyRadio
 class Channel(ABC):
     """Decides which hosts sense a transmission, and which can decode it. Times are in s."""
 
+    busy_time: float  # for which hosts sent or sensed frames, summed; overlaps count once. The medium resets it.
+
     @abstractmethod
     def senses(self, host: int, now: float) -> bool:
         """Return whether the host has sensed a frame within the last DIFS. Sensing takes one slot."""
@@ -59,6 +61,7 @@ class DiskChannel(Channel):
         self._on_air = [silence] * count  # by host: the audible transmission that ends last
         self._busy_since = [-1.0] * count  # when each host's channel last ceased to be idle for DIFS
         self._sent = [0.0] * count  # s
+        self.busy_time = 0.0
 
     def senses(self, host: int, now: float) -> bool:
         return self._busy_since[host] + self._slot - ROUNDING <= now < self._on_air[host].end + self._difs - ROUNDING
@@ -74,6 +77,7 @@ class DiskChannel(Channel):
         now = transmission.start
         end = transmission.end
         self._sent[sender] += end - now
+        self.busy_time += (end - now) * (1 + len(transmission.receivers))
         receivers = transmission.receivers if self._carrier_sense else ()
         on_air = self._on_air
         busy_since = self._busy_since
@@ -83,6 +87,7 @@ class DiskChannel(Channel):
             if heard.end <= idle_before:
                 busy_since[host] = now
             elif heard.end > now:
+                self.busy_time -= min(heard.end, end) - now
                 heard.mark_collision(host)
                 transmission.mark_collision(host)
                 if heard.end > end:

@@ -120,6 +120,8 @@ class Medium:
         self.counts = dict.fromkeys(COUNTS, 0)
         self.receptions = 0  # in the whole run
         self.airtime = 0.0  # s of frames on the air, all hosts together
+        self._retry_airtime = 0.0  # s, part of `airtime`
+        self._acks = 0
         self._overflowed: dict[int, int] = {}
         self._reported: float | None = None  # s, when the counts were last recorded
         off = set(off)
@@ -213,7 +215,17 @@ class Medium:
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)
         airtime, self.airtime = self.airtime, 0.0
         if self._now() != self._reported or airtime or any(counts.values()):  # avoids a duplicate record
-            self._record("radio_traffic", **counts, airtime=round(airtime, 6))
+            self._record(
+                "radio_traffic",
+                **counts,
+                airtime=round(airtime, 6),
+                retry_airtime=round(self._retry_airtime, 6),
+                ack_airtime=round(self._acks * (self._ack - self._phy.sifs), 6),
+                busy_time=round(self._channel.busy_time, 6),
+            )
+            self._retry_airtime = 0.0
+            self._acks = 0
+            self._channel.busy_time = 0.0
         if airtime and (elapsed := self._now() - (self._reported or 0.0)) > 0:
             self._record_load(elapsed, counts["broadcasts"] + counts["unicasts"])
         self._reported = self._now()
@@ -272,6 +284,8 @@ class Medium:
         if airtime is None:
             airtime = self._airtimes[rate, size] = self._phy.frame_time(self._overhead + size, rate)
         self.airtime += airtime
+        if frame.tries > 1:
+            self._retry_airtime += airtime
         if to is None:
             self.counts["broadcasts"] += 1
             end = now + airtime
@@ -317,6 +331,7 @@ class Medium:
         else:
             arrived = False
             self.counts["lost"] += to in transmission.receivers
+        self._acks += arrived
         frame.acknowledged = (
             arrived
             and self._channel.acknowledge(transmission, to)

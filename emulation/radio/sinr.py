@@ -70,6 +70,7 @@ class SinrChannel(Channel):
         self._busy_until = np.full(count, -1.0)
         self._deaf_until = np.full(count, -1.0)  # while the host transmits
         self._occupancy = np.zeros(count)
+        self.busy_time = 0.0
 
     def senses(self, host: int, now: float) -> bool:
         since, until = self._busy_since[host], self._busy_until[host]
@@ -128,6 +129,8 @@ class SinrChannel(Channel):
             self._signals = sorted([signal, *others], key=lambda other: -other.end)
             signal.peak, busy_until = self._superpose()
             self._synchronize(signal, sender, others)
+        else:
+            self.busy_time += int(signal.locked.sum()) * (end - now)
         busy_until[sender] = reserved_until
         self._defer(now, busy_until)
         return signal
@@ -156,7 +159,9 @@ class SinrChannel(Channel):
             signal.locked &= ~other.locked
 
     def _defer(self, now: float, busy_until: np.ndarray) -> None:
-        extended = busy_until > np.maximum(self._busy_until, now)
+        added = busy_until - np.maximum(self._busy_until, now)
+        extended = added > 0.0
+        self.busy_time += float(added.dot(extended))
         self._busy_since[extended & (self._busy_until <= now - self._difs + ROUNDING)] = now
         np.copyto(self._busy_until, busy_until, where=extended)
         for host, backoff in self._backoffs.items():

@@ -42,6 +42,10 @@ class AnyRadio(Section):
     carrier_sense: bool = Field(True, description="one transmission at a time around a sender; overlaps collide")
     delay: float = Field(0.0, ge=0, le=10, description="s: between a frame's end and its delivery to the node")
     links: Annotated[tuple[RadioLink, ...], AsTuple] = Field((), description="directions with their own loss")
+    # The defaults of ns-3's WifiRadioEnergyModel, from Halperin et al., "Demystifying 802.11n power consumption", 2010.
+    tx_consumption: NotNegative = Field(1.14, description="W: power that a radio draws while it transmits")
+    rx_consumption: NotNegative = Field(0.94, description="W: power that a radio draws while it receives")
+    idle_consumption: NotNegative = Field(0.82, description="W: power that a radio draws at other times")
 
     @model_validator(mode="before")
     @classmethod

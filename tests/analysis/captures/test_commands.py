@@ -77,8 +77,8 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
     airtime = output(run, "airtime").set_index("type")
     medium = records("radio_traffic").sum(numeric_only=True)
     assert airtime[["messages", "bytes"]].to_dict() == sent.to_dict()
-    attempts = 1 + medium.retries / (medium.broadcasts + medium.unicasts)  # Ethernet captures lack the retries
-    assert 0.999 <= medium.airtime / airtime.airtime.sum() <= attempts + 0.001
+    assert airtime.first_attempt_airtime.sum() == pytest.approx(medium.airtime - medium.retry_airtime, rel=0.001)
+    assert airtime.airtime.isna().all()  # Ethernet captures lack the retries
     events = output(run, "events")
     assert set(events.event) == set(records("delivered").event)
     assert set(map(tuple, events.reached)) == {(1, 2, 3, 4)}

@@ -247,9 +247,8 @@ def test_reported_retries_count_once(rows, case):
         ("0", "02:00:00:00:00:01", 6e6, 1, 3, 1)
     ]
     assert rows(case, "channels", "radio_retries") == [(3,)]
-    assert rows(case, "airtime", "messages airtime") == [
-        (4, pytest.approx(4 * Phy().frame_time(len(data(0, 1, 1)) - 11, 6e6)))
-    ]
+    attempt = Phy().frame_time(len(data(0, 1, 1)) - 11, 6e6)
+    assert rows(case, "airtime", "messages first_attempt_airtime airtime") == [pytest.approx((4, attempt, 4 * attempt))]
 
 
 @pytest.mark.parametrize("case", ["foreign by hosts", "foreign by sniffers"])
