@@ -113,6 +113,8 @@ def _describe_radio(run: Run) -> str:
         text = f"network of {script}"
     elif radio.get("range"):
         text += f", range {radio['range']:g} m"
+    if radio.get("nakagami_m"):
+        text += f", Nakagami m = {radio['nakagami_m']:g}"
     for key, unit in (("range", "m"), ("tx_power", "dBm")):
         if values := run.per_host(key).values():
             limits = " to ".join(f"{value:g}" for value in sorted({min(values), max(values)}))

@@ -37,6 +37,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[mobility] with a trace": Trace,
     "[radio] with unit_disk": radio.UnitDiskRadio,
     "[radio] with log_distance": radio.LogDistanceRadio,
+    "[radio] with two_ray_ground": radio.TwoRayGroundRadio,
     "[[radio.links]]": radio.RadioLink,
     "[radio.obstacles]": obstacles.Obstacles,
     "[[radio.obstacles.kinds]]": obstacles.ObstacleKind,

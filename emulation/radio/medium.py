@@ -207,8 +207,8 @@ class Medium:
         if not isinstance(propagation, LogDistance):
             return None
         now = self._now()
-        draw = keyed_random.normal(self._keys[sender] + 5 * self._keys[receiver], int(now * 1e9))
-        return round(propagation.power(sender, receiver, now) + propagation.fading * draw)
+        draw = keyed_random.uniform(self._keys[sender] + 5 * self._keys[receiver], int(now * 1e9))
+        return round(propagation.power(sender, receiver, now) + propagation.fading.quantile(max(draw, 1e-16)))
 
     def record_traffic(self) -> None:
         """Record the counts and the load since the last call, and which queues overflowed."""
@@ -412,14 +412,7 @@ def propagation_of(
     return LogDistance(
         Locator(movement.trajectories),
         seed,
+        radio,
         tx_power=[overrides.get(host, radio.tx_power) for host in hosts],
-        reference_loss=radio.reference_loss,
-        reference_distance=radio.reference_distance,
-        exponent=radio.exponent,
-        sigma=radio.shadowing,
-        coherence=radio.coherence,
-        fading=radio.fading,
-        sensitivity=radio.broadcast_sensitivity,
-        noise=radio.noise_floor,
         wall_index=radio.obstacles.site(movement.origin).wall_index if radio.obstacles else None,
     )

@@ -18,7 +18,7 @@ import numpy as np
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.mobility import Trajectory
-from roamcast.topologies.schema.radio import TAIL
+from roamcast.topologies.schema.radio import TAIL, LogDistanceRadio
 
 if TYPE_CHECKING:
     from roamcast.mobility.obstacles.attenuation import WallIndex
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 TRUTH_INTERVAL = 0.5  # s between two samples of links whose quality varies
 POWER_INTERVAL = TRUTH_INTERVAL / 8  # s for which `LogDistance.powers` stays constant
 NEGLIGIBLE = 7.0  # dB below the noise, as ns-3's RxSensitivity
+GROUND_SLOPE = 40.0  # dB of two-ray path loss for ten times the distance
 NOMINAL = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
 
 
@@ -137,8 +138,8 @@ class LogDistance:
     """Received power = tx_power - loss(d0) - 10 n log10(d/d0) + X(pair, time) - obstacles, in dBm.
 
     X is normal with `sigma` dB, the same in both directions, and drifts: it has an independent
-    value every `coherence` seconds, and blends them in between. A frame is received with probability
-    Phi((power - sensitivity) / fading): `fading` dB models the variation from frame to frame.
+    value every `coherence` seconds, and blends them in between. `fading` models the variation from frame to frame.
+    The two-ray model adds a second, steeper slope, which takes over where the two lines cross.
     """
 
     varies = True
@@ -147,38 +148,38 @@ class LogDistance:
         self,
         locator: Locator,
         seed: int,
-        *,
+        radio: LogDistanceRadio,
         tx_power: Sequence[float],
-        reference_loss: float,
-        reference_distance: float,
-        exponent: float,
-        sigma: float,
-        coherence: float,
-        fading: float,
-        sensitivity: float,
-        noise: float,
         wall_index: WallIndex | None = None,
     ) -> None:
         self._locator = locator
         self._seed = seed
-        self._budget = [power - reference_loss for power in tx_power]  # dBm at the reference distance, by sender
-        self._d0 = reference_distance
-        self._slope = 10.0 * exponent
-        self._sigma = sigma
-        self._coherence = coherence
-        self.fading = fading
-        self._sensitivity = sensitivity
+        self._tx_power = tx_power  # dBm, by sender
+        self._budget = [power - radio.reference_loss for power in tx_power]  # dBm at the reference distance
+        self._d0 = radio.reference_distance
+        self._slope = 10.0 * radio.exponent
+        self._ground_gain = radio.ground_gain
+        self._sigma = radio.shadowing
+        self._coherence = radio.coherence
+        self.fading = radio.fading_model
+        self._sensitivity = radio.broadcast_sensitivity
         self._knots: dict[tuple[int, int], tuple[int, float, float]] = {}
         self._positions = 0.0, locator.positions(0.0)
         self._rows: dict[int, _Row] = {}
-        weakest = min(sensitivity - TAIL * math.hypot(sigma, fading), noise - NEGLIGIBLE)
+        spread = math.hypot(self._sigma, self.fading.deviation)
+        weakest = min(self._sensitivity - TAIL * spread, radio.noise_floor - NEGLIGIBLE)
         # m, by sender: the distance beyond which neither reception nor interference is considered
-        self.reach = [self._d0 * 10.0 ** (max(budget - weakest, 0.0) / self._slope) for budget in self._budget]
-        self.obstacles = None if wall_index is None else ObstacleLoss(locator, wall_index, self.reach, self._slope)
+        self.reach = [radio.distance_at(power - weakest) for power in tx_power]
+        steepest = self._slope if self._ground_gain is None else GROUND_SLOPE
+        self.obstacles = None if wall_index is None else ObstacleLoss(locator, wall_index, self.reach, steepest)
 
     def mean_power(self, sender: int, distance: float) -> float:
         """Return the received power (dBm) at `distance` (m), without shadowing and fading."""
-        return self._budget[sender] - self._slope * math.log10(max(distance, self._d0) / self._d0)
+        distance = max(distance, self._d0)
+        power = self._budget[sender] - self._slope * math.log10(distance / self._d0)
+        if self._ground_gain is None:
+            return power
+        return min(power, self._tx_power[sender] + self._ground_gain - GROUND_SLOPE * math.log10(distance))
 
     def shadowing(self, a: int, b: int, time: float) -> float:
         """Return the shadowing gain (dB) between two hosts at `time` (s)."""
@@ -207,7 +208,7 @@ class LogDistance:
         if self.obstacles is not None and self.obstacles.between(sender, receiver, time).blocked:
             return 0.0
         margin = self.power(sender, receiver, time) - self._sensitivity
-        return _normal_cdf(margin, self.fading)
+        return self.fading.reception(margin)
 
     def power(self, sender: int, receiver: int, time: float) -> float:
         """Return the received power (dBm) at `time` (s), without fading."""
@@ -232,6 +233,9 @@ class LogDistance:
         at = self._positions[1]
         distance = np.sqrt(((at[row.indices] - at[sender]) ** 2).sum(axis=1))
         power = self._budget[sender] - self._slope * np.log10(np.maximum(distance / self._d0, 1.0))
+        if self._ground_gain is not None:
+            ground_loss = GROUND_SLOPE * np.log10(np.maximum(distance, self._d0)) - self._ground_gain
+            power = np.minimum(power, self._tx_power[sender] - ground_loss)
         power += self._sigma * (row.draws[:, 0] * before + row.draws[:, 1] * after)
         if self.obstacles is not None:
             obstructions = (self.obstacles.between(sender, other, time) for other in receivers)
@@ -239,9 +243,3 @@ class LogDistance:
         row.time = time
         row.powers[row.indices] = 10.0 ** (power / 10)
         return row.powers
-
-
-def _normal_cdf(margin: float, deviation: float) -> float:
-    if deviation == 0.0:
-        return 1.0 if margin >= 0.0 else 0.0
-    return 0.5 * math.erfc(-margin / (deviation * math.sqrt(2.0)))

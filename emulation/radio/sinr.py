@@ -6,9 +6,8 @@ rate in place of its error curves. Arrays have one entry per host, and powers ar
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from statistics import NormalDist
 
 import numpy as np
 
@@ -61,9 +60,9 @@ class SinrChannel(Channel):
         self._base_sinr = _linear(radio.phy.min_sinr(radio.base_rate))
         self._unicast_sinr = {rate: _linear(sinr) for rate, sinr in radio.unicast_rates().items()}
         self._rates = sorted(self._unicast_sinr)
-        self._margin = _linear(RATE_MARGIN * radio.fading)
+        self._margin = _linear(RATE_MARGIN * propagation.fading.deviation)
         self._keys = [keyed_random.key(seed, "fading", host) for host in range(count)]
-        self._gains = _fading_gains(radio.fading, seed, count)
+        self._gains = _fading_gains(propagation.fading.quantile, seed, count)
         self._signals: list[_Signal] = []  # on the air
         self._latest: dict[int, _Signal] = {}  # each sender's latest data frame
         self._busy_since = np.full(count, -1.0)
@@ -173,9 +172,8 @@ def _linear(decibels: float) -> float:
     return float(10.0 ** (decibels / 10))
 
 
-def _fading_gains(deviation: float, seed: int, hosts: int) -> np.ndarray:
-    """Return shuffled log-normal quantiles. A slice at a random offset is much cheaper than a draw per receiver."""
-    quantile = NormalDist().inv_cdf
-    gains = [_linear(deviation * quantile((k + 0.5) / FADING_SAMPLES)) for k in range(FADING_SAMPLES)]
+def _fading_gains(quantile: Callable[[float], float], seed: int, hosts: int) -> np.ndarray:
+    """Return shuffled quantiles as ratios. A slice at a random offset is much cheaper than a draw per receiver."""
+    gains = [_linear(quantile((k + 0.5) / FADING_SAMPLES)) for k in range(FADING_SAMPLES)]
     keyed_random.stream(seed, "fading").shuffle(gains)
     return np.resize(gains, FADING_SAMPLES + hosts)

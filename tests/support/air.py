@@ -6,7 +6,9 @@ from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.mobility import Movement, Trajectory
-from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, TwoRayGroundRadio, UnitDiskRadio
+
+MODELS = {"unit_disk": UnitDiskRadio, "log_distance": LogDistanceRadio, "two_ray_ground": TwoRayGroundRadio}
 
 
 def standing(*points: tuple[float, float], duration: float = 1000.0) -> Movement:
@@ -38,7 +40,7 @@ class Air:
         self.got: list[tuple[float, int, int, bytes]] = []
         self.records: list[tuple[float, str, dict]] = []
         radio["links"] = tuple(RadioLink(**{"from": a, "to": b, "loss": loss}) for a, b, loss in radio.get("links", ()))
-        table = UnitDiskRadio(**radio) if model == "unit_disk" else LogDistanceRadio(**radio)
+        table = MODELS[model](**radio)
         self.medium = Medium(
             self.clock,
             movement,

@@ -33,8 +33,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
 
 def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
     """Return the distance (m) at which half of the frames are received."""
-    margin = radio.tx_power - radio.reference_loss - sensitivity
-    return float(radio.reference_distance * 10.0 ** (max(margin, 0.0) / (10.0 * radio.exponent)))
+    return radio.distance_at(radio.tx_power + radio.fading_model.quantile(0.5) - sensitivity)
 
 
 def max_range(scenario: Scenario) -> float:
@@ -46,7 +45,7 @@ def max_range(scenario: Scenario) -> float:
     if isinstance(radio, UnitDiskRadio):
         return strongest
     sensitivity = min(radio.broadcast_sensitivity, radio.unicast_sensitivity) - (strongest - default)
-    return half_range(radio, sensitivity - TAIL * math.hypot(radio.shadowing, radio.fading))
+    return half_range(radio, sensitivity - TAIL * math.hypot(radio.shadowing, radio.fading_model.deviation))
 
 
 def _check_isolation(scenario: Scenario) -> Iterator[Diagnostic]:

@@ -46,6 +46,8 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
         yield "workload", generated, "generated events (workload.publish_interval = 0)"
     if getattr(scenario.radio, "shadowing", None) == 0:
         yield "radio", ("coherence",), "shadowing (radio.shadowing = 0)"
+    if getattr(scenario.radio, "nakagami_m", None):
+        yield "radio", ("fading",), "log-normal fading, which radio.nakagami_m replaces"
     if scenario.run.world == "mininet":
         names = ("data_rate", "retries", "queue", "carrier_sense")
         yield "radio", names, "Roamcast's medium, which Mininet-WiFi replaces with wmediumd"

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from typing import Annotated, Any, Literal
 
 from pydantic import Discriminator, Field, Tag, model_validator
 
 from roamcast.node.schema.ieee80211 import STANDARDS, Phy
 from roamcast.topologies.schema.base import AsTuple, Host, NotNegative, Section, Share
+from roamcast.topologies.schema.fading import LogNormalFading, NakagamiFading
 from roamcast.topologies.schema.obstacles import Obstacles
 
 LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
@@ -90,6 +92,9 @@ class LogDistanceRadio(AnyRadio):
         description="s: shadowing keeps about a third of its correlation after this time, and none after twice that",
     )
     fading: NotNegative = Field(2.0, le=30, description="dB: width of the reception curve, frame by frame")
+    nakagami_m: float | None = Field(
+        None, ge=0.5, le=1000, description="shape of Nakagami fading, which then replaces `fading`; 1 is Rayleigh"
+    )
     sensitivity: float = Field(
         -88.0, ge=-200, le=50, description="dBm: the weakest signal that is sensed or received; the noise is 6 dB lower"
     )
@@ -98,6 +103,21 @@ class LogDistanceRadio(AnyRadio):
         None, ge=-200, le=50, description="dBm: if given, unicasts always use data_rate and need this power"
     )
     obstacles: Obstacles | None = Field(None, description="buildings and terrain: the table [radio.obstacles]")
+
+    @property
+    def ground_gain(self) -> float | None:
+        """The antennas' height gain (dB) in the two-ray model, or None without a ground reflection."""
+        return None
+
+    def distance_at(self, loss: float) -> float:
+        """Return the distance (m) at which the mean path loss reaches `loss` (dB)."""
+        direct = self.reference_distance * math.pow(10, max(loss - self.reference_loss, 0.0) / (10 * self.exponent))
+        return direct if self.ground_gain is None else min(direct, math.pow(10, (loss + self.ground_gain) / 40))
+
+    @property
+    def fading_model(self) -> LogNormalFading | NakagamiFading:
+        """The distribution of the gain that each frame draws."""
+        return LogNormalFading(self.fading) if self.nakagami_m is None else NakagamiFading(self.nakagami_m)
 
     @property
     def noise_floor(self) -> float:
@@ -123,6 +143,25 @@ class LogDistanceRadio(AnyRadio):
         return {rate: self.phy.min_sinr(rate) for rate in (*rates, self.data_rate)}
 
 
+class TwoRayGroundRadio(LogDistanceRadio):
+    """Free space up to the crossover distance, and a loss that grows with d ** 4 beyond, as in ns-2 and ns-3.
+
+    Source: Rappaport, "Wireless communications", section 4.6.
+    """
+
+    model: Literal["two_ray_ground"] = Field(  # type: ignore[assignment]
+        "two_ray_ground", description="free space, and a ground reflection at long distances"
+    )
+    antenna_height: float = Field(1.5, ge=0.01, le=1e4, description="m: height of every antenna above the ground")
+    exponent: float = Field(2.0, ge=1, le=4, description="path loss exponent up to the crossover distance")
+    shadowing: float = Field(0.0, ge=0, le=30, description="dB: standard deviation over pairs and time; 0 is none")
+    fading: NotNegative = Field(0.0, le=30, description="dB: width of the reception curve, frame by frame")
+
+    @property
+    def ground_gain(self) -> float:
+        return 40 * math.log10(self.antenna_height)
+
+
 def _kind(table: object) -> str | None:
     if isinstance(table, Section):
         return f"<{getattr(table, 'model')}>"
@@ -130,6 +169,8 @@ def _kind(table: object) -> str | None:
 
 
 Radio = Annotated[
-    Annotated[UnitDiskRadio, Tag("<unit_disk>")] | Annotated[LogDistanceRadio, Tag("<log_distance>")],
+    Annotated[UnitDiskRadio, Tag("<unit_disk>")]
+    | Annotated[LogDistanceRadio, Tag("<log_distance>")]
+    | Annotated[TwoRayGroundRadio, Tag("<two_ray_ground>")],
     Discriminator(_kind),
 ]

@@ -10,7 +10,7 @@ from roamcast.topologies.errors import Finding
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import Static
 
-RADIO_MODELS = {"range": "unit_disk", "tx_power": "log_distance"}  # the model that uses each key
+RADIO_MODELS = {"range": "unit_disk", "tx_power": "log_distance"}  # a model that uses each key
 
 
 def check_groups(scenario: Scenario) -> Iterator[Finding]:
@@ -56,7 +56,7 @@ def check_overrides(scenario: Scenario, source: Movement | None) -> Iterator[Fin
                 yield key, 'world "mininet", in which all stations have one range', 'use run.world = "hwsim"'
             elif scenario.mininet and scenario.mininet.attached:
                 yield key, "a scenario for attach, whose script places the stations", "leave it out"
-            elif (model := RADIO_MODELS.get(setting)) and model != scenario.radio.model:
+            elif (model := RADIO_MODELS.get(setting)) and not hasattr(scenario.radio, setting):
                 [other] = RADIO_MODELS.keys() - {setting}
                 yield key, f'radio.model = "{scenario.radio.model}"', f'use {other}, or radio.model = "{model}"'
             elif setting == "location" and table["position"]:

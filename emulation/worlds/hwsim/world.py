@@ -12,7 +12,7 @@ from roamcast.topologies.schema.radio import LogDistanceRadio
 
 def _path_loss(scenario: Scenario) -> PathLoss | None:
     model = scenario.radio
-    if not isinstance(model, LogDistanceRadio):
+    if not isinstance(model, LogDistanceRadio) or model.ground_gain is not None:
         return None
     return PathLoss(model.tx_power - model.reference_loss, model.reference_distance, model.exponent)
 
