@@ -34,6 +34,7 @@ from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies import Scenario, lint
 from roamcast.topologies.churn import churn
+from roamcast.topologies.schema.churn import SESSIONS
 from roamcast.topologies.schema.mobility import PluginModel, Trace
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
 from roamcast.topologies.schema.radio import LINK_EXISTS
@@ -78,7 +79,7 @@ def run(
     log = "publications.jsonl" if str(scenario.workload.log).endswith(".jsonl") else "publications.csv"
     directory = RunDirectory(
         path,
-        scenario.to_toml(trace, log, FOOTPRINTS, TOPOLOGY),
+        scenario.to_toml(trace, log, FOOTPRINTS, TOPOLOGY, SESSIONS),
         world=scenario.run.world,
         now=run.now,
         warnings=[asdict(warning) for warning in warnings(scenario)],
@@ -94,6 +95,8 @@ def run(
         _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
             directory.copy(Path(scenario.workload.log), log)
+        if scenario.churn is not None and scenario.churn.trace is not None:
+            directory.copy(Path(scenario.churn.trace), SESSIONS)
         if scenario.obstacles is not None:
             directory.copy(Path(scenario.obstacles.file), FOOTPRINTS)
         if scenario.topology is not None:

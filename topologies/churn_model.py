@@ -60,6 +60,8 @@ def draw_faults(churn: Churn, host: int, duration: float, seed: int) -> Iterator
     A host that begins down is stopped at time 0, which the schedule treats as not starting. The times depend neither
     on other hosts nor on `crash_share`, and a longer run extends a shorter one.
     """
+    assert churn.uptime is not None
+    assert churn.downtime is not None
     rng = Random(f"{seed}/churn/{host}")
     distribution = _distribution(churn)
     is_up = rng.random() < churn.uptime / (churn.uptime + churn.downtime)

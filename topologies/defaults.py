@@ -58,7 +58,12 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     workload.setdefault("kinds", 0 if _is_explicit(workload) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
     _inherit_payload(workload)
-    for table, key in ((workload, "log"), (radio.get("obstacles"), "file"), (tables.get("mininet"), "topology")):
+    for table, key in (
+        (workload, "log"),
+        (radio.get("obstacles"), "file"),
+        (tables.get("mininet"), "topology"),
+        (tables.get("churn"), "trace"),
+    ):
         if isinstance(table, dict) and isinstance(table.get(key), str):
             # The file's reader reports an invalid path.
             with suppress(OSError, RuntimeError, ValueError):

@@ -60,6 +60,15 @@ class ScenarioError(RoamcastError):
         return cls([format_problem(path, key, found, hint)])
 
 
+class InputError(Exception):
+    """A file that a scenario names is invalid. `found` and `hint` are the parts of the error message."""
+
+    def __init__(self, found: str, hint: str) -> None:
+        super().__init__(f"{found}; {hint}")
+        self.found = found
+        self.hint = hint
+
+
 def one_line(text: str) -> str:
     """Escape line ends and control characters, as \\u001b: names and values come from files."""
     return text if text.isprintable() else "".join(c if c.isprintable() else json.dumps(c)[1:-1] for c in text)

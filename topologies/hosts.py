@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from roamcast.topologies.errors import show
+from roamcast.topologies.errors import InputError, show
 
 MAX_LISTED = 8  # names in one line
 _NUMBER = re.compile(r"(?<![0-9])[0-9]{1,9}(?![0-9])")
@@ -47,6 +47,16 @@ class Naming:
         if self.has_numeric_names and self.numbers is None and (str(value) in self._ids or 0 <= value < self.count):
             raise HostError(f"{value}, which could be an id or a name: {self.example()}", self._ambiguity_hint(value))
         return value if self.numbers == "ids" else self._require_unambiguous(value, ', or hosts.numbers = "ids"')
+
+    def host_in_line(self, text: str, line: int) -> int:
+        """Return the id of an existing host that a line of a data file names. Raises InputError."""
+        try:
+            host = self.host(text)
+        except HostError as error:
+            raise InputError(f"host {error.found} in line {line}", error.hint) from None
+        if host >= self.count:
+            raise InputError(f"host {show(text)} in line {line}", f"expected an id from 0 to {self.count - 1}")
+        return host
 
     def table_host(self, key: str) -> int:
         """Return the id for a heading [hosts.KEY], in which digits count as a number. Raises HostError."""

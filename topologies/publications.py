@@ -24,8 +24,8 @@ from typing import NamedTuple
 from pydantic import Field, ValidationError
 
 from roamcast.node.schema.strict_parsing import loses_precision
-from roamcast.topologies.errors import show
-from roamcast.topologies.hosts import HostError, Naming
+from roamcast.topologies.errors import InputError, show
+from roamcast.topologies.hosts import Naming
 from roamcast.topologies.schema.base import NotNegative, Section
 from roamcast.topologies.schema.workload import MAX_PAYLOAD
 
@@ -35,15 +35,6 @@ TYPES = ("text", "number", "truth")
 _NUMBER = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?", re.ASCII)
 
 Attributes = Mapping[str, str | int | float | bool]
-
-
-class LogError(Exception):
-    """A log cannot be replayed. `found` and `hint` are the parts of the error message."""
-
-    def __init__(self, found: str, hint: str) -> None:
-        super().__init__(f"{found}; {hint}")
-        self.found = found
-        self.hint = hint
 
 
 class Publication(NamedTuple):
@@ -69,16 +60,16 @@ class _JsonRow(Section):
 
 
 def read(path: Path, naming: Naming) -> Sequence[Publication]:
-    """Return the rows of a log, sorted by time and then by line. Raises LogError."""
+    """Return the rows of a log, sorted by time and then by line. Raises InputError."""
     try:
         status = path.stat()
     except (OSError, ValueError) as error:
-        raise LogError(
+        raise InputError(
             f"{show(path.name)}, which cannot be read: {getattr(error, 'strerror', None) or error}",
             "give the path of a CSV file, relative to the scenario",
         ) from None
     if not path.is_file() or status.st_size > MAX_BYTES:
-        raise LogError(
+        raise InputError(
             f"{show(path.name)}, {'too large' if path.is_file() else 'which is not a file'}",
             f"give a CSV file of at most {MAX_BYTES >> 20} MiB",
         )
@@ -98,7 +89,7 @@ def _read_json_lines(path: Path, naming: Naming) -> list[Publication]:
     try:
         lines = path.read_bytes().splitlines()
     except OSError as error:
-        raise LogError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give another file") from None
+        raise InputError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give another file") from None
     return [_parse_json_row(number, line, naming) for number, line in enumerate(lines, 1) if line.strip()]
 
 
@@ -109,8 +100,8 @@ def _parse_json_row(line: int, text: bytes, naming: Naming) -> Publication:
         first = error.errors()[0]
         problem = ": ".join([*map(str, first["loc"][:2]), first["msg"]])
         example = '{"time": 12.5, "host": 0, "event": {"kind": "temp"}, "payload": 100}'
-        raise LogError(f"an error in line {line} ({problem})", f"expected a line such as {example}") from None
-    return Publication(**dict(row) | {"host": _parse_host(line, str(row.host), naming)})
+        raise InputError(f"an error in line {line} ({problem})", f"expected a line such as {example}") from None
+    return Publication(**dict(row) | {"host": naming.host_in_line(str(row.host), line)})
 
 
 def _read_csv(path: Path, naming: Naming) -> list[Publication]:
@@ -123,16 +114,16 @@ def _read_csv(path: Path, naming: Naming) -> list[Publication]:
                 if not row:
                     continue
                 if len(row) != len(columns):
-                    raise LogError(
+                    raise InputError(
                         f"{len(row)} cells in line {rows.line_num}", f"expected {len(columns)}, as in the first line"
                     )
                 if len(table) == MAX_ROWS:
-                    raise LogError(f"more than {MAX_ROWS:,} rows", "give fewer")
+                    raise InputError(f"more than {MAX_ROWS:,} rows", "give fewer")
                 table.append((rows.line_num, row))
     except OSError as error:
-        raise LogError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give a CSV file") from None
+        raise InputError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give a CSV file") from None
     except (UnicodeDecodeError, csv.Error) as error:
-        raise LogError(f"{show(path.name)}, which is not CSV in UTF-8 ({error})", "give a CSV file") from None
+        raise InputError(f"{show(path.name)}, which is not CSV in UTF-8 ({error})", "give a CSV file") from None
     types = [
         kind or _infer_type(name, [(line, row[k]) for line, row in table]) for k, (name, kind) in enumerate(columns)
     ]
@@ -142,7 +133,7 @@ def _read_csv(path: Path, naming: Naming) -> list[Publication]:
 def _parse_rows(
     names: Sequence[str], types: Sequence[str], table: Sequence[tuple[int, list[str]]], naming: Naming
 ) -> list[Publication]:
-    """Return the rows in the order of the file. Raises LogError."""
+    """Return the rows in the order of the file. Raises InputError."""
     hosts: dict[str, int] = {}
     publications = []
     for line, row in table:
@@ -152,7 +143,7 @@ def _parse_rows(
             if name == "time":
                 time = _parse_time(line, cell)
             elif name == "host":
-                host = hosts[cell] if cell in hosts else hosts.setdefault(cell, _parse_host(line, cell, naming))
+                host = hosts[cell] if cell in hosts else hosts.setdefault(cell, naming.host_in_line(cell, line))
             elif cell:
                 event[name] = (
                     cell
@@ -162,7 +153,7 @@ def _parse_rows(
                     else _parse_number(line, name, cell)
                 )
         if not event:
-            raise LogError(f"no attribute in line {line}", "an event needs at least one")
+            raise InputError(f"no attribute in line {line}", "an event needs at least one")
         assert time is not None
         assert host is not None  # the header has both columns
         publications.append(Publication(time, host, event))
@@ -178,24 +169,24 @@ def _parse_header(header: list[str]) -> list[tuple[str, str | None]]:
             name = heading
             kind = ""
         if colon and kind not in TYPES:
-            raise LogError(
+            raise InputError(
                 f"the column {show(heading)}",
                 f"expected one of {', '.join(f':{kind}' for kind in TYPES)} after the name, or nothing",
             )
         if colon and (name, kind) not in (("time", "number"), ("host", "text")) and name in ("time", "host"):
-            raise LogError(f"the column {show(heading)}", f"call it {name}; its type cannot be chosen")
+            raise InputError(f"the column {show(heading)}", f"call it {name}; its type cannot be chosen")
         if name.startswith('"'):  # CSV takes quotes after a blank literally
-            raise LogError(f"the column {show(heading)}, with quotes in its name", "remove the space before them")
+            raise InputError(f"the column {show(heading)}, with quotes in its name", "remove the space before them")
         if not name:
-            raise LogError("a column without a name", "name every column in the first line")
+            raise InputError("a column without a name", "name every column in the first line")
         if name in (known for known, _ in columns):
-            raise LogError(f"the column {show(name)} twice", "give each column once")
+            raise InputError(f"the column {show(name)} twice", "give each column once")
         columns.append((name, "text" if name in ("time", "host") else kind or None))
     for needed in ("time", "host"):
         if needed not in (name for name, _ in columns):
-            raise LogError(f"no column {show(needed)}", "expected a first line such as time,host,kind,value")
+            raise InputError(f"no column {show(needed)}", "expected a first line such as time,host,kind,value")
     if len(columns) < 3:
-        raise LogError("no attribute column", "expected a first line such as time,host,kind,value")
+        raise InputError("no attribute column", "expected a first line such as time,host,kind,value")
     return columns
 
 
@@ -207,7 +198,7 @@ def _infer_type(name: str, cells: list[tuple[int, str]]) -> str:
         return "number" if given else "text"
     if any(numbers):
         line, cell = given[numbers.index(False)]
-        raise LogError(
+        raise InputError(
             f"{show(cell)} in line {line} of the column {show(name)}, which has numbers elsewhere",
             f"call the column {name}:text, or correct that cell",
         )
@@ -216,27 +207,17 @@ def _infer_type(name: str, cells: list[tuple[int, str]]) -> str:
 
 def _parse_time(line: int, cell: str) -> float:
     if not _NUMBER.fullmatch(cell.strip()) or not 0.0 <= (time := float(cell)) < math.inf:
-        raise LogError(f"time {show(cell)} in line {line}", "expected seconds since the run began, 0 or more")
+        raise InputError(f"time {show(cell)} in line {line}", "expected seconds since the run began, 0 or more")
     return time
-
-
-def _parse_host(line: int, cell: str, naming: Naming) -> int:
-    try:
-        host = naming.host(cell)
-    except HostError as error:
-        raise LogError(f"host {error.found} in line {line}", error.hint) from None
-    if host >= naming.count:
-        raise LogError(f"host {show(cell)} in line {line}", f"expected an id from 0 to {naming.count - 1}")
-    return host
 
 
 def _parse_number(line: int, name: str, cell: str) -> int | float:
     if not _NUMBER.fullmatch(cell):
-        raise LogError(f"{show(cell)} in line {line} of the column {show(name)}", "expected a number")
+        raise InputError(f"{show(cell)} in line {line} of the column {show(name)}", "expected a number")
     if cell.lstrip("+-").isdecimal() and len(cell) < 400:  # longer ones are infinite, and int() refuses some
         return int(cell)
     if loses_precision(cell) or not math.isfinite(float(cell)):
-        raise LogError(
+        raise InputError(
             f"{show(cell)} in line {line} of the column {show(name)}, with more digits than a number can hold",
             f"call the column {name}:text, or shorten it",
         )
@@ -245,5 +226,5 @@ def _parse_number(line: int, name: str, cell: str) -> int | float:
 
 def _parse_bool(line: int, name: str, cell: str) -> bool:
     if cell not in ("true", "false"):
-        raise LogError(f"{show(cell)} in line {line} of the column {show(name)}", "expected true or false")
+        raise InputError(f"{show(cell)} in line {line} of the column {show(name)}", "expected true or false")
     return cell == "true"

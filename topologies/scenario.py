@@ -13,7 +13,7 @@ from pydantic import Field, PrivateAttr
 from roamcast import mobility
 from roamcast.mobility import Movement
 from roamcast.node.schema import config, secret
-from roamcast.topologies import publications
+from roamcast.topologies import churn_trace, publications
 from roamcast.topologies.churn import Schedule, Spans, churn, late_starters
 from roamcast.topologies.churn_model import draw_faults
 from roamcast.topologies.groups import combine, followers
@@ -46,7 +46,7 @@ class Scenario(Section):
     mininet: Mininet | None = Field(None, description="a custom Mininet-WiFi network")
     middleware: Middleware | None = Field(None, description="another system, such as MQTT, in place of the nodes")
     faults: Faults = Field((), description="scheduled failures of hosts, links and routing state")
-    churn: Churn | None = Field(None, description="hosts that go down and return at random")
+    churn: Churn | None = Field(None, description="hosts that go down and return, at random or by a trace")
     parts: dict[str, str] = Field({}, description="SHA-256 of the node's plug-ins by name, recorded by a run")
     _replaced_lists: tuple[str, ...] = PrivateAttr(())
 
@@ -126,9 +126,12 @@ class Scenario(Section):
         return sorted(set(self.churn.hosts or range(len(self.names))) - scripted)
 
     def all_faults(self) -> list[AnyFault]:
-        """Return [[faults]], followed by the faults that [churn] draws from the seed."""
+        """Return [[faults]], followed by the faults that [churn] draws from the seed or reads from its trace."""
         faults = list(self.faults)
-        if self.churn is not None:
+        if self.churn is not None and self.churn.trace is not None:
+            for host, sessions in churn_trace.read(self.churn, self.naming, self.churning_hosts).items():
+                faults += churn_trace.replay_faults(self.churn, host, sessions, self.run.duration, self.run.seed)
+        elif self.churn is not None:
             for host in self.churning_hosts:
                 faults += draw_faults(self.churn, host, self.run.duration, self.run.seed)
         return faults
@@ -171,7 +174,7 @@ class Scenario(Section):
         ).down()
 
     def logged_publications(self) -> Sequence[publications.Publication]:
-        """Return the rows of workload.log, sorted by time. Raises publications.LogError."""
+        """Return the rows of workload.log, sorted by time. Raises InputError."""
         return () if self.workload.log is None else publications.read(Path(self.workload.log), self.naming)
 
     def to_toml(
@@ -180,11 +183,13 @@ class Scenario(Section):
         log: str | None = None,
         footprints: str | None = None,
         topology: str | None = None,
+        sessions: str | None = None,
     ) -> str:
         """Return TOML that loads to an equal scenario, with all defaults and plug-in hashes but without the secret.
 
         The arguments are relative paths of copies, which the text names in place of the originals: `trace` of
-        `movement()`, `log` of workload.log, `footprints` of radio.obstacles.file and `topology` of mininet.topology.
+        `movement()`, `log` of workload.log, `footprints` of radio.obstacles.file, `topology` of mininet.topology and
+        `sessions` of churn.trace.
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["hosts"].update(tables["hosts"].pop("each"))
@@ -203,6 +208,8 @@ class Scenario(Section):
             tables["mobility"] = {"trace": trace, "start": 0.0, **_saved_trace_options(self.movement())}
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log
+        if sessions is not None and self.churn is not None and self.churn.trace is not None:
+            tables["churn"]["trace"] = sessions
         if topology is not None and self.topology is not None:
             tables["mininet"]["topology"] = topology
         if footprints is not None and self.obstacles is not None:  # the copy of the movement is in meters

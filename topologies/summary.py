@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcast.node.schema import config, stabilization
+from roamcast.topologies import churn_trace
 from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.radio import LogDistanceRadio
@@ -18,8 +19,22 @@ def derived_values(scenario: Scenario) -> Iterator[str]:
         yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"
     if scenario.naming.is_ambiguous:
         yield f"records and captures use ids, not names: {scenario.naming.example()}"
+    yield from churn_trace_summary(scenario)
     yield from overridden_defaults(scenario)
     yield from _stabilization_time(scenario)
+
+
+def churn_trace_summary(scenario: Scenario) -> Iterator[str]:
+    """Yield a line on the content of churn.trace and on the part that the run replays, if there is such a trace."""
+    if (churn := scenario.churn) is None or churn.trace is None:
+        return
+    by_host = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
+    sessions = [session for own in by_host.values() for session in own]
+    yield (
+        f"churn.trace: {len(sessions):,} sessions of {len(by_host)} of the {len(scenario.names)} hosts, from "
+        f"{min(sessions).start:.12g} to {max(session.end for session in sessions):.12g} s; the run replays "
+        f"{churn.start:.12g} to {churn.start + scenario.run.duration / churn.time_scale:.12g} s"
+    )
 
 
 def overridden_defaults(scenario: Scenario) -> Iterator[str]:

@@ -14,6 +14,7 @@ from typing import Any
 from roamcast.analysis.io.run import Run
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.mobility.models import MODELS
+from roamcast.topologies.schema.churn import SESSIONS
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
 from roamcast.topologies.schema.worlds import TOPOLOGY
 
@@ -32,7 +33,7 @@ def provenance(run: Run) -> dict[str, Any]:
         keys |= {f"mobility.parameters.{name}": value for name, value in plugin.get("parameters", {}).items()}
         keys[f"sha256.{plugin['name']}"] = plugin.get("code", plugin["sha256"])[:DIGEST_LENGTH]
     log = run.scenario.get("workload", {}).get("log", "publications.csv")
-    files = {"publications": log, "obstacles": FOOTPRINTS, "script": TOPOLOGY}
+    files = {"publications": log, "obstacles": FOOTPRINTS, "script": TOPOLOGY, "sessions": SESSIONS}
     if "trace" in run.scenario.get("mobility", {}) and not moves_by_seed(run):
         # A walk's positions only draw its map.
         files |= {"contacts": CONTACTS} if run.world == "field" else {"movement": MOVEMENTS, "contacts": CONTACTS}

@@ -173,7 +173,7 @@ def _refuse_with(mode: str, args: Arguments, *names: str) -> None:
 def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print its trace's summary and its warnings."""
     from roamcast.emulation import runner
-    from roamcast.topologies.summary import overridden_defaults
+    from roamcast.topologies.summary import churn_trace_summary, overridden_defaults
 
     options = {
         "run.world": args.world,
@@ -200,7 +200,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
         extras.require(extra)
     if not is_quiet():
         summary = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
-        for line in (*summary, *overridden_defaults(scenario)):
+        for line in (*summary, *churn_trace_summary(scenario), *overridden_defaults(scenario)):
             print(line, file=sys.stderr if args.json else sys.stdout, flush=True)
     for warning in runner.warnings(scenario):
         warn(warning)

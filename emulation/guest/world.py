@@ -67,7 +67,8 @@ class GuestWorld:
         try:
             machine.current_folder()
             obstacles = scenario.obstacles.file if scenario.obstacles else None
-            machine.check_visible(scenario.topology, scenario.workload.log, obstacles)
+            sessions = scenario.churn.trace if scenario.churn else None
+            machine.check_visible(scenario.topology, scenario.workload.log, obstacles, sessions)
         except GuestError as error:
             problems.append(str(error))
         if problems:

@@ -355,6 +355,8 @@ def _key(scenario: dict[str, Any]) -> str:
         mobility["trace"] = _digest(mobility["trace"], with_sidecars=True)
     if "log" in workload:
         workload["log"] = _digest(workload["log"])
+    if "trace" in (churn := scenario.get("churn", {})):
+        scenario = scenario | {"churn": churn | {"trace": _digest(churn["trace"])}}
     if obstacles := scenario["radio"].get("obstacles"):
         obstacles = obstacles | {"file": _digest(obstacles["file"])}
         scenario = scenario | {"radio": scenario["radio"] | {"obstacles": obstacles}}

@@ -51,5 +51,9 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
     if scenario.run.world == "mininet":
         names = ("data_rate", "retries", "queue", "carrier_sense")
         yield "radio", names, "Roamcast's medium, which Mininet-WiFi replaces with wmediumd"
+    if scenario.churn and scenario.churn.trace:
+        yield "churn", ("uptime", "downtime", "distribution", "shape"), "random churn, which churn.trace replaces"
+    elif scenario.churn:
+        yield "churn", ("start", "time_scale", "assign"), "churn.trace"
     if not scenario.run.capture:
         yield "run", ("capture_limit",), "captures (run.capture = false)"

@@ -1,4 +1,4 @@
-"""[churn]: hosts that go down and return at random."""
+"""[churn]: hosts that go down and return at random, or as in a measured trace."""
 
 from __future__ import annotations
 
@@ -6,14 +6,16 @@ from typing import Literal
 
 from pydantic import Field
 
-from roamcast.topologies.schema.base import Hosts, Positive, Section, Share
+from roamcast.topologies.schema.base import Hosts, NotNegative, Positive, Section, Share
+
+SESSIONS = "sessions.csv"  # the copy of churn.trace in a run directory
 
 
 class Churn(Section):
-    """[churn]: each host alternates between random periods of uptime and downtime."""
+    """[churn]: each host alternates between uptime and downtime, drawn at random or read from a trace."""
 
-    uptime: Positive = Field(description="s: mean time that a host stays up")
-    downtime: Positive = Field(description="s: mean time that a host stays down")
+    uptime: Positive | None = Field(None, description="s: mean time that a host stays up; required without a trace")
+    downtime: Positive | None = Field(None, description="s: mean time that a host stays down; required without a trace")
     distribution: Literal["exponential", "weibull", "pareto"] = Field(
         "exponential", description="the distribution of both times"
     )
@@ -21,6 +23,14 @@ class Churn(Section):
         None,
         ge=0.2,
         description="the distribution's shape, where less means a heavier tail; by default 0.5 (weibull) or 3 (pareto)",
+    )
+    trace: str | None = Field(
+        None, min_length=1, description="measured sessions: CSV with host, start and end, relative to the scenario"
+    )
+    start: NotNegative = Field(0.0, description="s: the time in the trace at which the run begins")
+    time_scale: Positive = Field(1.0, description="seconds of the run for each second of the trace")
+    assign: Literal["name", "order"] = Field(
+        "name", description="match the trace's hosts to the scenario's by name or id, or in order of appearance"
     )
     crash_share: Share = Field(1.0, description="the probability that a host crashes instead of stopping cleanly")
     hosts: Hosts | None = Field(

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcast.topologies.errors import Finding
+from roamcast.topologies import churn_trace
+from roamcast.topologies.errors import Finding, InputError
 from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.schema.churn import Churn
 from roamcast.topologies.schema.faults import HostFault
 from roamcast.topologies.validation.hosts import check_id
 
@@ -28,6 +30,31 @@ def check(scenario: Scenario) -> Iterator[Finding]:
         if host in scripted:
             found = f"{scenario.naming.describe(host)}, which also has [[faults]]"
             yield "churn.hosts", found, "remove the host here, or remove its faults"
+    yield from _check_means(scenario, churn) if churn.trace is None else _check_trace(scenario, churn)
+
+
+def _check_trace(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
+    try:
+        by_host = churn_trace.read(churn, scenario.naming, scenario.churning_hosts)
+    except InputError as error:
+        yield "churn.trace", error.found, error.hint
+        return
+    sessions = [session for own in by_host.values() for session in own]
+    if not sessions:
+        yield "churn.trace", "no session of a host under [churn]", "add rows with host, start and end"
+    elif not churn_trace.run_periods(churn, sessions, scenario.run.duration):
+        yield (
+            "churn.trace",
+            "no session within the run",
+            f"set churn.start; the first begins at {min(sessions).start:.15g}",
+        )
+
+
+def _check_means(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
+    if churn.uptime is None or churn.downtime is None:
+        key = "churn.uptime" if churn.uptime is None else "churn.downtime"
+        yield key, "nothing", "give the mean uptime and downtime in s, or churn.trace"
+        return
     restarts = len(scenario.churning_hosts) * scenario.run.duration / (churn.uptime + churn.downtime)
     if restarts > MAX_RESTARTS:
         hint = f"expected at most {MAX_RESTARTS:,}; raise uptime or downtime, which are in seconds"

@@ -7,8 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from roamcast.node.schema.config import keys
-from roamcast.topologies import publications
-from roamcast.topologies.errors import Finding
+from roamcast.topologies.errors import Finding, InputError
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import bounds, mean
 from roamcast.topologies.schema.workload import (
@@ -276,7 +275,7 @@ def _check_log(scenario: Scenario) -> Iterator[Finding]:
     """Check that workload.log can be read and fits the run."""
     try:
         rows = scenario.logged_publications()
-    except publications.LogError as error:
+    except InputError as error:
         yield "workload.log", error.found, error.hint
         return
     if not rows:
