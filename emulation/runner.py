@@ -32,7 +32,7 @@ from roamcast.node import plugins as node_plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
-from roamcast.topologies import Scenario, lint
+from roamcast.topologies import Scenario, lint, publications
 from roamcast.topologies.churn import churn
 from roamcast.topologies.schema.churn import SESSIONS
 from roamcast.topologies.schema.mobility import PluginModel, Trace
@@ -76,7 +76,7 @@ def run(
     run = world.prepare(scenario, movement, progress, notify)
     path = out or rundir.default_path(scenario.run.name, scenario.run.seed)
     trace = MOVEMENTS if movement.links is None else CONTACTS
-    log = "publications.jsonl" if str(scenario.workload.log).endswith(".jsonl") else "publications.csv"
+    log = f"publications.{publications.format_of(Path(scenario.workload.log))}" if scenario.workload.log else ""
     directory = RunDirectory(
         path,
         scenario.to_toml(trace, log, FOOTPRINTS, TOPOLOGY, SESSIONS),

@@ -9,6 +9,7 @@ as `NAME:number`, `NAME:truth` or `NAME:text`. An undeclared column that mixes n
 numeric filter never matches text.
 
 A file named *.jsonl has a JSON object per line instead, with the keys of `_JsonRow`. `fleet collect` writes these.
+The ONE's message files are recognized by their content.
 """
 
 from __future__ import annotations
@@ -24,10 +25,11 @@ from typing import NamedTuple
 from pydantic import Field, ValidationError
 
 from roamcast.node.schema.strict_parsing import loses_precision
+from roamcast.topologies import one_messages
 from roamcast.topologies.errors import InputError, show
 from roamcast.topologies.hosts import Naming
 from roamcast.topologies.schema.base import NotNegative, Section
-from roamcast.topologies.schema.workload import MAX_PAYLOAD
+from roamcast.topologies.schema.workload import DESTINATION, MAX_PAYLOAD
 
 MAX_BYTES = 256 << 20
 MAX_ROWS = 2_000_000
@@ -43,10 +45,11 @@ class Publication(NamedTuple):
     time: float
     host: int
     event: Attributes
-    payload: int = 0  # bytes
+    payload: int = 0  # bytes; a run cuts it to MAX_PAYLOAD
     lifetime: float | None = None  # this and the following are as in [[workload.publish]]
     retain: bool | str = False
     clear: bool = False
+    destination: int | None = None  # the host that subscribes to this message without a table
 
 
 class _JsonRow(Section):
@@ -77,12 +80,26 @@ def read(path: Path, naming: Naming) -> Sequence[Publication]:
     return _read(path, names, naming.count, naming.numbers, (status.st_mtime_ns, status.st_size))
 
 
+def format_of(path: Path) -> str:
+    """Return "csv", "jsonl" or, for a message file of The ONE, "events"."""
+    if path.suffix == ".jsonl":
+        return "jsonl"
+    return "events" if one_messages.is_message_file(path) else "csv"
+
+
 @lru_cache(maxsize=4)
 def _read(
     path: Path, names: tuple[str, ...] | None, count: int, numbers: str | None, stamp: object
 ) -> Sequence[Publication]:
-    parse = _read_json_lines if path.suffix == ".jsonl" else _read_csv
+    parse = {"jsonl": _read_json_lines, "events": _read_messages, "csv": _read_csv}[format_of(path)]
     return tuple(sorted(parse(path, Naming(names, count, numbers)), key=lambda row: row.time))
+
+
+def _read_messages(path: Path, naming: Naming) -> list[Publication]:
+    return [
+        Publication(time, source, {DESTINATION: destination, "id": message_id}, size, destination=destination)
+        for time, message_id, source, destination, size in one_messages.read(path, naming)
+    ]
 
 
 def _read_json_lines(path: Path, naming: Naming) -> list[Publication]:

@@ -133,7 +133,8 @@ def _subscription_periods(scenario: Scenario) -> Iterator[tuple[int, schedule.Su
     all_hosts = range(len(scenario.names))
     for host in all_hosts if plan.hosts is None else plan.hosts:
         yield host, schedule.SubscriptionPeriod(plan.start, None, tuple(generate(plan, host, seed, end)[0]))
-    for host, text in flows.subscriptions(flows.draw(plan.flows, len(all_hosts), seed)).items():
+    drawn = flows.draw(plan.flows, len(all_hosts), seed)
+    for host, text in flows.subscriptions(drawn, scenario.logged_publications()).items():
         yield host, schedule.SubscriptionPeriod(0.0, None, (text,))
     for number, row in enumerate(plan.subscribe):
         hosts = all_hosts if row.hosts is None else row.hosts

@@ -104,7 +104,7 @@ class Driver:
                     events = table_events(publish, index, host, rank, len(members), seed, end)
                     self._add_source(host, events, publish.at, partial(advertisements.for_table, publish.event))
         drawn = flows.draw(workload.flows, hosts, seed)
-        for host, text in flows.subscriptions(drawn).items():
+        for host, text in flows.subscriptions(drawn, log).items():
             if host in driven:
                 self._at(0.0, self._subscribe, host, text)
         for rank, flow in enumerate(drawn):

@@ -8,6 +8,7 @@ from itertools import cycle, islice
 from typing import NamedTuple
 
 from roamcast.emulation.radio import keyed_random
+from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.workload import DESTINATION, Flows
 
 
@@ -42,7 +43,8 @@ def draw(table: Flows | None, hosts: int, seed: int) -> list[Flow]:
     return [Flow(flow.source, (flow.draw_destination(rng),)) for flow in islice(cycle(flows), table.count)]
 
 
-def subscriptions(flows: Iterable[Flow]) -> dict[int, str]:
-    """Return the filter of each destination."""
+def subscriptions(flows: Iterable[Flow], log: Iterable[Publication]) -> dict[int, str]:
+    """Return the filter of each destination of a flow or of a logged message."""
     hosts = {host for destinations in {flow.destinations for flow in flows} for host in destinations}
+    hosts.update(row.destination for row in log if row.destination is not None)
     return {host: f"{DESTINATION} = {host}" for host in sorted(hosts)}

@@ -18,7 +18,7 @@ from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.publications import Publication
 from roamcast.topologies.schema.distributions import Scalar
-from roamcast.topologies.schema.workload import DESTINATION, Flows, Publish, Workload
+from roamcast.topologies.schema.workload import DESTINATION, MAX_PAYLOAD, Flows, Publish, Workload
 
 MAX_COUNTED_EVENTS = 200_000  # `describe` estimates larger workloads instead of drawing them
 
@@ -94,7 +94,8 @@ def flow_events(table: Flows, flow: flows.Flow, rank: int, count: int, seed: int
 
 def logged_event(row: Publication) -> Event:
     """Return the event of a row in workload.log."""
-    return Event(row.time, row.event, bytes(row.payload), EventOptions(row.lifetime, row.retain, row.clear))
+    payload = bytes(min(row.payload, MAX_PAYLOAD))
+    return Event(row.time, row.event, payload, EventOptions(row.lifetime, row.retain, row.clear))
 
 
 def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:

@@ -47,6 +47,7 @@ SCENARIO_CODES: dict[str, str] = {
     "unmeasured-events": "A source of events publishes nothing within the measured window.",
     "unmeasured-subscription": "Events match a subscription, but no delivery is expected there.",
     "simultaneous-events": "Several hosts publish at the same instant, which inflates the latency.",
+    "shifted-trace": "The trace's times are shifted, but those of The ONE's messages are not.",
     "oversized-event": "An event does not fit into a queue, cache or buffer of the node.",
     "overload": "The workload exceeds the channel's capacity or the rate limit of flooding.",
 }

@@ -8,12 +8,13 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.node.schema.ieee80211 import TYPICAL_FRAME_TIME
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import mean
-from roamcast.topologies.schema.workload import Publish, Workload
+from roamcast.topologies.schema.workload import MAX_PAYLOAD, Publish, Workload
 
 
 def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about [workload]."""
     yield from _check_completeness(scenario)
+    yield from _check_messages(scenario)
     yield from _check_capacity(scenario)
     yield from _check_misplaced_keys("workload", scenario.workload)
     for index, table in enumerate(scenario.workload.publish):
@@ -24,12 +25,25 @@ def _check_completeness(scenario: Scenario) -> Iterator[Diagnostic]:
     """Explicit tables switch the generator off, which can leave one side of the workload empty."""
     workload = scenario.workload
     publishes = bool(workload.publish or workload.log)
-    if workload.kinds or workload.flows or scenario.has_external_programs or publishes == bool(workload.subscribe):
+    subscribes = bool(workload.subscribe) or any(row.destination is not None for row in scenario.logged_publications())
+    if workload.kinds or workload.flows or scenario.has_external_programs or publishes == subscribes:
         return
     missing = "subscribe" if publishes else "publish"
     message = f"no host {'subscribes' if publishes else 'publishes'}, so nothing is delivered"
     hint = f"add [[workload.{missing}]], or set workload.kinds to keep the generator on"
     yield Diagnostic("incomplete-workload", "workload", message, hint)
+
+
+def _check_messages(scenario: Scenario) -> Iterator[Diagnostic]:
+    """The ONE's messages may exceed the largest event, and their times refer to the unshifted trace."""
+    rows = [row for row in scenario.logged_publications() if row.destination is not None]
+    if oversized := sum(row.payload > MAX_PAYLOAD for row in rows):
+        message = f"the payload of {oversized:,} of {len(rows):,} messages is cut to the limit of {MAX_PAYLOAD:,} bytes"
+        yield Diagnostic("oversized-event", "workload.log", message, "scale sizes, buffers and rates down together")
+    if rows and (trace := scenario.trace()) and (shift := trace.time_offset + getattr(scenario.mobility, "start")):
+        message = f"the run begins at {shift:g} s of the trace, but at 0 s of the messages"
+        hint = 'set mobility.time_zero = "file" without mobility.start, or shift the messages'
+        yield Diagnostic("shifted-trace", "workload.log", message, hint)
 
 
 def _check_capacity(scenario: Scenario) -> Iterator[Diagnostic]:

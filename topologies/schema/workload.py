@@ -224,7 +224,9 @@ class Workload(Section):
         None, description="give the nodes their positions; by default only if the workload has an area or a radius"
     )
     log: str | None = Field(
-        None, min_length=1, description="a log of publications to replay, CSV or .jsonl, relative to the scenario"
+        None,
+        min_length=1,
+        description="publications to replay (CSV, .jsonl or The ONE's messages), relative to the scenario",
     )
     roam: Annotated[tuple[Host, ...], AsTuple] = Field(
         (), description="roaming clients without a broker, by id or name"
