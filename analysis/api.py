@@ -17,6 +17,7 @@ from roamcast.analysis.io.schema import TABLES, column_name
 from roamcast.analysis.io.warehouse import Warehouse, is_warehouse, read_table
 from roamcast.analysis.metrics.registry import BY_KEY, require_metric
 from roamcast.analysis.report import line_styles
+from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.analysis.stats import compare, groups
 from roamcast.analysis.stats.confidence import estimate
@@ -266,7 +267,8 @@ class Results:
             invalid = [f"{run}: {reason}" for run in self.runs for reason in run.invalid_because]
         if len(group.seeds) < len(self):
             notes.append(Diagnostic("mixed-runs", "run.seed", "runs with the same seed are averaged into one sample"))
-        return Summary(title, numbers, notes, [run.report for run in self.runs if run.report], group.seeds, invalid)
+        reports = [run.report for run in self.runs if run.report]
+        return Summary(title, numbers, notes, reports, group.seeds, invalid, setup_labels(first.keys))
 
     def compare(self, by: Keys | Results = (), *, other: Results | None = None, metrics: Keys = ()) -> ComparisonReport:
         """Test the differences between settings, paired by seed where possible.

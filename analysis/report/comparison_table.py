@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 
 from roamcast.analysis.metrics.registry import FORMS
-from roamcast.analysis.report.text import OBSERVED_BOUND, has_observed_bound
+from roamcast.analysis.report.text import OBSERVED_BOUND, format_mean, has_observed_bound
 from roamcast.analysis.stats.compare import CONSTANT, DIFFERS, EQUAL, NOISE, UNCLEAR, Comparison, MetricDifference
 from roamcast.analysis.stats.confidence import Estimate
 from roamcast.analysis.stats.groups import format_value
@@ -108,10 +108,8 @@ def _cells(row: MetricDifference, comparison: Comparison) -> list[str]:
         return f" ({runs} of {total} runs)" if runs < total else ""
 
     def mean(side: Estimate, total: int) -> str:
-        spread = f" ± {number(side.half)}" if side.runs > 1 else ""
-        return (
-            f"{number(side.mean)}{spread}{unit}{'' if is_paired else coverage(side.runs, total)}" if side.runs else "-"
-        )
+        text = format_mean(side, row.metric.form, number) if side.runs > 1 else number(side.mean)
+        return f"{text}{unit}{'' if is_paired else coverage(side.runs, total)}" if side.runs else "-"
 
     observed = any(has_observed_bound(side.runs[0].diagnostics) for side in (comparison.left, comparison.right))
     interval = f" [{number(change.low)}, {number(change.high)}]" if change.high > change.low else ""

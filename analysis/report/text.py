@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from roamcast.analysis.io.catalog import flatten
 from roamcast.analysis.metrics.registry import BUILTIN_METRICS, FORMS, METRICS, Metric, with_counters
+from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.analysis.stats.confidence import Estimate, estimate
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
@@ -21,15 +23,11 @@ UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
 # The rows of the brief table, where a run has them. Losses, violations and the metrics of plug-ins are added.
 HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound"),
-    *("latency_median", "latency_p95", "messages_per_delivery", "bytes_per_delivery"),
+    *("latency_mean", "latency_median", "latency_p95", "routing_load", "bytes_per_delivery"),
     *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
 }
-# If hosts went down, three rows about churn replace three others.
-CHURN_HEADLINE = HEADLINE - {"delivered", "latency_p95", "bytes_per_delivery"} | {
-    "ratio_all",
-    "host_churn",
-    "link_churn",
-}
+# If hosts went down, the table starts with these rows.
+CHURN_HEADLINE = ("host_churn", "link_churn", "ratio", "ratio_all")
 MAX_LOSS_ROWS = 3
 OBSERVED_BOUND = "observed bound"
 Row = tuple[str, str, str, str]  # section, label, value, explanation
@@ -46,8 +44,10 @@ class Summary(Mapping[str, float]):
         reports: Sequence[object] = (),
         seeds: Sequence[int] | None = None,
         invalid: Sequence[str] = (),
+        setup: Sequence[str] = (),
     ) -> None:
         self.title = title
+        self.setup = list(setup)  # protocol, payload and churn
         self.notes = list(map(str, diagnostics))
         self.reports = list(reports)
         self.diagnostics = list(diagnostics)
@@ -60,7 +60,15 @@ class Summary(Mapping[str, float]):
     def of_run(cls, result: RunResult) -> Summary:
         """Return the summary of one analysed run."""
         run = result.run
-        return cls(run_title(run), [result.numbers], result.diagnostics, seeds=[run.seed], invalid=run.invalid_because)
+        setup = setup_labels(flatten(run.scenario))
+        return cls(
+            run_title(run),
+            [result.numbers],
+            result.diagnostics,
+            seeds=[run.seed],
+            invalid=run.invalid_because,
+            setup=setup,
+        )
 
     def __getitem__(self, key: str) -> float:
         return self.estimate(key).mean
@@ -81,6 +89,11 @@ class Summary(Mapping[str, float]):
         return all(n[key] == 0 for n in self.numbers for key in SAFETY)
 
     @property
+    def has_churn(self) -> bool:
+        """Whether hosts went down, so that the delivery ratio alone would flatter the run."""
+        return self.get("host_churn", 0) > 0 or self.get("ratio_all", 1) < self.get("ratio", 0)
+
+    @property
     def warnings(self) -> list[str]:
         """The notes on which the user probably has to act."""
         return [str(item) for item in self.diagnostics if item.level == "warning"]
@@ -93,8 +106,10 @@ class Summary(Mapping[str, float]):
     def brief_rows(self) -> list[Row]:
         """Return about a dozen rows: delivery, latency, cost and the most frequent reasons for losses."""
         known = [m for m in with_counters(self) if m.key in self and not math.isnan(self[m.key])]
-        has_churn = self.get("host_churn", 0) > 0 or self.get("ratio_all", 1) < self.get("ratio", 0)
-        headline = CHURN_HEADLINE if has_churn else HEADLINE
+        headline = HEADLINE
+        if self.has_churn:
+            headline = HEADLINE - {"delivered"} | set(CHURN_HEADLINE)
+            known.sort(key=lambda m: CHURN_HEADLINE.index(m.key) if m.key in CHURN_HEADLINE else len(CHURN_HEADLINE))
         if math.isnan(self.get("messages", 0)):  # airtime is the only known cost of another system
             headline = headline | {"airtime_share"}
         rows = [
@@ -149,6 +164,8 @@ class Summary(Mapping[str, float]):
         label = max((len(r[1]) for r in rows), default=0)
         value = max((len(r[2]) for r in rows), default=0)
         lines = [self.title]
+        if self.setup:
+            lines.append(f"{'Setup':<12} {'; '.join(self.setup)}")
         section = None
         for part, name, shown, note in rows:
             head = part if part != section else ""
@@ -236,11 +253,15 @@ def format_estimate(value: Estimate, form: str) -> str:
     if form == "seconds":
         factor, unit = _time_unit(value.mean)
         digits = _decimals(value.mean * factor)
-    ends = value.interval(form)
-    if form == "share" and (ends[0] == 0 or ends[1] == 1) and value.half:
-        low, high = (f"{end * factor:.{digits}f}" for end in ends)
-        return f"{value.mean * factor:.{digits}f} [{low}, {high}]{unit}"
-    return f"{value.mean * factor:,.{digits}f} ± {value.half * factor:,.{digits}f}{unit}"
+    return format_mean(value, form, lambda x: f"{x * factor:,.{digits}f}") + unit
+
+
+def format_mean(value: Estimate, form: str, number: Callable[[float], str]) -> str:
+    """Return "mean ± half", or "mean [low, high]" if the interval is clipped. `number` formats each value."""
+    low, high = value.interval(form)
+    if low > value.mean - value.half or high < value.mean + value.half:
+        return f"{number(value.mean)} [{number(low)}, {number(high)}]"
+    return f"{number(value.mean)} ± {number(value.half)}"
 
 
 def format_value(x: float, form: str) -> str:

@@ -21,9 +21,13 @@ class Estimate(NamedTuple):
     runs: int
 
     def interval(self, form: str) -> tuple[float, float]:
-        """Return the confidence interval. That of a share is clipped to [0, 1], unless the mean exceeds 1."""
-        low, high = self.mean - self.half, self.mean + self.half
-        return (max(0.0, low), min(1.0, high) if self.mean <= 1 else high) if form == "share" else (low, high)
+        """Return the confidence interval, clipped to the values that a metric of this form can take.
+
+        Only decibels are negative, and shares end at 1. A mean outside these limits shows that they do not apply.
+        """
+        floor = 0.0 if form not in ("power", "gain") and self.mean >= 0 else -math.inf
+        ceiling = 1.0 if form == "share" and self.mean <= 1 else math.inf
+        return max(floor, self.mean - self.half), min(ceiling, self.mean + self.half)
 
 
 def estimate(values: Iterable[float]) -> Estimate:

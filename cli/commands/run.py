@@ -208,6 +208,8 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
 
 
 def _measure(args: Arguments) -> int:
+    from roamcast.analysis.io.catalog import flatten
+    from roamcast.analysis.report.setup_labels import setup_labels
     from roamcast.analysis.report.text import Summary
     from roamcast.diagnostics import Diagnostic
     from roamcast.emulation.studies.backends import measure_scenario, warnings
@@ -216,7 +218,8 @@ def _measure(args: Arguments) -> int:
     result = measure_scenario(scenario, warnings(scenario))
     numbers = {key: math.nan if value is None else value for key, value in result["numbers"].items()}
     title = f"{scenario.run.name}: {len(scenario.names)} hosts, {scenario.run.duration:g} s, seed {scenario.run.seed}"
-    summary = Summary(title, [numbers], list(map(Diagnostic.from_dict, result["diagnostics"])))
+    setup = setup_labels(flatten(scenario.model_dump(mode="json", exclude_none=True)))
+    summary = Summary(title, [numbers], list(map(Diagnostic.from_dict, result["diagnostics"])), setup=setup)
     if args.json:
         print(json.dumps(result), flush=True)
         for warning in summary.warnings:

@@ -41,6 +41,12 @@ def test_several_runs_show_mean_and_interval():
     assert [line for line in lines if " 7: packet delivery ratio 90.0 %" in line]
 
 
+def test_an_interval_stays_within_the_possible_values():
+    summary = Summary("park", [numbers(latency_p95=x, fade_mean=x) for x in (0.01, 0.02, 0.03)])
+    assert format_estimate(summary.estimate("latency_p95"), "seconds") == "20.0 [0.0, 44.8] ms"
+    assert summary.estimate("fade_mean").interval("gain") == pytest.approx((-0.00484, 0.04484), abs=1e-5)
+
+
 @pytest.mark.parametrize(
     "time, text",
     [
@@ -82,13 +88,13 @@ def test_the_brief_table_accounts_for_all_losses_and_shows_violations():
     ]
 
 
-def test_churn_changes_the_rows_of_the_brief_table_but_not_their_number():
+def test_churn_adds_rows_to_the_brief_table_and_keeps_latency_and_bytes():
     calm, churning = (
         {row[1] for row in Summary("park", [{m.key: 1.0 for m in METRICS} | {"host_churn": rate}]).brief_rows()}
         for rate in (0.0, 0.5)
     )
     assert churning - calm == {"ratio, all subscribers", "host churn", "link churn"}
-    assert len(churning) == len(calm)
+    assert calm - churning == {"delivered in time"}
 
 
 def test_virtual_time_is_a_note_that_only_the_full_table_shows():

@@ -1,0 +1,46 @@
+"""The settings that a reader needs beside a run's numbers: protocol, payload and churn."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from roamcast.node.schema import config
+
+_VARIANTS = ("preset", "reconcile", "recovery", "carry", "optimize")  # keys of [node], named unless at their default
+_TABLE_PAYLOAD = re.compile(r"workload\.(flows|publish\[\d+\])\.payload(\.\w+)?")
+
+
+def setup_labels(keys: Mapping[str, Any]) -> list[str]:
+    """Return phrases such as "strategy flood" and "512 B payload", for a resolved scenario by dotted key."""
+    return [*_protocol(keys), *_payload(keys), *_churn(keys)]
+
+
+def _protocol(keys: Mapping[str, Any]) -> Iterator[str]:
+    if "middleware.system" in keys:
+        yield f"middleware {keys['middleware.system']}"
+    elif "node.strategy" in keys:
+        defaults = config.defaults()
+        chosen = [name for name in _VARIANTS if keys.get(f"node.{name}", defaults[name]) != defaults[name]]
+        yield ", ".join(f"{name} {keys[f'node.{name}']}" for name in ("strategy", *chosen))
+
+
+def _payload(keys: Mapping[str, Any]) -> Iterator[str]:
+    sizes = {key: value for key, value in keys.items() if _TABLE_PAYLOAD.fullmatch(key)}
+    if keys.get("workload.kinds") and keys.get("workload.publish_interval") and "workload.payload" in keys:
+        sizes["workload.payload"] = keys["workload.payload"]
+    if not all(key.endswith(".payload") for key in sizes):
+        yield "payloads of random size"
+    elif sizes:
+        limits = sorted({min(sizes.values()), max(sizes.values())})
+        yield f"{' to '.join(f'{size:,.0f}' for size in limits)} B payload"
+    if "workload.log" in keys:
+        yield "payloads as logged"
+
+
+def _churn(keys: Mapping[str, Any]) -> Iterator[str]:
+    if "churn.trace" in keys:
+        yield "churn from a trace"
+    elif "churn.uptime" in keys and "churn.downtime" in keys:
+        yield f"churn {keys['churn.uptime']:g} s up, {keys['churn.downtime']:g} s down"
