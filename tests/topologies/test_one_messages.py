@@ -6,9 +6,9 @@ from roamcast.topologies.errors import ScenarioError
 from tests.support.scenarios import chain, codes
 
 
-def load(tmp_path, text, overrides={}):
+def load(tmp_path, text, overrides=()):
     (tmp_path / "events.txt").write_text(text)
-    return chain({"workload.log": str(tmp_path / "events.txt")} | overrides)
+    return chain({"workload.log": str(tmp_path / "events.txt")} | dict(overrides))
 
 
 @pytest.mark.parametrize("names", [{}, {"hosts.names": ["p0", "p1", "c2"]}])

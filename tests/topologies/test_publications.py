@@ -11,6 +11,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.topologies import ScenarioError, publications
+from roamcast.topologies.errors import InputError
 from roamcast.topologies.hosts import Naming
 
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"
@@ -109,5 +110,5 @@ def test_spaces_around_the_colon_of_a_heading_are_ignored(tmp_path, header):
 )
 def test_a_malformed_json_line_is_refused(tmp_path, line, message):
     (path := tmp_path / "log.jsonl").write_text('{"time": 1, "host": 0, "event": {"time": "noon"}}\n' + line)
-    with pytest.raises(publications.LogError, match=message):
+    with pytest.raises(InputError, match=message):
         publications.read(path, Naming(None, 2))

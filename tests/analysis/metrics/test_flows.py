@@ -1,0 +1,31 @@
+"""Delay, jitter, goodput and path stretch on a run that is small enough to compute by hand."""
+
+import pytest
+
+from roamcast.analysis.driver import analyse_run
+from tests.analysis.support.rundirs import Log
+
+
+def test_the_end_to_end_metrics_by_hand(tmp_path):
+    log = Log(3, 30.0)  # a window of 20 s, and a deadline of 10 s
+    log.up(0, 1, 2)
+    log.contact(0, 1, 0.0)
+    log.contact(1, 2, 0.0)
+    for host in range(3):
+        log.subscribe(host, 0.0, "app", [("value", ">", [0])], "a" * 16)
+    arrivals = [  # by host: delay and hops. Neither the local nor the late delivery counts.
+        {0: (0.0, 0), 1: (0.1, 1), 2: (1.0, 2)},
+        {1: (0.4, 2), 2: (11.0, 2)},
+        {1: (0.2, 1), 2: (0.3, 3)},
+    ]
+    for number, by_host in enumerate(arrivals, 1):
+        log.publish(0, float(number), f"0.1.{number}", {"value": 1})
+        log.lines[0][-1][1]["bytes"] = 100 * number
+        for host, (delay, hops) in by_host.items():
+            log.deliver(host, number + delay, f"0.1.{number}", hops, float(number))
+    numbers = analyse_run(log.write(tmp_path / "run")).numbers
+    assert numbers["ratio"] == 5 / 6
+    assert numbers["latency_mean"] == pytest.approx((0.1 + 0.4 + 0.2 + 1.0 + 0.3) / 5)
+    assert numbers["jitter"] == pytest.approx((0.3 + 0.2 + 0.7) / 3)
+    assert numbers["goodput"] == 8 * (2 * 100 + 200 + 2 * 300) / 20
+    assert numbers["path_stretch"] == pytest.approx((1 + 2 + 1 + 2 / 2 + 3 / 2) / 5)
