@@ -25,6 +25,7 @@ from roamcast.topologies.schema.run import NAME
 Tables = dict[str, Any]
 DEFAULT_SEEDS = 3  # hosts
 MAX_NUMBER = 1e15  # a TOML integer can be too large to convert to float
+_FLOW_LIST_DEPTHS = {"hosts": 1, "to": 1, "pairs": 2}  # the keys of [workload.flows] that name hosts
 
 
 def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Movement]) -> tuple[list[str], set[str]]:
@@ -190,15 +191,18 @@ def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]
             problems.append(format_problem(path, key_text(location), error.found, error.hint))
             return 0
 
-    def resolve_all(value: Any, location: tuple[Any, ...]) -> Any:
-        if isinstance(value, list):
-            return [resolve_all(item, (*location, k)) for k, item in enumerate(value)]
-        return resolve(value, location)
+    def resolve_lists(value: Any, location: tuple[Any, ...], depth: int) -> Any:
+        if depth == 0:
+            return resolve(value, location)
+        if not isinstance(value, list):  # the schema reports other types
+            return value
+        return [resolve_lists(item, (*location, k), depth - 1) for k, item in enumerate(value)]
 
     for location, table, keys in _host_references(tables):
         for key in keys:
-            if isinstance(table.get(key), list) or (key in table and key not in HOST_LISTS):
-                table[key] = resolve_all(table[key], (*location, key))
+            if key in table:
+                depth = _FLOW_LIST_DEPTHS[key] if location == ("workload", "flows") else int(key in HOST_LISTS)
+                table[key] = resolve_lists(table[key], (*location, key), depth)
     node = _table(tables, "node")
     if node.get("tree") == "fixed" and node.get("seeds", "") in ("", []):
         node["seeds"] = seeds.join(seeds.FIRST_HOST + host for host in range(min(naming.count, DEFAULT_SEEDS)))
@@ -250,7 +254,7 @@ def _host_references(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tupl
     references: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
     references.append((("node",), _table(tables, "node"), ("root",)))
     if "flows" in workload:
-        references.append((("workload", "flows"), _table(workload, "flows"), ("hosts", "to", "pairs")))
+        references.append((("workload", "flows"), _table(workload, "flows"), tuple(_FLOW_LIST_DEPTHS)))
     if "churn" in tables:
         references.append((("churn",), _table(tables, "churn"), ("hosts",)))
     references += [(("groups", name), group, ("hosts",)) for name, group in subtables(tables.get("groups")).items()]

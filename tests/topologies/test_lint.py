@@ -27,7 +27,7 @@ WARNINGS = [
     ("unused-key", "node.gossip_interval", {"node.gossip_interval": 2}, {"node.recovery": "push"}),
     ("unused-key", "node.roam_dwell", {"node.roam_dwell": 9}, {"workload.roam": [2]}),
     ("unused-key", "node.client_age", {"node.client_age": 30}, {"run.world": "netns", "hosts.command": ["a"]}),
-    ("unused-key", "workload.payload", flow() | {"workload.payload": 9}, {"workload.kinds": 2}),
+    ("unused-key", "workload.payload", flow(payload=1) | {"workload.payload": 9}, {"workload.kinds": 2}),
     ("unused-key", "radio.coherence", LOG | {"radio.shadowing": 0, "radio.coherence": 9}, {"radio.shadowing": 1}),
     ("unused-key", "radio.retries", MININET | {"radio.retries": 1}, {"run.world": "hwsim"}),
     ("unused-key", "run.capture_limit", {"run.capture": False, "run.capture_limit": 5000}, {"run.capture": True}),

@@ -161,7 +161,7 @@ def test_latex_is_escaped():
         r"\toprule",
         r" & timed & a\_b\&c & difference [95\% CI] & p &  \\",
         r"\midrule",
-        r"packet delivery ratio & 55 $\pm$ 64 \% & 45 $\pm$ 64 \% & $-$10 &  & constant \\",
+        r"packet delivery ratio & 55 [0, 100] \% & 45 [0, 100] \% & $-$10 &  & constant \\",
         r"\bottomrule",
         r"\end{tabular}",
     ]
