@@ -55,7 +55,7 @@ def main() -> None:
     parser.add_argument("--reuse-old", action="store_true", help="also reuse the runs of other versions of the code")
     parser.add_argument("--write", action="store_true", help="replace the page's measured block and figures")
     args = parser.parse_args()
-    page = PAGES[args.name]._replace(points={}) if args.all_points else PAGES[args.name]
+    page = PAGES[args.name]._replace(points={}, series={}) if args.all_points else PAGES[args.name]
     evaluation = restrict(papers.load(page.evaluation or args.name), page)
     out = args.keep or measured.ROOT / "reproduction" / args.name
     stamp = measured.stamp(load=False)

@@ -31,14 +31,18 @@ class Page(NamedTuple):
     evaluation: str = ""  # if a page has several blocks; by default the block's name
     only: tuple[Figure, ...] = ()  # the block's figures; by default all
     points: dict[str, tuple[Swept, ...]] = {}  # by swept parameter: the values to run, unless --all-points is given
+    series: dict[Figure, tuple[str, ...]] = {}  # by figure or panel: the curves to run, likewise
 
 
 def restrict(evaluation: Evaluation, page: Page) -> Evaluation:
-    """Return the evaluation with only the block's figures and points."""
+    """Return the evaluation with only the block's figures, curves and points."""
     panels = []
     for panel in evaluation.panels_of(page.only) if page.only else evaluation.panels:
         name, values = panel.sweep
-        panels.append(panel._replace(sweep=(name, tuple(x for x in values if x in page.points.get(name, values)))))
+        points = tuple(x for x in values if x in page.points.get(name, values))
+        names = page.series.get(panel.name, page.series.get(panel.figure))
+        if series := tuple(one for one in panel.series if names is None or one.name in names):
+            panels.append(panel._replace(sweep=(name, points), series=series))
     return replace(evaluation, panels=tuple(panels))
 
 
@@ -69,8 +73,6 @@ def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> 
         if name in page.figures:
             parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
     verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
-    if page.only:
-        verdicts = [verdict for verdict in verdicts if verdict.verdict != "unmeasured"]
     sources = [source for source, _, _ in evaluation.claims]
     verdicts.sort(key=lambda verdict: sources.index(verdict.figure))
     counts = Counter(verdict.verdict for verdict in verdicts)
@@ -178,39 +180,40 @@ def _tables(quantity: str, digits: int, *figures: str) -> dict[str, int]:
 
 PAGES = {
     "dynamic-topology": Page(
-        ("14b", "17b", "27a"),
-        max_seeds={19: 5, 20: 5},
-        only=(13, 14, 15, 16, 17, 19, 20, 24, 27, 28, 29),
-        points={
-            "dispatchers": (50, 100, 200),
-            "available": (25, 96, 200),
-            "subscribers": (0.05, 0.2, 1.0),
-            "unsubscription_timer": (0.09, 0.11, 0.24, 0.26),
-            "subscription_timer": (0.0, 0.04, 0.06),
-            "publish": (1.0,),
-        },
+        ("12", "18a", "19a", "21a", "25a", "27a"),
+        max_seeds=dict.fromkeys((12, 18, 26), 5) | dict.fromkeys((21, 22, 23, 24, 25), 12),
     ),
-    "dynamic-topology-load": Page(
-        ("12", "18a", "21a", "25a"),
-        seeds=12,
-        max_seeds=dict.fromkeys((12, 18, 26), 5),
+    "dynamic-topology-small": Page(
+        tables={"14b": 1, "17b": 1},
+        max_seeds={24: 12},
         evaluation="dynamic-topology",
-        only=(12, 18, 21, 22, 23, 25, 26),
+        only=(14, 17, 24),
+        points={"dispatchers": (50, 100), "subscribers": (1.0,), "publish": (1.0,)},
+        series={"24b": ()},
     ),
     "epidemic": Page(
-        ("loss-delivery",),
+        (),
         _tables("delivery", 1, "large", "loss", "interval", "buffer", "gossip", "patterns", "subscribers")
-        | _tables("bits", 0, "loss", "interval", "gossip")
+        | _tables("bits", 0, "large", "interval", "gossip")
         | _tables("delivery", 1, "radio", "once")
         | _tables("bytes", 0, "radio", "once"),
         points={
-            "loss": (0.05, 0.1, 0.2),
+            "loss": (0.1,),
             "rate": (0.67, 12.0),
-            "cache_bytes": (4096, 131072),
+            "cache_bytes": (8192, 131072),
             "gossip_interval": (0.05, 0.4),
-            "available": (21, 84),
+            "available": (70, 280),
             "subscribers": (0.25, 1.0),
             "radio.loss": (0.1,),
+        },
+        series={
+            "interval": ("none", "push", "combined", "push, adaptive"),
+            "buffer": ("none", "push"),
+            "gossip": ("none", "push"),
+            "patterns": ("none", "push", "publisher_pull"),
+            "subscribers": ("none", "push", "subscriber_pull"),
+            "radio": ("none", "push", "combined", "bound"),
+            "once": ("none", "push", "combined", "bound"),
         },
     ),
     "layered": Page(
@@ -225,13 +228,16 @@ PAGES = {
         | _tables("airtime", 2, "structureless", "semi_probabilistic")
     ),
     "mobile": Page(
-        ("filters-saved",),
-        _tables("delivery", 1, "hosts", "speed")
-        | _tables("airtime", 2, "hosts", "speed", "filters", "rate")
-        | _tables("saved", 1, "speed", "filters")
-        | _tables("gain", 0, "speed", "filters")
-        | {"speed-misrouted": 1, "hosts-involved": 0},
-        points={"hosts": (25, 50), "speed": (2, 10), "filters": (20, 400), "publications": (6, 30), "wanted": (10,)},
+        ("hosts-delivery", "hosts-airtime", "rate-airtime"),
+        _tables("delivery", 1, "hosts")
+        | _tables("price", 0, "hosts", "rate", "interest")
+        | _tables("airtime", 2, "hosts", "rate", "interest"),
+    ),
+    "mobile-small": Page(
+        tables={"speed-delivery": 1, "speed-misrouted": 1, "speed-gain": 0, "filters-gain": 0, "filters-saved": 0},
+        evaluation="mobile",
+        only=("hosts", "speed", "filters"),
+        points={"hosts": (25,), "speed": (2, 10), "filters": (20, 400)},
     ),
     "planned": Page(
         ("4.14", "4.14-packed", "4.15", "4.16"),

@@ -42,9 +42,9 @@ BREAKING = BASE | {"loss": 0.0, "protocol": "timed", "last": 7.8}
 
 LOSS = ("loss", (0.02, 0.05, 0.1, 0.2))
 RATE = ("rate", (0.67, 2.0, 5.0, 12.0))
-BUFFER = ("cache_bytes", (4096, 8192, 16384, 32768, 131072))
+BUFFER = ("cache_bytes", (8192, 16384, 32768, 65536, 131072))
 GOSSIP = ("gossip_interval", (0.025, 0.05, 0.1, 0.2, 0.4))
-PATTERNS = ("available", (10, 21, 42, 84))
+PATTERNS = ("available", (18, 35, 70, 140, 280))
 SUBSCRIBERS = ("subscribers", (0.1, 0.25, 0.5, 1.0))
 FRAMES = ("radio.loss", (0.0, 0.1, 0.2))
 
@@ -166,7 +166,7 @@ PANELS: tuple[Panel, ...] = (
         log=True,
         more=ADAPTIVE,
     ),
-    *three("buffer", "Buffer size", BUFFER, "cache of a dispatcher (byte)", log=True),
+    *three("buffer", "Buffer size, 100 dispatchers", BUFFER, "cache of a dispatcher (byte)", LARGE, log=True),
     *three("gossip", "Gossip interval", GOSSIP, "gossip interval (s)", log=True),
     Panel(
         "gossip",
@@ -180,7 +180,7 @@ PANELS: tuple[Panel, ...] = (
         BASE,
         log=True,
     ),
-    *three("patterns", "Number of patterns", PATTERNS, "available patterns", log=True),
+    *three("patterns", "Patterns, 100 dispatchers", PATTERNS, "available patterns", LARGE, log=True),
     *three("subscribers", "Number of subscribers", SUBSCRIBERS, "share of dispatchers that subscribe"),
     *radio("radio", "MAODV under random waypoint, links that retransmit"),
     *radio(

@@ -59,7 +59,7 @@ def panels(figure: str, about: str, sweep: Sweep, xlabel: str, tree: bool, **bas
 
 PANELS = (
     *panels("hosts", "number of hosts (2 m/s)", SIZES, "hosts", True),
-    *panels("speed", "speed (50 hosts)", SPEEDS, "speed (m/s)", True),
+    *panels("speed", "speed (25 hosts)", SPEEDS, "speed (m/s)", True, hosts=25),
     *panels("filters", "number of filters (25 hosts, 2 m/s)", FILTERS, "available filters", True, hosts=25),
     *panels("rate", "publications (50 hosts, 2 m/s)", RATES, "publications a host and minute", False),
     *panels("interest", "how many want an event (50 hosts, 2 m/s)", INTEREST, "hosts that want an event (%)", False),

@@ -40,7 +40,7 @@ def test_every_run_has_valid_parameters():
 def test_runs_without_recovery_are_shared_across_sweeps():
     """One such run per seed serves the gossip interval and buffer sweeps, and the midpoint of the others."""
     alone = [given for given in runs("gossip", "buffer", "loss", seeds=2) if given["recovery"] == "none"]
-    assert len(alone) == 2 * len(figures.LOSS[1])
+    assert len(alone) == 2 * (len(figures.LOSS[1]) + 1)  # the buffer sweep has a larger network
     assert len(runs("loss")) == len(figures.LOSS[1]) * len(figures.ALGORITHMS)
     radio = runs("radio")
     # the bound comes from the runs without recovery

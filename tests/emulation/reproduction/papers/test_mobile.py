@@ -32,7 +32,7 @@ def build(given: dict):
 
 def test_every_run_is_a_scenario_and_protocols_differ_in_nothing_else():
     runs = required_runs(MOBILE, MOBILE.panels, 2, {})
-    assert len(runs) == 2 * 76  # the standard run is a point of four sweeps
+    assert len(runs) == 2 * 76  # the sweeps share points
     alike: dict[str, set] = {}
     for given in runs:
         assert simulators.backend_for(given) is MEASURE
