@@ -18,7 +18,7 @@ import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.ticker import LogLocator
+from matplotlib.ticker import AutoLocator, LogLocator
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.registry import FORMS, find_metric
@@ -234,10 +234,11 @@ def _set_log_scale(axes: Axes, name: str, values: pd.Series) -> None:
     axis = axes.xaxis if name == "x" else axes.yaxis
     if values.min() > 0:
         set_scale("log")
-        axis.set_major_locator(LogLocator(subs=(1,) if _spans(values, 100) else (1, 2, 5)))
+        if not _spans(values, 100):  # powers of ten would give too few ticks
+            axis.set_major_locator(LogLocator(subs=(1, 2, 5)) if _spans(values, 5) else AutoLocator())
     else:
         set_scale("symlog", linthresh=min(values[values != 0].abs(), default=1), linscale=0.5)
-    axis.set_major_formatter("{x:g}")
+    axis.set_major_formatter("{x:.10g}")
     axis.set_minor_formatter("")
 
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from roamcast.analysis.report.line_styles import PROTOCOLS
 from roamcast.emulation.reproduction.points import Swept, Tables
 from roamcast.emulation.studies import store
 from roamcast.emulation.studies.engine import Params, Result
@@ -97,6 +98,11 @@ class Style(NamedTuple):
     color: str
     marker: str = "."
     label: str = ""  # defaults to the name of the series
+
+    @classmethod
+    def of_protocol(cls, name: str, label: str) -> Style:
+        """Return the color and marker that the protocol also has in the figures of studies."""
+        return cls(PROTOCOLS[name].color, PROTOCOLS[name].marker, label)
 
 
 def _identity(params: Params) -> Params:

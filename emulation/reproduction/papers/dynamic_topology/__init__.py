@@ -48,11 +48,11 @@ def priority(given: Params) -> float:
 
 
 STYLES = {
-    "strawman": Style("#6b7280", "x", "Strawman"),
-    "timed": Style("#d97706", "s", "Timed deferred unsubscription"),
-    "notified": Style("#b91c1c", "D", "Notified deferred unsubscription"),
-    "informed": Style("#1d4ed8", "o", "Informed link activation"),
-    "path": Style("#047857", "^", "Reconfiguration path"),
+    "strawman": Style.of_protocol("strawman", "Strawman"),
+    "timed": Style.of_protocol("timed", "Timed deferred unsubscription"),
+    "notified": Style.of_protocol("notified", "Notified deferred unsubscription"),
+    "informed": Style.of_protocol("informed", "Informed link activation"),
+    "path": Style.of_protocol("path", "Reconfiguration path"),
     "event": Style("#7c3aed", "v", "Event forwarding"),
     "events": Style("#111827"),
     "misrouted events": Style("#b91c1c"),

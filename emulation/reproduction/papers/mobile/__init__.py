@@ -64,7 +64,7 @@ def priority(given: Params) -> float:
 
 STYLES = {
     **dynamic_topology.STYLES,
-    FLOOD: Style("#7c3aed", "v", "Flooding, no tree"),
+    FLOOD: Style.of_protocol("flood", "Flooding, no tree"),
     "bound": Style("#111827", ".", "Physical bound"),
 }
 
