@@ -83,6 +83,7 @@ nav:
   - Results:
       - results/which-protocol.md
       - results/drawn-scenarios.md
+      - results/studies.md
       - results/index.md
       - results/dynamic-topology.md
       - results/epidemic.md

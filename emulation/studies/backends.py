@@ -34,7 +34,7 @@ from roamcast.node.schema.plugins import PluginCrash
 from roamcast.topologies import Scenario
 from roamcast.topologies.keys import split_key
 
-TIMEOUT = 1800  # s per run
+TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine
 _SCRATCH = "roamcast-run-"  # prefix of temporary folders, followed by the user id and the process id
 _PACKAGES = ("node", "mobility", "topologies", "emulation", "analysis")
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -217,3 +219,12 @@ def test_a_thousands_separator_is_not_a_list_of_seeds():
     with pytest.raises(ValueError, match="with a leading zero"):
         study.parse_seeds("1-1,000")
     assert study.parse_seeds("0,10-11,100") == (0, 10, 11, 100)
+
+
+def test_the_pause_time_study_grows_to_a_papers_size_as_its_comment_says():
+    path = FOLDER / "studies/pause-time.toml"
+    text = path.read_text()
+    grid = tomllib.loads("\n".join(re.findall(r"(?m)^#     (\S+ = .*)", text)))
+    settings = study.build(path, tomllib.loads(text) | {"grid": grid}).settings
+    assert len(settings) == 21
+    assert {(len(setting.scenario.names), setting.scenario.workload.flows.count) for setting in settings} == {(50, 20)}
