@@ -194,9 +194,12 @@ def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple
     points = [{}] if file.grid is None else _expand_grid(path, file.grid, seed_count)
     listed = [(None, {})] if file.settings is None else _expand_list(path, file.settings, seed_count)
     _check_size(path, len(listed) * len(points), seed_count)
+    varied = [key for key, value in points[0].items() if any(point[key] != value for point in points)] or [*points[0]]
     values = [
         (
-            f"{label}: {_label(point, _short_keys(list(point)))}" if label and point else label,
+            f"{label}: {_label({key: point[key] for key in varied}, _short_keys(varied))}"
+            if label and point
+            else label,
             _unique_values(path, [*setting.items(), *point.items()]),
         )
         for label, setting in listed

@@ -41,7 +41,7 @@ PROTOCOLS = {
     "semi_probabilistic": LineStyle("#65a30d", "X", DASHES[4]),
 }
 # For the other protocols, and for further variants of one.
-_SPARE = tuple(map(LineStyle, ("#db2777", "#8c6d00", "#14b8a6", "#7c2d12", "#818cf8", "#b5b500"), "p*hd+H", DASHES[2:]))
+_SPARE = tuple(map(LineStyle, ("#db2777", "#8c6d00", "#b5b500", "#7c2d12", "#818cf8", "#14b8a6"), "p*hd+H", DASHES[2:]))
 RunStyles = Mapping[str, LineStyle]  # by run_id
 
 
