@@ -422,6 +422,7 @@ class Broker:
             return False
         subscribed_by = None if event.options and options_of(event).is_value else published_at
         if subscribed_by is not None and not self.clients.was_subscribed(client, event.attributes, subscribed_by):
+            self.clients.report_tombstone(client, event)
             return False
         if self.overhearing and self.overhearing.was_delivered(event, published_at) and not options_of(event).key:
             return False

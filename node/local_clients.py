@@ -26,8 +26,8 @@ from roamcast.node.filters import (
 from roamcast.node.interfaces import PUBLISHERS, Advertiser, FilterObserver, LocalNode, Router
 from roamcast.node.location.locator import Locator
 from roamcast.node.types import DEVICE_PREFIX, EventId
-from roamcast.node.wire.events import id_text, record_fields
-from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key
+from roamcast.node.wire.events import AnyEvent, id_text, record_fields, untagged
+from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, options_of
 
 MAX_SEQUENCE = 2**32 - 1
 MAX_LINGER = 10.0  # s
@@ -71,6 +71,7 @@ class LocalClients:
         self._time_index: dict[str, Index] = {}  # by client; matches an event to those times
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
+        self._tombstone_watchers: dict[str, Deliver] = {}
         self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
 
     def __contains__(self, client: str) -> bool:
@@ -103,6 +104,7 @@ class LocalClients:
         for advertisement in list(self.advertising.of(client)):
             self.unadvertise(client, advertisement)
         del self._filters[client], self._callbacks[client], self._time_index[client]
+        self._tombstone_watchers.pop(client, None)
 
     def subscribe(self, client: str, subscription: Filter | str) -> Filter:
         """Add a subscription unless the client has it already. Return the parsed filter."""
@@ -264,6 +266,15 @@ class LocalClients:
             published=event.published,
             recovered=recovered,
         )
+
+    def watch_tombstones(self, client: str, callback: Deliver) -> None:
+        """Report the deletions that predate the client's subscriptions. They are not recorded as deliveries."""
+        self._tombstone_watchers[client] = callback
+
+    def report_tombstone(self, client: str, event: AnyEvent) -> None:
+        """Pass on an event from before a matching subscription, if it is a deletion and the client watches those."""
+        if client in self._tombstone_watchers and options_of(event).clear:
+            self._tombstone_watchers[client](untagged(event))
 
     def _check_advertised(self, client: str, attributes: Attributes) -> None:
         filters = self.advertising.of(client)

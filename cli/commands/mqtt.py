@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from pathlib import Path
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from roamcast.cli.bootstrap import extras
@@ -11,15 +12,22 @@ from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
 from roamcast.cli.hosts import NodeArguments, add_node_options, control_of
 
+if TYPE_CHECKING:
+    import ssl
+
 HELP = "bridge a node to a local MQTT broker"
 DEFAULT_PORT = 1883
+TLS_PORT = 8883
 
 
 class Arguments(NodeArguments):
     topics: list[str]
     inbound: list[str]
     outbound: list[str]
-    broker: tuple[str, int]
+    broker: tuple[str, int | None, bool]  # host, port, and whether the scheme asks for TLS
+    cafile: Path | None
+    cert: Path | None
+    key: Path | None
     username: str | None
     password_file: Path | None
 
@@ -43,10 +51,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=_address,
         default="localhost",
         metavar="HOST[:PORT]",
-        help=f"the MQTT 5 broker (default: localhost:{DEFAULT_PORT})",
+        help=f"the MQTT 5 broker; mqtts://HOST uses TLS, on port {TLS_PORT} (default: localhost:{DEFAULT_PORT})",
     )
     parser.add_argument("--username", metavar="NAME", help="user name at the broker")
     parser.add_argument("--password-file", type=Path, metavar="FILE", help="file that holds this user's password")
+    parser.add_argument("--cafile", type=Path, metavar="FILE", help="use TLS, and trust only these CA certificates")
+    parser.add_argument("--cert", type=Path, metavar="FILE", help="use TLS, with this client certificate")
+    parser.add_argument("--key", type=Path, metavar="FILE", help="the certificate's private key, if it is separate")
     parser.epilog = (
         "The bridge waits for a broker or node that is not running. Exit codes: 0 ended by Ctrl-C or SIGTERM; 2 the "
         "broker or the node refuses it. See docs/how-to/mqtt.md."
@@ -57,13 +68,34 @@ def run(args: Arguments) -> int:
     extras.require("mqtt")
     import trio
 
-    from roamcast.node.mqtt.bridge import Bridge
+    from roamcast.node.mqtt import bridge
     from roamcast.node.mqtt.connection import BrokerAddress
 
     both = args.topics if args.topics or args.inbound or args.outbound else ["#"]
-    address = BrokerAddress(*args.broker, args.username, _read_password(args))
-    trio.run(Bridge(control_of(args), address, both + args.outbound, both + args.inbound, info).run)
+    host, port, secure = args.broker
+    tls = _tls_context(args) if secure or args.cafile or args.cert or args.key else None
+    address = BrokerAddress(host, port or (TLS_PORT if tls else DEFAULT_PORT), args.username, _read_password(args), tls)
+    trio.run(bridge.run, control_of(args), address, both + args.outbound, both + args.inbound, info)
     return 0
+
+
+def _tls_context(args: Arguments) -> ssl.SSLContext:
+    import ssl
+
+    if args.key and not args.cert:
+        raise UserError("--key needs --cert")
+    try:
+        context = ssl.create_default_context(cafile=args.cafile)
+    except OSError as error:
+        raise UserError(f"{args.cafile}: {error.strerror}; give CA certificates in PEM format") from None
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 would refuse a CA made as in mosquitto-tls(7)
+    try:
+        if args.cert:
+            context.load_cert_chain(args.cert, args.key)
+    except OSError as error:
+        files = " or ".join(str(path) for path in (args.cert, args.key) if path)
+        raise UserError(f"{files}: {error.strerror}; give a certificate and its key in PEM format") from None
+    return context
 
 
 def _read_password(args: Arguments) -> str | None:
@@ -87,12 +119,13 @@ def _pattern(text: str) -> str:
     return text
 
 
-def _address(text: str) -> tuple[str, int]:
-    location = text.removeprefix("mqtt://")
+def _address(text: str) -> tuple[str, int | None, bool]:
+    secure = text.startswith("mqtts://")
+    location = text.removeprefix("mqtts://" if secure else "mqtt://")
     try:
         url = urlsplit(f"//{location}")
         if url.hostname and url.hostname.encode("idna") and url.netloc == location and url.username is None:
-            return url.hostname, url.port or DEFAULT_PORT
+            return url.hostname, url.port, secure
     except ValueError:
         pass
     raise argparse.ArgumentTypeError(f'found "{text}"; give HOST or HOST:PORT, such as localhost:{DEFAULT_PORT}')

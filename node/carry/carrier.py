@@ -27,7 +27,16 @@ from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import SeenSet
-from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
+from roamcast.node.wire.events import (
+    AnyEvent,
+    EventVersion,
+    age_of,
+    key_of,
+    record_fields,
+    size_of,
+    untagged,
+    version_of,
+)
 from roamcast.node.wire.options import options_of
 
 BATCH_EVENTS = 32  # of the events in one offer
@@ -131,6 +140,8 @@ class Carrier(Component):
             return
         if entry is None:
             self._discard(event)
+            if key is not None and size_of(event) > self._store.max_bytes:
+                self._record_eviction(event)
             return
         self._serial += 1
         self._replicas[version] = Replica(entry, self._serial, copies if self._sprays else 0, previous_hop)
@@ -149,8 +160,14 @@ class Carrier(Component):
         if version_of(entry.event) in self._replicas:
             self._discard(entry.event)
             if entry.expires_at >= self._env.now():
-                self._env.record("event_evicted", **record_fields(entry.event))
+                self._record_eviction(entry.event)
                 self._store.check_complete(entry.added_at)
+
+    def _record_eviction(self, event: AnyEvent) -> None:
+        fields = record_fields(event)
+        if (key := options_of(event).key) is not None:
+            fields["key"] = key
+        self._env.record("event_evicted", **fields)
 
     def _poll(self) -> None:
         self._poll_scheduled = False

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from roamcast.node.filters import Filter
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.wire.events import AnyEvent, key_of
-from roamcast.node.wire.options import MAX_REVISION, options_of
+from roamcast.node.wire.options import MAX_REVISION, VERSION, options_of
 
 # The error (s) of estimated publication times. Not a round number, because nodes may disagree at exactly this value.
 AGE_ERROR = 0.87
@@ -56,14 +56,14 @@ class RetainedValues:
         self._values[key] = Value(entry, set())
         return entry
 
-    def matching(self, filters: Collection[Filter]) -> list[StoredEvent]:
-        """Return the values for a new subscriber, oldest first."""
+    def matching(self, filters: Collection[Filter], tombstones: bool = False) -> list[StoredEvent]:
+        """Return the values for a new subscriber, or else the tombstones, oldest first."""
         return [
             entry
             for entry, _ in self._values.values()
             if any(subscription.matches(entry.event.attributes) for subscription in filters)
             and self._store.holds(entry)
-            and not options_of(entry.event).clear
+            and options_of(entry.event).clear == tombstones
         ]
 
     def remove_client(self, client: str) -> None:
@@ -82,6 +82,10 @@ def _replaces(event: AnyEvent, published_at: float, current: StoredEvent) -> boo
     later_by = published_at - current.published_at
     if key_of(event) == key_of(old):
         return False
+    version = event.attributes.get(VERSION)
+    old_version = old.attributes.get(VERSION)
+    if type(version) is int and type(old_version) is int and version != old_version:
+        return version > old_version
     if event[:2] == old[:2] and abs(later_by) < SEQUENCE_HORIZON:
         return event.sequence > old.sequence
     if abs(later_by) > AGE_ERROR:

@@ -57,9 +57,10 @@ class AsyncClient(BaseClient):
         self._interrupt_polling()
         self._transport.close()
 
-    async def subscribe(self, filter: str, area: Sequence[float] | None = None) -> str:
+    async def subscribe(self, filter: str, area: Sequence[float] | None = None, *, cleared: bool = False) -> str:
         """Receive events that match `filter`. Return its normal form."""
-        return str((await self._request({"do": "subscribe", "filter": filter, "area": area}))["filter"])
+        request = {"do": "subscribe", "filter": filter, "area": area, "cleared": cleared}
+        return str((await self._request(request))["filter"])
 
     async def unsubscribe(self, filter: str, area: Sequence[float] | None = None) -> bool:
         """Stop receiving events for `filter`. Return False if this client had not subscribed to it."""

@@ -51,16 +51,18 @@ class Client(BaseClient):
         """Disconnect, which ends the client's subscriptions and advertisements."""
         self._transport.close()
 
-    def subscribe(self, filter: str, area: Sequence[float] | None = None) -> str:
+    def subscribe(self, filter: str, area: Sequence[float] | None = None, *, cleared: bool = False) -> str:
         """Receive events that match `filter`, each once even if several filters match. Returns its normal form.
 
         With `area`, (x_min, y_min, x_max, y_max) in m, only events that are published in that rectangle arrive.
+        With `cleared`, the stored events that deleted retained values arrive too, for a program that keeps a copy.
 
         When this returns, the subscription applies to events published at this node. It spreads through the tree hop by
         hop, a few milliseconds each over a good radio; events published elsewhere before it gets there do not arrive.
         No node knows when a subscription has reached all others; `settle` waits for the first hop.
         """
-        return str(self._request({"do": "subscribe", "filter": filter, "area": area})["filter"])
+        request = {"do": "subscribe", "filter": filter, "area": area, "cleared": cleared}
+        return str(self._request(request)["filter"])
 
     def unsubscribe(self, filter: str, area: Sequence[float] | None = None) -> bool:
         """Stop receiving events for `filter`. Returns False if this client had not subscribed to it."""

@@ -16,12 +16,17 @@ from roamcast.errors import RoamcastError
 from roamcast.node.host.control import protocol
 
 MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 4096, 64 << 20  # buffered while the program waits for a reply
+MAX_QUEUED_VALUES = 1 << 17  # the limit for retained events, of which a subscription may bring a whole store
 
 log = logging.getLogger("roamcast")
 
 
 class ClientError(RoamcastError):
     """The node is unreachable, has disconnected, or refused a request; the message says which and why."""
+
+
+class OutcomeUnknownError(ClientError):
+    """The node went away before it answered a publication."""
 
 
 class Received(NamedTuple):
@@ -38,6 +43,7 @@ class Received(NamedTuple):
     position: tuple[float, float] | None = None  # m: where the event was published, if its node knew
     area: tuple[float, float, float, float] | None = None  # m: the rectangle to which the event was published
     radius: float | None = None  # m: its reach around `position`
+    age: float = 0.0  # s for which a retained event had existed, at least, when the node passed it on
 
 
 def as_payload(value: object) -> bytes:
@@ -75,6 +81,7 @@ class Request:
         self.fields = fields
         self.restores = restores  # repeats a request of an earlier connection
         self.reply: dict[str, Any] | None = None
+        self.error_class: type[ClientError] = ClientError
         try:
             self.line = protocol.encode(fields)
         except (TypeError, ValueError, RecursionError) as error:
@@ -122,7 +129,7 @@ class Session:
         if request.reply is None:
             raise self.timeout_error(timeout)
         if not request.reply["ok"]:
-            raise ClientError(str(request.reply.get("error", "refused")))
+            raise request.error_class(str(request.reply.get("error", "refused")))
         return {name: value for name, value in request.reply.items() if name != "ok"}
 
     def timeout_error(self, timeout: float) -> ClientError:
@@ -178,6 +185,7 @@ class Session:
         if request is not None and request.fields["do"] == "publish" and not self._outgoing:
             error = f"{self.path}: the node went away, and may or may not have published the event"
             request.reply = {"ok": False, "error": error}  # a repetition could duplicate the event
+            request.error_class = OutcomeUnknownError
         elif request is not None:
             self._waiting.appendleft(request)
         restoring = [Request(fields, restores=True) for fields in self._state.values()]
@@ -242,7 +250,8 @@ class Session:
             self.congested = reply.get("congested", False)
 
     def _on_event(self, line: dict[str, Any]) -> None:
-        if len(self._events) >= MAX_QUEUED_EVENTS or self._event_bytes >= MAX_QUEUED_BYTES:
+        limit = MAX_QUEUED_VALUES if "retain" in line else MAX_QUEUED_EVENTS
+        if len(self._events) >= limit or self._event_bytes >= MAX_QUEUED_BYTES:
             self._count_lost(1)
             return
         attributes = line["attributes"]
@@ -250,7 +259,7 @@ class Session:
         with contextlib.suppress(protocol.ProtocolError):  # a nested object that only resembles bytes
             attributes = protocol.decode_attributes(attributes)
         flags: dict[str, Any] = {
-            name: line[name] for name in ("recovered", "retain", "clear", "radius") if name in line
+            name: line[name] for name in ("recovered", "retain", "clear", "radius", "age") if name in line
         }
         flags |= {name: tuple(line[name]) for name in ("position", "area") if name in line}
         self._event_bytes += len(payload)

@@ -32,7 +32,14 @@ import trio
 from roamcast.errors import RoamcastError
 from roamcast.node import wire
 from roamcast.node.client.blocking import POLL_INTERVAL
-from roamcast.node.client.core import MAX_QUEUED_EVENTS, ClientError, Received, as_payload, report_denied
+from roamcast.node.client.core import (
+    MAX_QUEUED_EVENTS,
+    MAX_QUEUED_VALUES,
+    ClientError,
+    Received,
+    as_payload,
+    report_denied,
+)
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten
@@ -99,7 +106,7 @@ class RoamingClient:
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self.denied: list[str] = []
-        self._events: queue.Queue[Received | None] = queue.Queue(MAX_QUEUED_EVENTS)
+        self._events: queue.Queue[Received | None] = queue.Queue()
         files = {name: None if path is None else Path(path) for name, path in paths.items()}
         settings = Settings(
             self.id,
@@ -238,11 +245,7 @@ class RoamingClient:
         finally:
             self._resources.close()
             self._started.set()
-            try:
-                self._events.put_nowait(None)
-            except queue.Full:
-                self._events.get_nowait()
-                self._events.put_nowait(None)
+            self._events.put(None)
 
     async def _main(self) -> None:
         settings = self._settings
@@ -274,13 +277,10 @@ class RoamingClient:
         attributes, location = split_location(event.attributes)
         content = unflatten(attributes), event.payload, event.hop_count, event.published
         options = options_of(event)
-        try:
-            self._events.put_nowait(
-                Received(str(id_of(event)), *content, recovered, options.key, options.clear, **location)
-            )
-        except queue.Full:
+        if self._events.qsize() >= (MAX_QUEUED_VALUES if options.key else MAX_QUEUED_EVENTS):
             self.lost += 1
             return False
+        self._events.put(Received(str(id_of(event)), *content, recovered, options.key, options.clear, **location))
         return True
 
     def _call(self, action: Callable[[], T]) -> T:

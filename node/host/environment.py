@@ -27,6 +27,7 @@ CLOCK_INTERVAL = 60.0  # s between records of the wall clock
 CLOCK_TOLERANCE = 0.05  # s; a larger step of the wall clock is recorded at once
 MAX_WARNINGS = 256  # distinct ones on standard error
 NEIGHBOR_LINES = Rate(burst=256, per_second=1.0)  # on standard error; the records have all changes
+EVICTION_LINES = Rate(burst=256, per_second=1.0)  # likewise
 DOWN_REASONS = {
     "silent": "no longer heard",
     "one_way": "it no longer hears this node",
@@ -87,6 +88,7 @@ class HostEnvironment:
         self.totals = Totals()
         self.logs_neighbors = False  # on standard error
         self._neighbor_lines = TokenBucket(NEIGHBOR_LINES, self._now)
+        self._eviction_lines = TokenBucket(EVICTION_LINES, self._now)
         self._warnings: set[str] = set()
         self.limiter = RateLimiter(self)  # not the broker's, whose state must be reproducible from the journal
         self.on_timer: Callable[[float], object] | None = None  # observes the lateness of timers
@@ -121,6 +123,12 @@ class HostEnvironment:
             change = "up" if reason is None else f"down: {DOWN_REASONS.get(reason, reason)}"
             print_status(f"neighbor {neighbor} is {change}")
 
+    def _log_eviction(self, key: str) -> None:
+        if self._eviction_lines.try_consume(1, self._now):
+            print_status(f"the store is full and dropped the retained value {key!r}; raise node.cache_bytes")
+        else:
+            self._warn_once("the store drops too many retained values to name them all")
+
     def _warn_operator(self, kind: str, fields: dict[str, Any]) -> None:
         """Print a warning if the record shows a problem that the operator has to fix."""
         if kind == "identity_conflict":
@@ -147,6 +155,8 @@ class HostEnvironment:
                 f"({fields['reason']}); unless it is forged, give both nodes the same roster and group keys, "
                 "and `signatures = true`"
             )
+        elif kind == "event_evicted" and "key" in fields:
+            self._log_eviction(fields["key"])
         elif kind == "seed_unreachable":
             print_status(f"seed {fields['address']} does not answer (attempt {fields['attempts']}); still trying")
         elif kind == "seed_reached":

@@ -1,7 +1,10 @@
 """The bridge between a node and an MQTT broker on the same host. It is an ordinary client of both.
 
 topics       MQTT topic filters, and their translation into Roamcast filters
+message      an MQTT message, and its form as an event
 connection   one MQTT 5 connection: paho-mqtt (the extra `mqtt`) under trio
-retained     decides which retained values each side still needs
+outbox       the queue of messages for the node
+retained     versions of retained values, by which the brokers converge
+presence     which bridges are reachable
 bridge       forwards in both directions, and survives restarts of either side
 """

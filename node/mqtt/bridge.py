@@ -1,16 +1,17 @@
 """Forwards MQTT messages into the mesh as events, and events to the MQTT broker as messages.
 
 Two marks prevent loops. A message that a bridge publishes has a user property, and no bridge forwards such a message.
-An event names the broker that it came from, and does not return there.
+An event names the broker that it came from, and does not return there. Retained messages cross by their versions.
 """
 
 from __future__ import annotations
 
 import contextlib
-import json
 import math
 import signal
-from collections.abc import Callable, Sequence
+import time
+import zlib
+from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 
 import trio
@@ -18,205 +19,302 @@ import trio
 from roamcast.node.client.asynchronous import AsyncClient
 from roamcast.node.client.core import ClientError, Received
 from roamcast.node.host import DaemonError
-from roamcast.node.host.control import protocol
-from roamcast.node.mqtt.connection import BrokerAddress, Connection, Message, matches
-from roamcast.node.mqtt.retained import RetainedValues
+from roamcast.node.mqtt import presence
+from roamcast.node.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
+from roamcast.node.mqtt.message import ORIGIN, Message, message_of
+from roamcast.node.mqtt.outbox import POLL_INTERVAL, Outbox
+from roamcast.node.mqtt.retained import RECORDS, RetainedValues
 from roamcast.node.mqtt.topics import TOPIC, filters_for, is_topic
 from roamcast.node.util.containers import BoundedDict
+from roamcast.node.wire.options import VERSION
 
-ORIGIN = "mqtt"  # attribute: the broker's address
-STORED = "mqtt_stored"  # attribute: whether the message is an old one
 RETRY_DELAY = 0.25  # s
-POLL_INTERVAL = 0.01  # s
-SYNC_TIME = 1.0  # s in which the node delivers its retained events
+TICK = 1.0  # s between periodic checks
+SYNC_TIME = 1.0  # s without a stored event, after which the node has delivered them all
 JOIN_TIME = 8.0  # s after its start by which a node has the retained events of its neighbors
-MAX_CONGESTION_WAIT = 1.0  # s per message
-MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES = 10_000, 8 << 20  # on their way into the mesh
+DRAIN_TIME = 10.0  # s for which a snapshot waits for the session's backlog
+BURST = 100  # messages per tick, at which the bridge may be falling behind
+BROKER_QUEUE = 500  # messages that a broker surely queues for a slow client; Mosquitto's default is 1,000
+MAX_IN_FLIGHT = 10  # messages on their way to the broker
 WARNING_INTERVAL = 60.0  # s between equal warnings
 MAX_WARNINGS = 64  # distinct ones remembered
 
 
+async def run(
+    control: Path, address: BrokerAddress, outbound: Sequence[str], inbound: Sequence[str], log: Callable[[str], None]
+) -> None:
+    """Run a `Bridge` until SIGTERM or SIGINT. Raises DaemonError if the broker or the node refuses it."""
+    warn = _throttled(log)
+
+    async def serve() -> None:
+        with contextlib.closing(await _wait_for_node(control, warn)) as node:
+            await Bridge(node, address, outbound, inbound, log).serve()
+
+    try:
+        with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(serve)
+                await anext(signals)
+                nursery.cancel_scope.cancel()
+    except* (ClientError, DaemonError) as group:
+        error = _first(group)
+    else:
+        return
+    raise DaemonError(str(error))
+
+
+async def _wait_for_node(control: Path, warn: Callable[[str], None]) -> AsyncClient:
+    while True:
+        node = AsyncClient(
+            control,
+            timeout=math.inf,
+            on_lost=lambda _: warn("dropped events, because the MQTT broker was away or slow"),
+        )
+        try:
+            await node.connect()
+            return node
+        except ClientError as error:
+            warn(f"waiting for the node: {error}")
+        await trio.sleep(RETRY_DELAY)
+
+
 class Bridge:
-    """Bridges the patterns `outbound` into the mesh and `inbound` out of it. `log` takes lines for the operator."""
+    """Bridges the patterns `outbound` into the mesh and `inbound` out of it. Implements `Sides`.
+
+    `node` is connected, and `log` takes lines for the operator.
+    """
 
     def __init__(
         self,
-        control: Path,
+        node: AsyncClient,
         address: BrokerAddress,
         outbound: Sequence[str],
         inbound: Sequence[str],
         log: Callable[[str], None],
+        wall_clock: Callable[[], float] = time.time,
     ) -> None:
-        self._control = control
+        self._node = node
         self._address = address
-        self._log = log
         self._outbound = outbound
         self._inbound = inbound
-        self._connection = self._new_connection()
-        self._retained = RetainedValues()
-        self._sync_needed = trio.Event()
-        self._queue, self._queued = trio.open_memory_channel[tuple[Message, bool]](MAX_QUEUED_MESSAGES)
-        self._queued_bytes = 0
-        self._warned_at: BoundedDict[str, float] = BoundedDict(MAX_WARNINGS)
+        self._log = log
+        self._warn = _throttled(log)
+        self._outbox = Outbox(node, str(address), self._warn)
+        self._retained = RetainedValues(node.node, self, trio.current_time, wall_clock)
+        self._presence = presence.Presence()
+        patterns = sorted({*outbound, *inbound})  # the latter for their retained values
+        # A session keeps its subscriptions, so other patterns need another one.
+        client_id = f"roamcast-{node.node}-{zlib.crc32(repr((str(address), patterns)).encode()):08x}"
+        self._session = Session(client_id, patterns, presence.state_message(node.node, up=False), self._on_message)
+        self._connection = Connection(address, self._warn, self._session)
+        self._ready = False  # connected, and not taking a snapshot
+        self._was_connected = False
+        self._in_doubt: list[Message] = []  # sent to a broker that went away before it acknowledged them
+        self._messages = 0  # received from the broker
+        self._offer_at = math.inf  # s at which to send the node the retained values that it lacks
+        self._heartbeat_at = 0.0  # s
 
-    async def run(self) -> None:
-        """Run until SIGTERM or SIGINT. Raises DaemonError if the broker or the node refuses the bridge."""
-        try:
-            with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
-                async with trio.open_nursery() as nursery:
-                    nursery.start_soon(self._serve, nursery)
-                    await anext(signals)
-                    nursery.cancel_scope.cancel()
-        except* (ClientError, DaemonError) as group:
-            error = group.exceptions[0]
-        else:
-            return
-        raise DaemonError(str(error))
+    async def serve(self) -> None:
+        """Run until cancelled. Raises ClientError or DaemonError, possibly in a group, if a side refuses the bridge."""
+        heartbeats = f"{presence.HEARTBEAT} exists"
+        for advertisement in (*_filters(self._outbound), heartbeats):
+            await self._node.advertise(advertisement)
+        # A new version must exceed those of the mesh, even for a topic that only goes out.
+        only_out = [pattern for pattern in self._outbound if pattern not in self._inbound]
+        versions = [f"{text} and {VERSION} exists" for text in _filters(only_out)]
+        for subscription in (*_filters(self._inbound), *versions, heartbeats):
+            await self._node.subscribe(subscription, cleared=True)
+        async with trio.open_nursery() as nursery:
+            for task in (self._stay_connected, self._outbox.run, self._receive_events, self._update_mesh):
+                nursery.start_soon(task)
 
-    async def _serve(self, nursery: trio.Nursery) -> None:
-        with contextlib.closing(await self._wait_for_node()) as node:
-            for advertisement in _filters(self._outbound):
-                await node.advertise(advertisement)
-            for subscription in _filters(self._inbound):
-                await node.subscribe(subscription)
-            nursery.start_soon(self._stay_connected)
-            nursery.start_soon(self._synchronize, node)
-            nursery.start_soon(self._publish_events, node)
-            await self._receive_events(node)
+    # ---- Sides -----------------------------------------------------------------------------------------------------
+    def is_outbound(self, topic: str) -> bool:
+        return matches(self._outbound, topic) and not topic.startswith((presence.PREFIX, RECORDS))
 
-    async def _wait_for_node(self) -> AsyncClient:
-        while True:
-            node = AsyncClient(self._control, timeout=math.inf, on_lost=self._on_lost)
-            try:
-                await node.connect()
-                return node
-            except ClientError as error:
-                self._warn(f"waiting for the node: {error}")
-            await trio.sleep(RETRY_DELAY)
+    def is_inbound(self, topic: str) -> bool:
+        return matches(self._inbound, topic) and not topic.startswith((presence.PREFIX, RECORDS))
 
-    def _new_connection(self) -> Connection:
-        patterns = list(dict.fromkeys([*self._outbound, *self._inbound]))  # the latter for their retained values
-        return Connection(self._address, patterns, self._on_message, self._on_ready, self._warn)
+    def to_broker(self, message: Message, qos: int = 1) -> None:
+        self._connection.publish(message, qos)
 
+    def to_mesh(self, message: Message) -> bool:
+        if self._outbox.is_full:
+            self._offer_at = min(self._offer_at, trio.current_time())
+            return False
+        self._outbox.put(message)
+        return True
+
+    # ---- the broker ------------------------------------------------------------------------------------------------
     async def _stay_connected(self) -> None:
         while True:
             try:
-                await self._connection.run()
-                self._warn(f"the MQTT broker at {self._address} closed the connection; reconnecting")
-            except OSError as error:
-                self._warn(f"waiting for the MQTT broker at {self._address}: {error.strerror or error}")
-            self._connection = self._new_connection()
-            self._retained = RetainedValues()
+                async with trio.open_nursery() as nursery:
+                    await self._watch_broker(is_synchronized=await self._connect(nursery))
+            except* OSError as group:
+                error = _first(group)
+                self._warn(f"waiting for the MQTT broker at {self._address}: {getattr(error, 'strerror', '') or error}")
+            if self._ready:
+                self._in_doubt = [message for message in self._connection.in_flight.values() if not message.retain]
+            self._ready = False
             await trio.sleep(RETRY_DELAY)
 
-    def _on_ready(self) -> None:
+    @contextlib.asynccontextmanager
+    async def _reader(self) -> AsyncIterator[Connection]:
+        """Open a second connection, because in the session a stored message would look like a new one."""
+        async with trio.open_nursery() as nursery:
+            reader = Connection(self._address, self._warn)
+            await nursery.start(reader.run)
+            yield reader
+            nursery.cancel_scope.cancel()
+
+    async def _connect(self, nursery: trio.Nursery) -> bool:
+        """Resume the session, and return the result of `_synchronize`."""
+        async with self._reader() as reader:
+            self._retained.connected((await reader.read([f"{RECORDS}#"])).values())
+            self._connection = connection = Connection(self._address, self._warn, self._session)
+            await nursery.start(connection.run)
+            if self._was_connected and not connection.session_present:
+                self._warn("the MQTT broker has lost the bridge's session and its queue; turn on its persistence")
+            connection.publish(Message(RECORDS, b"", retain=True))  # provokes a warning if the ACL forbids records
+            while self._in_doubt:  # only once, in case a message was the reason for the disconnection
+                connection.publish(self._in_doubt.pop(0))
+            self._presence.connected((await reader.read([presence.STATES])).values(), trio.current_time())
+            result = await self._synchronize(reader, not self._was_connected and not connection.session_present)
+        self._was_connected = True
+        self._heartbeat_at = 0.0
         outbound, inbound = (" ".join(patterns) or "nothing" for patterns in (self._outbound, self._inbound))
         self._log(f"bridging {self._address}: {outbound} out to the mesh, {inbound} in from it")
-        self._sync_needed.set()
+        return result
 
-    async def _synchronize(self, node: AsyncClient) -> None:
-        """Compare the retained values each time that the broker has sent its own."""
+    async def _synchronize(self, reader: Connection, first_contact: bool = False) -> bool:
+        """Reconcile a snapshot of the retained values. Return False if older messages may still arrive."""
+        self._ready = False
+        is_drained = await self._drain()
+        self._retained.begin_snapshot()
+        snapshot = await reader.read(self._session.patterns)
+        # A broker may cut a large answer short, which must not pass for deletions.
+        absent = [topic for topic in self._retained.absent(snapshot) if matches(self._session.patterns, topic)]
+        for start in range(0, len(absent), BROKER_QUEUE):
+            snapshot |= await reader.read(absent[start : start + BROKER_QUEUE])
+        await self._connection.barrier()
+        self._retained.reconcile(snapshot, first_contact)
+        self._offer_at = trio.current_time() + SYNC_TIME
+        self._ready = True
+        return is_drained
+
+    async def _drain(self) -> bool:
+        """Wait until no message is under way in either direction. Return False after DRAIN_TIME."""
+        deadline = trio.current_time() + DRAIN_TIME
+        while trio.current_time() < deadline:
+            messages = self._messages
+            was_idle = not self._outbox.length and not self._connection.in_flight
+            await self._connection.barrier()
+            if was_idle and messages == self._messages:
+                return True
+            await trio.sleep(POLL_INTERVAL if self._node.connected else RETRY_DELAY)
+        return False
+
+    async def _watch_broker(self, is_synchronized: bool) -> None:
+        """Publish the bridges' states, and take a snapshot after a burst, in case the broker dropped messages."""
+        burst = 0 if is_synchronized else BROKER_QUEUE  # messages
         while True:
-            await self._sync_needed.wait()
-            self._sync_needed = trio.Event()
-            with contextlib.suppress(ClientError):  # the node's return starts another round
-                await self._fetch_retained()
-                # After a reboot, the broker's old values must not replace newer ones that the node has yet to learn.
-                with trio.move_on_after(max(JOIN_TIME - (await node.status())["uptime"], 0)):
-                    await self._sync_needed.wait()
-                if self._connection.ready and not self._sync_needed.is_set():
-                    for message in self._retained.take_missing():
-                        self._enqueue(message, stored=True)
+            messages = self._messages
+            await trio.sleep(TICK)
+            for state in self._presence.take_changes(trio.current_time()):
+                self.to_broker(state)
+            burst += self._messages - messages
+            if self._messages - messages >= BURST or self._outbox.length:
+                continue
+            if burst >= BROKER_QUEUE:
+                async with self._reader() as reader:
+                    is_synchronized = await self._synchronize(reader)
+            burst = 0 if is_synchronized else BROKER_QUEUE
 
-    async def _fetch_retained(self) -> None:
-        """Forward the node's retained events, which it delivers only to a new subscriber."""
-        async with AsyncClient(self._control, reconnect=False) as node:
-            for subscription in _filters(self._inbound):
-                await node.subscribe(subscription)
-            deadline = trio.current_time() + SYNC_TIME
-            while event := await node.receive(deadline - trio.current_time()):
-                if event.retain and event.recovered:
-                    await self._forward(event, node)
-
-    # ---- from the broker into the mesh -----------------------------------------------------------------------------
-    def _on_message(self, message: Message) -> None:
+    def _on_message(self, message: Message, acknowledge: Acknowledge | None) -> None:
+        self._messages += 1
         if message.retain:
-            self._retained.update(message)
-        if message.event is not None or not matches(self._outbound, message.topic):
-            return
-        if message.retain and not self._connection.ready:
-            self._retained.offer(message)
-        else:
-            self._enqueue(message, stored=False)
+            self._retained.from_broker(message)
+        elif message.mark is None and self.is_outbound(message.topic):
+            if acknowledge is not None or not self._outbox.is_full:  # the broker limits unacknowledged messages
+                self._outbox.put(message)
+            else:
+                self._warn("dropping messages with QoS 0, because the node is away or congested; publish less")
+        if acknowledge is not None:
+            self._outbox.call_when_published(acknowledge)
 
-    def _enqueue(self, message: Message, stored: bool) -> None:
-        if len(message.payload) > protocol.MAX_PAYLOAD:
-            self._warn(f"{message.topic}: dropped a message of more than {protocol.MAX_PAYLOAD:,} bytes")
-            return
-        if self._queued_bytes < MAX_QUEUED_BYTES:
-            with contextlib.suppress(trio.WouldBlock):
-                self._queue.send_nowait((message, stored))
-                self._queued_bytes += len(message.payload)
-                return
-        self._warn("dropping messages, because the node is away or congested; publish less, or bridge fewer topics")
+    # ---- the mesh --------------------------------------------------------------------------------------------------
+    async def _update_mesh(self) -> None:
+        """Send heartbeats, and the retained values that the node lacks."""
+        while True:
+            await trio.sleep(TICK)
+            if self._ready and trio.current_time() >= self._heartbeat_at:
+                self._heartbeat_at = trio.current_time() + presence.HEARTBEAT_INTERVAL
+                with contextlib.suppress(ClientError):  # the node went away
+                    await self._node.publish(
+                        {presence.HEARTBEAT: self._node.node}, lifetime=presence.HEARTBEAT_INTERVAL
+                    )
+            # The wait only saves airtime: the neighbors of a restarted node have most values.
+            is_due = self._ready and trio.current_time() >= self._offer_at
+            if is_due and (await self._node.status())["uptime"] >= JOIN_TIME:
+                self._offer_at = math.inf
+                self._retained.offer_missing()
 
-    async def _publish_events(self, node: AsyncClient) -> None:
-        async for (topic, payload, retain, _), stored in self._queued:
-            self._queued_bytes -= len(payload)
-            attributes = {TOPIC: topic, ORIGIN: str(self._address), **({STORED: True} if stored else {})}
-            try:
-                await node.publish(attributes, payload, retain=retain, clear=retain and not payload)
-            except ClientError as error:
-                self._warn(f"{topic}: {error}")
-            with trio.move_on_after(MAX_CONGESTION_WAIT):
-                while node.congested and (await node.status())["congested"]:
-                    await trio.sleep(POLL_INTERVAL)
-
-    # ---- from the mesh to the broker -------------------------------------------------------------------------------
-    async def _receive_events(self, node: AsyncClient) -> None:
+    async def _receive_events(self) -> None:
+        node = self._node
         reconnects = 0
         while True:
-            if event := await node.receive(RETRY_DELAY):
-                await self._forward(event, node)
+            event = await node.receive(TICK)
             if not node.connected:
                 self._warn("the node went away; waiting for it to return")
-            elif node.reconnects > reconnects and self._connection.ready:
+            if node.reconnects > reconnects:
                 reconnects = node.reconnects
-                self._connection.subscribe()  # the node has lost its retained events
+                self._retained.node_restarted()
+                self._offer_at = trio.current_time() + SYNC_TIME
+            if event is None:
+                continue
+            if type(sender := event.attributes.get(presence.HEARTBEAT)) is not int:
+                await self._forward(event)
+            elif self._presence.heard(sender, trio.current_time()) and sender != node.node:
+                self._heartbeat_at = 0.0  # the newcomer need not wait for this bridge's state
 
-    async def _forward(self, event: Received, node: AsyncClient) -> None:
+    async def _forward(self, event: Received) -> None:
         topic = event.attributes.get(TOPIC)
         if not isinstance(topic, str) or not is_topic(topic):
             self._warn("skipping events whose topic is not valid in MQTT; use text without + and #")
             return
-        if not matches(self._inbound, topic):
+        received_at = trio.current_time()
+        message = message_of(event, received_at)
+        while not self._ready or len(self._connection.in_flight) >= MAX_IN_FLIGHT:  # meanwhile, events wait in the node
+            await trio.sleep(POLL_INTERVAL if self._ready else RETRY_DELAY)
+        now = trio.current_time()
+        if message.expires_at < now:
             return
-        while not self._connection.has_room:  # meanwhile, events wait in the node
-            await trio.sleep(POLL_INTERVAL if self._connection.ready else RETRY_DELAY)
-        message = Message(topic, _payload_of(event), event.retain is not None, event.id)
-        own = event.id.startswith(f"{node.node}.") and event.attributes.get(ORIGIN) == str(self._address)
-        stored = STORED in event.attributes
-        if self._retained.accept(message, own, stored, event.recovered) if message.retain else not own:
-            self._connection.publish(message)
-
-    def _on_lost(self, events: int) -> None:
-        self._warn("dropped events, because the MQTT broker was away or slow")
-
-    def _warn(self, text: str) -> None:
-        if trio.current_time() >= self._warned_at.get(text, -math.inf) + WARNING_INTERVAL:
-            self._warned_at.put(text, trio.current_time())
-            self._log(text)
+        is_own = event.id.startswith(f"{self._node.node}.") and event.attributes.get(ORIGIN) == str(self._address)
+        if message.retain:
+            self._retained.from_mesh(message, event.age + now - received_at, stored=event.recovered)
+            if event.recovered:
+                self._offer_at = max(self._offer_at, now + SYNC_TIME)
+        elif self.is_inbound(topic) and not is_own:
+            self.to_broker(message)
 
 
 def _filters(patterns: Sequence[str]) -> list[str]:
     return [text for pattern in patterns for text in filters_for(pattern)]
 
 
-def _payload_of(event: Received) -> bytes:
-    """Return the MQTT payload. For a native event without one, that is its other attributes as JSON."""
-    if event.clear:
-        return b""
-    others = {name: value for name, value in event.attributes.items() if name != TOPIC}
-    if event.payload or ORIGIN in others or not others:
-        return event.payload
-    return json.dumps(protocol.encode_attributes(others)).encode()
+def _first(error: BaseException) -> BaseException:
+    """Return the first error of nested groups."""
+    return _first(error.exceptions[0]) if isinstance(error, BaseExceptionGroup) else error
+
+
+def _throttled(log: Callable[[str], None]) -> Callable[[str], None]:
+    """Return a function that logs each distinct line at most once per WARNING_INTERVAL."""
+    logged_at: BoundedDict[str, float] = BoundedDict(MAX_WARNINGS)
+
+    def warn(text: str) -> None:
+        if trio.current_time() >= logged_at.get(text, -math.inf) + WARNING_INTERVAL:
+            logged_at.put(text, trio.current_time())
+            log(text)
+
+    return warn

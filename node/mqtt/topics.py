@@ -9,14 +9,19 @@ TOPIC = "topic"  # the attribute that holds an event's topic
 
 def is_topic(topic: str) -> bool:
     """Return whether a message may have this topic. A broker may disconnect a client for any other (section 1.5.4)."""
-    return bool(topic) and not any(map(_is_forbidden, topic)) and len(topic.encode()) <= MAX_VALUE
+    return bool(topic) and is_text(topic) and "+" not in topic and "#" not in topic and len(topic.encode()) <= MAX_VALUE
+
+
+def is_text(value: object) -> bool:
+    """Return whether a value is text that every broker accepts."""
+    return isinstance(value, str) and not any(map(_is_forbidden, value))
 
 
 def _is_forbidden(character: str) -> bool:
     code = ord(character)
     is_control = code < 0x20 or 0x7F <= code <= 0x9F
     is_noncharacter = 0xD800 <= code <= 0xDFFF or 0xFDD0 <= code <= 0xFDEF or code & 0xFFFE == 0xFFFE
-    return character in "+#" or is_control or is_noncharacter
+    return is_control or is_noncharacter
 
 
 def is_pattern(pattern: str) -> bool:

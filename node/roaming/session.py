@@ -17,7 +17,9 @@ from roamcast.node.roaming.keepalive import DigestCheck
 from roamcast.node.types import DEVICE_PREFIX, Epoch, LinkId, NodeId, Route
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.fsm import State, Transitions, transition
-from roamcast.node.wire.events import BufferedEvent, EventVersion, version_of
+from roamcast.node.wire.events import BufferedEvent, EventVersion, size_of, version_of
+from roamcast.node.wire.options import options_of
+from roamcast.node.wire.pending_values import PendingValues
 
 MAX_RECENT = 1024  # events remembered to detect duplicates from a previous broker
 
@@ -69,6 +71,8 @@ class Session:
         dropped = partial(record_dropped, self._env, device)
         self._time_scale = config.time_scale
         self.buffer = Buffer(config.client_buffer, config.client_age, dropped)
+        self._values = PendingValues(config.cache_bytes)  # stored ones, which a next broker has too
+        self._value_bytes = config.client_buffer // 2  # the buffer's other half is for fresh events
         self._serial = 0  # of the event sent last
         self._recent: SeenSet[EventVersion] = SeenSet(MAX_RECENT)
 
@@ -94,9 +98,28 @@ class Session:
             return False
         self._recent.put(version, None)
         self.buffer.expire(self._env.now())
-        self.buffer.add(BufferedEvent(event, published_at), self._env.now(), late or published_at is not None)
+        buffered = BufferedEvent(event, published_at)
+        if not (event.options and self._defer(buffered)):
+            self.buffer.add(buffered, self._env.now(), late or published_at is not None)
         self.send_buffered()
         return True
+
+    def _defer(self, buffered: BufferedEvent) -> bool:
+        """Keep a stored retained value until the buffer has room. Return False for any other event."""
+        options = options_of(buffered.event)
+        if options.key is None:
+            return False
+        self._values.pop(options.key)
+        return options.is_value and buffered.published_at is not None and self._values.put(options.key, buffered)
+
+    def _next_entry(self) -> Entry | None:
+        while self._values.events:
+            key, buffered = next(iter(self._values.events.items()))
+            if self.buffer.bytes and self.buffer.bytes + size_of(buffered.event) > self._value_bytes:
+                break
+            self._values.pop(key)
+            self.buffer.add(buffered, self._env.now(), late=True)
+        return self.buffer.next()
 
     def merge(self, earlier: list[Entry]) -> int:
         """Put fetched events at the front of the buffer, and return the number of duplicates."""
@@ -108,7 +131,7 @@ class Session:
         """Send buffered events while the window allows."""
         if self.link is None or not self.is_served:
             return
-        while (entry := self.buffer.next()) is not None and self.link is not None:
+        while (entry := self._next_entry()) is not None and self.link is not None:
             if self.buffer.drop_if_outlived(self._env.now(), self._time_scale):
                 continue
             self._serial += 1

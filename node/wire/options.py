@@ -16,6 +16,7 @@ from roamcast.node.wire.events import AnyEvent
 MAX_LIFETIME = 30 * 86400  # ages on the wire are limited to 49 days
 MAX_KEY_BYTES = 1024
 MAX_REVISION = 2**32 - 1
+VERSION = "retain_version"  # an attribute by which publishers can order the values of a key themselves
 
 
 class EventOptions(NamedTuple):

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from itertools import islice
 from time import monotonic
-from typing import Any, Protocol, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
@@ -27,11 +27,16 @@ from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.wire.events import id_text
+from roamcast.node.wire.events import BufferedEvent, id_text
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
+from roamcast.node.wire.pending_values import PendingValues
+
+if TYPE_CHECKING:
+    from roamcast.node.carry.retained import RetainedValues
 
 MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
 MIN_QUEUED_EVENTS, HARD_QUEUE_BYTES = 8, 3 << 20  # a burst of large events may exceed it, up to this size
+DEFER_BYTES = MAX_QUEUED_BYTES // 2  # in a longer queue, retained events take no room until their turn
 BATCH_BYTES = 65536  # read or written at a time
 MAX_ERROR_LENGTH = 1000  # characters; an error quotes the request, which escapes can make five times as long
 UNSUBSCRIBE_BATCH = 16
@@ -71,7 +76,9 @@ class Connection:
         self._partial = b""  # the start of the next line
         self._at_eof = False
         self._reply_pending = False  # later requests wait for it
-        self._queue: deque[bytes | int] = deque()  # lines, and counts of the events dropped between them
+        # Lines, counts of the events dropped between them, and keys of `_values` with their events' `recovered`
+        self._queue: deque[bytes | int | tuple[str, bool]] = deque()
+        self._values = PendingValues(self._broker.config.cache_bytes)
         self._queued_bytes = 0
         self._blocked = False  # the socket's buffer is full
         self._events = 0  # the I/O events that the reactor watches for
@@ -185,6 +192,8 @@ class Connection:
         if operation == "subscribe":
             subscription = self._broker.subscribe(self._name, request["filter"])
             self._filters[subscription] = None
+            if request.get("cleared"):
+                self._watch_tombstones(subscription)
             return {}
         if operation == "unsubscribe":
             self._broker.unsubscribe(self._name, request["filter"])
@@ -198,6 +207,13 @@ class Connection:
             self._broker.set_position(Position(*parse_point([request["x"], request["y"]])))
             return {}
         return self._control.status()
+
+    def _watch_tombstones(self, subscription: Filter) -> None:
+        clients = self._broker.clients
+        clients.watch_tombstones(self._name, partial(self._deliver, recovered=True))
+        if (retained := self._retained()) is not None:
+            for entry in retained.matching([subscription], tombstones=True):
+                clients.report_tombstone(self._name, entry.event)
 
     def _publish(self, request: dict[str, Any]) -> dict[str, Any]:
         attributes = flatten(protocol.decode_attributes(request["attributes"]))
@@ -251,6 +267,29 @@ class Connection:
         """Queue an event for the program. Return False if it is dropped."""
         if self._closing:
             return False
+        key = options_of(event).key if event.options else None
+        if key is not None and (self._queued_bytes > DEFER_BYTES or key in self._values.events):
+            return self._defer(key, event, recovered)
+        raw = self._event_line(event, recovered)
+        total = self._queued_bytes + len(raw)
+        if total > MAX_QUEUED_BYTES and total > min(MIN_QUEUED_EVENTS * len(raw), HARD_QUEUE_BYTES):
+            self._count_lost()
+            return False
+        self._enqueue(raw)
+        return True
+
+    def _defer(self, key: str, event: wire.Event, recovered: bool) -> bool:
+        """Queue a retained event by its key. It takes the place of an older value that still waits."""
+        if replaces := key in self._values.events:
+            self._count_lost()
+        if not self._values.put(key, BufferedEvent(event)):
+            self._count_lost()
+            return False
+        if not replaces:
+            self._queue.append((key, recovered))
+        return True
+
+    def _event_line(self, event: wire.Event, recovered: bool) -> bytes:
         attributes, location = split_location(event.attributes)
         line: dict[str, object] = {
             "event": id_text(event),
@@ -262,13 +301,14 @@ class Connection:
         }
         if event.options and (options := options_of(event)).key:
             line.update(retain=options.key, clear=options.clear)
-        raw = encode(line | location if location else line)
-        total = self._queued_bytes + len(raw)
-        if total > MAX_QUEUED_BYTES and total > min(MIN_QUEUED_EVENTS * len(raw), HARD_QUEUE_BYTES):
-            self._count_lost()
-            return False
-        self._enqueue(raw)
-        return True
+            if (retained := self._retained()) is not None and (value := retained.get(options.key)) is not None:
+                age = self._broker.endpoint.env.now() - value.entry.published_at
+                line["age"] = round(age * self._broker.config.time_scale, 3)
+        return encode(line | location if location else line)
+
+    def _retained(self) -> RetainedValues | None:
+        broker = self._broker
+        return broker.carrier.retained if isinstance(broker, Broker) and broker.carrier is not None else None
 
     def denied(self, subscription: Filter) -> None:
         """Report a subscription that the device's broker has denied, unless the queue is full."""
@@ -338,6 +378,11 @@ class Connection:
             line = self._queue.popleft()
             if isinstance(line, int):
                 line = encode({"lost": line, "lost_in_all": self._lost})
+                self._queued_bytes += len(line)
+            elif isinstance(line, tuple):
+                key, recovered = line
+                value = self._values.pop(key)
+                line = b"" if value is None else self._event_line(value.event, recovered)
                 self._queued_bytes += len(line)
             lines.append(line)
             size += len(line)

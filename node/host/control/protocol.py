@@ -58,7 +58,7 @@ _FILTER = Key("filter", "text", required=True)
 _AREA = Key("area", "any")
 # The keys of each request besides "do". The broker checks those of type "any".
 _REQUESTS = {
-    "subscribe": _keys(_FILTER, _AREA),
+    "subscribe": _keys(_FILTER, _AREA, Key("cleared", "bool")),
     "unsubscribe": _keys(_FILTER, _AREA),
     "publish": _keys(
         Key("attributes", "table", required=True),

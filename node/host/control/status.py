@@ -16,6 +16,7 @@ MAX_LISTED_CHARACTERS = 1 << 18  # of all filters, so that the status fits a lin
 DROP_RECORDS = {
     "event_dropped": "{reason}",
     "event_rejected": "signature",
+    "event_evicted": "full_store",
     "undelivered": "slow_client",
     "buffer_dropped": "device_buffer",
     "publication_dropped": "device_buffer",

@@ -8,8 +8,9 @@ import pytest
 
 from roamcast.node.filters.nested import flatten
 from roamcast.node.local_clients import MAX_PAYLOAD, ClientError
-from roamcast.node.wire.options import default_key
+from roamcast.node.wire.options import EventOptions, default_key
 from tests.node.support.client_world import ClientWorld
+from tests.node.support.roaming_world import APP, DEVICE, world_with_device
 
 
 def chain(nodes=4, **config):
@@ -114,3 +115,20 @@ def test_invalid_options_are_refused(options):
 def test_a_reading_keeps_its_key_when_a_list_grows_or_a_value_is_null():
     readings = [{"co2": None, "alarms": []}, {"co2": 900, "alarms": ["high"]}]
     assert {default_key(3, flatten(reading)) for reading in readings} == {"3:alarms,co2"}
+
+
+def test_a_roaming_device_gets_more_values_than_its_buffer_holds():
+    world = world_with_device(client_buffer=4096)
+    events = [
+        world.sim.brokers[0].publish(APP, {"topic": str(number)}, bytes(500), EventOptions(retain=True))
+        for number in range(30)
+    ]
+    world.subscribe(DEVICE, "topic exists")
+    world.run(8.0)
+    assert world.got(DEVICE) == events
+
+
+def test_a_value_larger_than_the_store_is_recorded_as_dropped():
+    world = ClientWorld(1, cache_bytes=4096)
+    world.publish(0, 1, bytes(5000), retain="a")
+    assert [record["key"] for record in world.of_kind("event_evicted")] == ["a"]

@@ -76,3 +76,10 @@ def test_a_removed_client_counts_as_new():
     values.get("a").clients.update("xy")
     values.remove_client("x")
     assert values.get("a").clients == {"y"}
+
+
+@pytest.mark.parametrize(("version", "later_by", "replaces"), [(8, -50, True), (6, 50, False), (7, 50, True)])
+def test_different_versions_take_precedence_over_ages(version, later_by, replaces):
+    _, _, values = holding(value()._replace(attributes={"retain_version": 7}))
+    event = value(source=3)._replace(attributes={"retain_version": version})
+    assert (values.update(event, 100 + later_by) is not None) == replaces

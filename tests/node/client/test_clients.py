@@ -3,6 +3,7 @@
 import inspect
 import json
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -163,3 +164,37 @@ def test_the_reference_names_all_requests_and_status_fields(node):
     names = [name for request, keys in protocol._REQUESTS.items() for name in (request, *keys)]
     page = pages.read("reference/control-protocol.md")
     assert [name for name in (*names, *status, *status["counters"]) if f"`{name}`" not in page] == []
+
+
+@pytest.mark.extended
+def test_retained_values_wait_for_a_slow_reader_and_a_full_store_names_its_drops(tmp_path):
+    node = Node(tmp_path)
+    node.start()
+    try:
+        node.ready()
+        with Client(node.socket, WAIT) as writer, Client(node.socket, WAIT) as reader:
+            for number in range(110):
+                writer.publish({"topic": str(number)}, bytes(20_000), retain=True)
+            dropped = re.findall(r"dropped the retained value '(\d+)'", node.said.read_text())
+            assert len(dropped) == writer.status()["drops"]["events"]["full_store"] > 0
+            reader.subscribe("*")
+            topics = [reader.receive(WAIT).retain]
+            writer.publish({"topic": "live"})
+            writer.publish({"topic": "109"}, b"newer", retain=True)
+            events = [reader.receive(WAIT) for _ in range(110 - len(dropped))]
+            topics += [event.attributes["topic"] for event in events]
+            assert dropped + topics == [*map(str, range(110)), "live"]
+            assert events[-2].payload == b"newer"
+    finally:
+        node.end()
+
+
+def test_a_subscriber_can_ask_for_earlier_deletions(node):
+    with Client(node.socket, WAIT) as client:
+        client.publish({"topic": "gone"}, clear=True)
+        client.subscribe('topic = "gone"')
+        assert client.receive(0.05) is None
+        client.subscribe('topic = "gone"', cleared=True)
+        event = client.receive(WAIT)
+    assert event.clear
+    assert event.age >= 0.04

@@ -6,7 +6,8 @@ import pytest
 import trio
 
 from roamcast.node.host import DaemonError
-from roamcast.node.mqtt.connection import BrokerAddress, Connection, Message
+from roamcast.node.mqtt.connection import BrokerAddress, Connection, Session
+from roamcast.node.mqtt.message import Message
 from tests.support.trio_tests import trio_test
 
 CONNECT = 0x10
@@ -15,8 +16,6 @@ PUBLISH = 0x30
 PUBACK = 0x40
 SUBSCRIBE = 0x82
 SUBACK = 0x90
-UNSUBSCRIBE = 0xA2
-UNSUBACK = 0xB0
 DISCONNECT = 0xE0
 RETAIN = 1
 QOS_1 = 2
@@ -32,11 +31,13 @@ class ScriptedBroker:
         sender, self.upcalls = trio.open_memory_channel(10)
         self._upcall = sender.send_nowait
         address = BrokerAddress("127.0.0.1", port, "user", "password")
-        self.connection = Connection(address, ["a/#", "#"], self._upcall, lambda: self._upcall("ready"), self._upcall)
+        session = Session("id", ["a/#", "#"], Message("state", b"0", True), lambda *arguments: self._upcall(arguments))
+        self.connection = Connection(address, self._upcall, session)
 
     async def run_client(self):
         try:
             await self.connection.run()
+        except OSError:
             self._upcall("closed")
         except DaemonError as error:
             self._upcall(str(error))
@@ -49,15 +50,10 @@ class ScriptedBroker:
         assert found == header
         return await self.stream.receive_some(size) if size else b""
 
-    async def accept(self):
+    async def accept(self, properties=b""):
         """Complete the handshake, and return the subscriptions without their packet ids."""
-        await self.send(CONNACK, bytes(3))
-        subscriptions = [(await self.expect(SUBSCRIBE))[2:] for _ in range(2)]
-        barrier = await self.expect(UNSUBSCRIBE)
-        assert not self.connection.has_room
-        await self.send(UNSUBACK, barrier[:2] + bytes(2))
-        assert await self.upcalls.receive() == "ready"
-        return subscriptions
+        await self.send(CONNACK, bytes([0, 0, len(properties)]) + properties)
+        return [(await self.expect(SUBSCRIBE))[2:] for _ in range(2)]
 
 
 @contextlib.asynccontextmanager
@@ -75,26 +71,40 @@ async def connected():
 @trio_test()
 async def test_overlapping_subscriptions_deliver_each_message_once():
     async with connected() as broker:
-        assert await broker.accept() == [b"\2\x0b\1\0\3a/#\x0c", b"\2\x0b\2\0\1#\x0c"]  # no local, retain as published
+        assert await broker.accept() == [b"\2\x0b\1\0\3a/#\x29", b"\2\x0b\2\0\1#\x29"]  # QoS 1, only new messages
         for properties, payload in [(b"\x0b\2", b"copy"), (b"\x0b\1\x0b\2", b"both"), (EVENT_PROPERTY, b"bridged")]:
             await broker.send(PUBLISH | RETAIN, b"\0\1a" + bytes([len(properties)]) + properties + payload)
-        assert await broker.upcalls.receive() == Message("a", b"both", True)
-        assert await broker.upcalls.receive() == Message("a", b"bridged", True, "2.1.1")
+        assert await broker.upcalls.receive() == (Message("a", b"both", True), None)
+        assert await broker.upcalls.receive() == (Message("a", b"bridged", True, "2.1.1"), None)
 
 
 @trio_test()
-async def test_ten_publications_may_await_their_acks_and_a_refusal_is_a_warning():
+async def test_messages_are_acknowledged_in_order_once_they_are_handled():
     async with connected() as broker:
         await broker.accept()
-        for _ in range(10):
-            assert broker.connection.has_room
-            broker.connection.publish(Message("a", b"x", False, "2.1.1"))
-        assert not broker.connection.has_room
+        for packet_id in (b"\0\7", b"\0\3"):
+            await broker.send(PUBLISH | QOS_1, b"\0\1a" + packet_id + b"\0")
+        (_, acknowledge_first), (_, acknowledge_second) = [await broker.upcalls.receive() for _ in range(2)]
+        acknowledge_second()
+        broker.connection.publish(Message("a", b"x", False), qos=0)
+        await broker.expect(PUBLISH)
+        acknowledge_first()
+        assert [await broker.expect(PUBACK) for _ in range(2)] == [b"\0\7", b"\0\3"]
+
+
+@trio_test()
+async def test_an_oversize_or_refused_publication_is_a_warning():
+    async with connected() as broker:
+        await broker.accept(b"\x27\0\0\0\x64")  # Maximum Packet Size
+        for payload in (bytes(90), b"x"):
+            broker.connection.publish(Message("a", payload, False, "2.1.1"))
+        assert "100 bytes" in await broker.upcalls.receive()
+        assert len(broker.connection.in_flight) == 1
         packet = await broker.expect(PUBLISH | QOS_1)
         assert packet.endswith(EVENT_PROPERTY + b"x")
         await broker.send(PUBACK, packet[3:5] + NOT_AUTHORIZED)
         assert "refuses messages" in await broker.upcalls.receive()
-        assert broker.connection.has_room
+        assert not broker.connection.in_flight
 
 
 @pytest.mark.parametrize(("reason", "result"), [(NOT_AUTHORIZED, "refuses the connection"), (SERVER_BUSY, "closed")])
@@ -112,4 +122,3 @@ async def test_a_refused_subscription_is_an_error_and_disconnects():
         await broker.send(SUBACK, b"\0\1\0" + NOT_AUTHORIZED)
         assert "refuses a subscription" in await broker.upcalls.receive()
         await broker.expect(DISCONNECT)
-        assert not broker.connection.ready

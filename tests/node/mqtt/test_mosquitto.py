@@ -13,6 +13,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from paho.mqtt import client as paho
 
 from roamcast import Client
 from tests.node.support.field_hosts import own_port, serves
@@ -25,7 +26,7 @@ __all__ = ["node", "nodes"]  # fixtures
 pytestmark = [pytest.mark.extended, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
 
 ROAMCAST = sys.executable, "-P", "-m", "roamcast.cli"
-WAIT = 40.0  # s
+WAIT = 180.0  # s; only a failing test waits this long
 QUIET = 2.0  # s to wait for duplicates; longer than the bridge's SYNC_TIME
 # Host 0 reaches host 4 through host 1, and then through 2 or 3. Those two do not hear each other.
 DIAMOND = f"""
@@ -47,11 +48,11 @@ event = {{ kind = "unused" }}
 """
 
 
-def until(condition):
+def until(condition, interval=0.05):
     deadline = time.monotonic() + WAIT
     while not (value := condition()):
         assert time.monotonic() < deadline
-        time.sleep(0.05)
+        time.sleep(interval)
     return value
 
 
@@ -74,9 +75,9 @@ class Site:
             )
         return self.programs[name]
 
-    def stop(self, name: str) -> int:
+    def stop(self, name: str, how: int = signal.SIGTERM) -> int:
         with self.programs.pop(name) as program:
-            program.terminate()
+            program.send_signal(how)
         return program.returncode
 
     def close(self) -> None:
@@ -97,8 +98,9 @@ class Site:
         self.start(name, *ROAMCAST, "mqtt", "--control", self.control, "--broker", f"127.0.0.1:{self.port}", *words)
         until(lambda: expect in self.output(name))
 
-    def subscribe(self) -> None:
-        self.start("sub", "mosquitto_sub", "-p", self.port, "-i", "observer", "-v", "-t", "#")
+    def subscribe(self, form: str = "") -> None:
+        words = ["-V", 5, "-F", form] if form else ["-v"]
+        self.start("sub", "mosquitto_sub", "-p", self.port, "-i", "observer", "-t", "#", "-T", "roamcast/#", *words)
         until(lambda: "observer 0 #" in self.output("broker"))
 
     def publish(self, topic: str, *words: object, text: str = "") -> None:
@@ -109,9 +111,31 @@ class Site:
     def received(self) -> list[str]:
         return self.output("sub").splitlines()
 
-    def retained(self) -> list[str]:
-        self.start("get", "mosquitto_sub", "-p", self.port, "-v", "-t", "#", "--retained-only", "-W", 1).communicate()
-        return sorted(set(self.output("get").splitlines()) - {"Timed out"})
+    @contextlib.contextmanager
+    def client(self):
+        """Yield a paho client, and finally wait until the broker has answered all its packets."""
+        replies = []
+        client = paho.Client(paho.CallbackAPIVersion.VERSION2)
+        client.max_inflight_messages = 0
+        client.on_unsubscribe = lambda *reply: replies.append(reply)
+        client.connect("127.0.0.1", self.port)
+        while not client.is_connected():
+            assert not client.loop()
+        yield client
+        client.unsubscribe("barrier")
+        while not replies:
+            assert not client.loop()
+        client.disconnect()
+
+    def retained(self, states: bool = False) -> list[str]:
+        lines = []
+        with self.client() as client:
+            client.on_message = lambda _, __, one: one.retain and lines.append(f"{one.topic} {one.payload.decode()}")
+            client.subscribe("#")
+        return sorted(line for line in lines if line.startswith("roamcast/") == states)
+
+    def persistence(self) -> str:
+        return f"allow_anonymous true\npersistence true\npersistence_location {self.folder}/"
 
 
 @pytest.fixture
@@ -120,6 +144,155 @@ def sites(node, tmp_path):
     node.start()
     with contextlib.closing(Site(tmp_path, node.socket)) as a, contextlib.closing(Site(tmp_path, node.socket)) as b:
         yield a, b
+
+
+@pytest.fixture
+def hosts(tmp_path):
+    """Two hosts on loopback, each with a node, a broker and a bridge, which have heard of each other."""
+    ports = [own_port(), own_port()]
+    with contextlib.ExitStack() as stack:
+        sites = [stack.enter_context(contextlib.closing(Site(tmp_path, tmp_path / f"{n}.sock"))) for n in range(2)]
+        for number, site in enumerate(sites):
+            (site.folder / "node.toml").write_text(
+                f'id = {number}\ninterface = "lo"\nport = {ports[number]}\ncontrol = "{site.control}"\n'
+                f'state = "{site.folder}/state"\n[node]\ntree = "fixed"\nseeds = ["127.0.0.1:{ports[0]}"]\n'
+            )
+            start_host(site)
+        until(lambda: all(site.retained(states=True) == states(1, 1) for site in sites), 0.5)
+        yield sites
+
+
+def start_host(site):
+    site.start("node", *ROAMCAST, "node", "--config", site.folder / "node.toml")
+    site.start_broker()
+    site.start_bridge()
+
+
+def cut_power(site):
+    for name in ("node", "broker", "bridge"):
+        site.stop(name, signal.SIGKILL)
+
+
+def states(*values):
+    return [f"roamcast/bridge/{node}/state {value}" for node, value in enumerate(values)]
+
+
+def test_round3_cases_02_and_06_a_host_is_reported_gone_and_later_gets_all_retained_values(hosts):
+    a, b = hosts
+    cut_power(b)
+    with a.client() as client:
+        for number in range(1100):
+            client.publish(f"homeassistant/sensor/{number}/config", b"x" * 900, qos=1, retain=True)
+    until(lambda: a.retained(states=True) == states(1, 0), 3)
+    start_host(b)
+    until(lambda: len(b.retained()) == 1100, 2)
+    until(lambda: a.retained(states=True) == states(1, 1), 2)
+    for restarted in (["broker"], ["broker", "bridge"]):
+        for name in restarted:
+            b.stop(name, signal.SIGKILL)
+        b.start_broker()
+        if "bridge" in restarted:
+            b.start_bridge()
+        until(lambda: len(b.retained()) == 1100, 2)
+    assert a.retained() == b.retained()
+
+
+def test_round3_case_04_brokers_agree_after_simultaneous_writes(hosts):
+    a, b = hosts
+    with a.client() as first, b.client() as second:
+        for number in range(200):
+            first.publish(f"lamp/{number}", "on", retain=True)
+            second.publish(f"lamp/{number}", "off", retain=True)
+            time.sleep(0.005)
+    until(lambda: a.retained() == b.retained(), 1)
+    assert len(a.retained()) == 200
+
+
+def test_round3_case_05_a_bridges_restart_loses_no_message_and_no_deletion(hosts):
+    a, b = hosts
+    b.subscribe()
+    for topic in ("alarm", "door", "window"):
+        a.publish(topic, "-r", "-m", "on")
+    until(lambda: len(b.retained()) == 3)
+    a.stop("bridge", signal.SIGKILL)
+    until(lambda: states(0)[0] in a.retained(states=True))
+    with a.client() as client:
+        for number in range(10):
+            client.publish("meter", number, qos=1)
+        client.publish("alarm", "", qos=1, retain=True)
+        client.publish("door", "", qos=0, retain=True)
+    a.start_bridge()
+    until(lambda: a.retained() == b.retained() == ["window on"], 0.5)
+    until(lambda: sorted(line for line in b.received() if "meter" in line) == [f"meter {n}" for n in range(10)])
+
+
+def test_the_session_and_the_versions_survive_a_persistent_brokers_restart(sites):
+    a, b = sites
+    a.start_broker(a.persistence())
+    b.start_broker()
+    b.subscribe()
+    for site in sites:
+        site.start_bridge()
+    for topic in ("changed", "deleted"):
+        a.publish(topic, "-r", "-m", "old")
+    b.publish("marker", "-r", "-m", "x")
+    until(lambda: a.retained() == b.retained())
+    b.publish("marker", "-r", "-n")
+    until(lambda: a.retained() == b.retained())
+    a.stop("bridge")
+    with a.client() as client:
+        for number in range(50):
+            client.publish("meter", number, qos=1)
+    a.stop("broker")
+    b.publish("changed", "-r", "-m", "new")
+    b.publish("deleted", "-r", "-n")
+    a.start_broker(a.persistence())
+    a.start_bridge()
+    until(lambda: a.retained() == b.retained() == ["changed new"], 0.5)
+    until(lambda: sum("meter" in line for line in b.received()) == 50)
+
+
+def test_mqtt_5_properties_cross(sites):
+    a, b = sites
+    for site in sites:
+        site.start_broker()
+        site.start_bridge()
+    b.subscribe("%E|%C|%R|%D|%F|%P")
+    properties = "content-type text/plain,response-topic re/1,correlation-data 42,payload-format-indicator 1"
+    properties += ",user-property k 2,user-property k 1,message-expiry-interval 1000"
+    words = [word for one in properties.split(",") for word in ("-D", "publish", *one.split())]
+    for flags in ([], ["-r"]):
+        a.publish("t", "-V", 5, "-m", "x", *words, *flags)
+    until(lambda: len(b.received()) == 2)
+    for line in b.received():
+        expiry, _, rest = line.partition("|")
+        assert 1000 - WAIT < int(expiry) <= 1001
+        assert rest.startswith("text/plain|re/1|42|1|k:2")
+        assert "k:1" in rest
+
+
+@pytest.mark.needs("openssl")
+def test_tls_with_a_client_certificate(node, sites, tmp_path):
+    a, _ = sites
+    cert = tmp_path / "cert.pem"
+    key = tmp_path / "key.pem"
+    request = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1"
+    subprocess.run([*request.split(), "-keyout", key, "-out", cert], check=True, capture_output=True)
+    port = own_port()
+    a.start_broker(
+        f"allow_anonymous true\nlistener {port} 127.0.0.1\n"
+        f"cafile {cert}\ncertfile {cert}\nkeyfile {key}\nrequire_certificate true"
+    )
+    broker = f"--broker=mqtts://127.0.0.1:{port}"
+    a.start_bridge(broker, expect="certificate is not trusted", name="refused")
+    assert a.programs["refused"].wait(WAIT) == 2
+    a.start_bridge(broker, "--cafile", cert, "--cert", cert, "--key", key)
+    with Client(node.socket, WAIT) as client:
+        client.subscribe('topic = "up"')
+        a.publish("up", "-s", text="x" * 200_000)
+        assert len(client.receive(WAIT).payload) == 200_000
+        client.publish({"topic": "down"}, b"y" * 200_000, retain=True)
+    until(lambda: a.retained() == ["down " + "y" * 200_000])
 
 
 def test_wildcards_directions_and_native_events(node, sites):
@@ -201,7 +374,7 @@ def test_a_retained_value_from_the_mesh_replaces_the_mqtt_brokers_value(node, si
     a.publish("other", "-r", "-m", "kept")
     with Client(until(lambda: serves(node.socket) and node.socket)) as client:
         client.publish({"topic": "valve"}, b"new", retain=True)
-        client.subscribe("*")
+        client.subscribe("topic exists")
         a.start_bridge()
         assert [client.receive(WAIT).payload for _ in range(2)] == [b"new", b"kept"]
         assert a.retained() == ["other kept", "valve new"]

@@ -24,7 +24,7 @@ def test_filters_match_all_topics_of_a_pattern_and_are_exact_without_plus():
         assert expected <= found if "+" in pattern else expected == found, pattern
 
 
-@pytest.mark.parametrize("word", ["", "a/#/b", "a+", "a/b#", "a\n", "--broker=host:port", "--broker=mqtts://host"])
+@pytest.mark.parametrize("word", ["", "a/#/b", "a+", "a/b#", "a\n", "--broker=host:port", "--broker=ws://host"])
 def test_bad_arguments(word, tmp_path):
     result = here("mqtt", word, cwd=tmp_path)
     assert result.returncode == 2

@@ -1,0 +1,299 @@
+"""Real bridges and nodes in trio's virtual time, with a model of an MQTT broker. test_mosquitto.py uses real ones."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from functools import partial
+from itertools import combinations, count
+from unittest.mock import patch
+
+import trio
+
+from roamcast.node.client.core import ClientError, Received
+from roamcast.node.filters.nested import flatten, unflatten
+from roamcast.node.mqtt import bridge
+from roamcast.node.mqtt.connection import BrokerAddress, matches
+from roamcast.node.mqtt.message import Message
+from roamcast.node.wire.events import id_text
+from roamcast.node.wire.options import EventOptions, options_of
+from tests.node.support.radio_world import RadioWorld
+
+LATENCY = 0.005  # s per packet between a bridge and its broker
+STEP = 0.5  # s by which the nodes advance at a time
+_numbers = count()
+
+
+class ModelBroker:
+    """Retained messages, and the session of one bridge. `seen` has the messages that a subscriber would get."""
+
+    def __init__(self):
+        self.up = True
+        self.stored = {}
+        self.patterns = None  # of the session
+        self.queue = {}  # unacknowledged messages
+        self.saved = {}, None, {}
+        self.connections = []
+        self.seen = []
+        self.max_answer = None  # retained messages per pattern
+
+    def publish(self, message, qos=1):
+        if "roamcast/" not in message.topic:
+            self.seen.append(message)
+        if message.retain and message.payload:
+            self.stored[message.topic] = message
+        elif message.retain:
+            self.stored.pop(message.topic, None)
+        if matches(self.patterns or (), message.topic):
+            number = next(_numbers) if qos else None
+            if qos:
+                self.queue[number] = message
+            for connection in self.connections:
+                connection.deliver(number, message)
+
+    def save(self):
+        self.saved = dict(self.stored), self.patterns, dict(self.queue)
+
+    def crash(self):
+        """Stop, and return to the latest save."""
+        self.up = False
+        while self.connections:
+            self.connections.pop().scope.cancel()
+        self.stored, self.patterns, self.queue = self.saved
+        self.save()
+
+
+class ModelConnection:
+    """A `Connection` to a `ModelBroker`. Packets keep their order, and are lost with the connection."""
+
+    def __init__(self, broker, session):
+        self.broker = broker
+        self.session = session
+        self.in_flight = {}
+        self.scope = trio.CancelScope()
+        self._sender, self._packets = trio.open_memory_channel(math.inf)
+
+    def _send(self, action):
+        self._sender.send_nowait((trio.current_time() + LATENCY, action))
+
+    async def run(self, task_status):
+        broker = self.broker
+        if not broker.up:
+            raise OSError(111, "refused")
+        broker.connections.append(self)
+        self.session_present = broker.patterns is not None
+        if self.session:
+            broker.patterns = self.session.patterns
+        for number, message in broker.queue.items():
+            self.deliver(number, message)
+        task_status.started()
+        try:
+            with self.scope:
+                async for due, action in self._packets:
+                    if due > trio.current_time():
+                        await trio.sleep_until(due)
+                    if self in broker.connections:
+                        action()
+            raise ConnectionError("closed")
+        finally:
+            if self in broker.connections:
+                broker.connections.remove(self)
+                if self.session:
+                    broker.publish(self.session.will)
+
+    def deliver(self, number, message):
+        if self.session:
+            acknowledge = None if number is None else partial(self._send, lambda: self.broker.queue.pop(number, None))
+            self._send(partial(self.session.on_message, message, acknowledge))
+
+    def publish(self, message, qos=1):
+        self._send(partial(self.broker.publish, message, qos))
+        if qos:
+            self.in_flight[number := next(_numbers)] = message
+            self._send(partial(self._send, partial(self.in_flight.pop, number)))
+
+    async def barrier(self):
+        self._send(partial(self._send, (replied := trio.Event()).set))
+        await replied.wait()
+
+    async def read(self, patterns):
+        answer = {}
+        for pattern in patterns:
+            matching = [item for item in self.broker.stored.items() if matches([pattern], item[0])]
+            answer.update(matching[: None if pattern.startswith("$") else self.broker.max_answer])
+        await self.barrier()
+        return answer
+
+
+class NodeClient:
+    """An `AsyncClient` for a node of a `RadioWorld`."""
+
+    congested = False
+
+    def __init__(self, site):
+        self.node = site.number
+        self.reconnects = -1
+        self._site = site
+        self._name = str(next(_numbers))
+        self._broker = None
+        self._filters = []
+        self._sender, self._events = trio.open_memory_channel(math.inf)
+
+    @property
+    def connected(self):
+        self._site.radio.run_until(trio.current_time())
+        broker = self._site.radio.brokers.get(self.node)
+        if broker not in (None, self._broker) and not self._events.statistics().current_buffer_used:
+            self._broker = broker
+            self.reconnects += 1
+            broker.attach(self._name, self._deliver, partial(self._deliver, recovered=True))
+            for request in self._filters:
+                self._subscribe(*request)
+        return broker is not None and broker is self._broker
+
+    def close(self):
+        if self.connected:
+            self._broker.detach(self._name)
+
+    def _deliver(self, event, recovered=False):
+        options = options_of(event)
+        value = options.key and self._broker.carrier.retained.get(options.key)
+        age = self._broker.env.now() - value.entry.published_at if value else 0
+        content = id_text(event), unflatten(event.attributes), event.payload, event.hop_count, event.published
+        self._sender.send_nowait(Received(*content, recovered, options.key, options.clear, age=age))
+
+    def _subscribe(self, text, cleared):
+        subscription = self._broker.subscribe(self._name, text)
+        if cleared:
+            self._broker.clients.watch_tombstones(self._name, partial(self._deliver, recovered=True))
+        if cleared and self._broker.carrier:
+            for entry in self._broker.carrier.retained.matching([subscription], tombstones=True):
+                self._deliver(entry.event, recovered=True)
+
+    async def _wait(self):
+        while not self.connected:
+            await trio.sleep(STEP)
+
+    async def subscribe(self, text, cleared=False):
+        await self._wait()
+        self._filters.append((text, cleared))
+        self._subscribe(text, cleared)
+
+    async def advertise(self, text):
+        await self._wait()
+
+    async def status(self):
+        await self._wait()
+        return {"uptime": trio.current_time() - self._site.booted_at, "congested": self.congested}
+
+    async def publish(self, attributes, payload=b"", **options):
+        await self._wait()
+        try:
+            self._broker.publish(self._name, flatten(attributes), payload, EventOptions(**options))
+        except ValueError as error:
+            raise ClientError(str(error)) from None
+
+    async def receive(self, timeout):
+        with trio.move_on_after(timeout):
+            return await self._events.receive()
+
+
+class Site:
+    """One host. Its wall clock is `skew` s ahead."""
+
+    def __init__(self, number, radio, nursery):
+        self.number = number
+        self.radio = radio
+        self.broker = ModelBroker()
+        self.skew = 0
+        self.booted_at = 0
+        self.log = []
+        self.bridge = None  # its cancel scope
+        self._nursery = nursery
+
+    def start_bridge(self, outbound=("#",), inbound=("#",)):
+        async def serve(scope, client):
+            address = BrokerAddress("broker", self.number)
+            with scope, contextlib.closing(client):
+                await bridge.Bridge(client, address, outbound, inbound, self.log.append, self._wall_clock).serve()
+
+        if self.bridge is None:
+            self.bridge = trio.CancelScope()
+            self.client = NodeClient(self)
+            self._nursery.start_soon(serve, self.bridge, self.client)
+
+    def _wall_clock(self):
+        return 1.8e9 + self.skew + trio.current_time()
+
+    def stop_bridge(self):
+        if self.bridge is not None:
+            self.bridge.cancel()
+            self.bridge = None
+
+    def start_node(self):
+        if self.number not in self.radio.brokers:
+            self.radio.boot(self.number)
+            self.booted_at = trio.current_time()
+
+    def stop_node(self):
+        if self.number in self.radio.brokers:
+            self.radio.crash(self.number)
+
+    def start(self):
+        self.broker.up = True
+        self.start_node()
+        self.start_bridge()
+
+    def cut_power(self):
+        self.broker.crash()
+        self.stop_node()
+        self.stop_bridge()
+
+    def leave(self):
+        for other in list(self.radio.hears[self.number]):
+            self.radio.unlink(self.number, other)
+
+    def come_back(self):
+        for other in self.radio.hears.keys() - {self.number}:
+            self.radio.link(self.number, other)
+
+    def write(self, topic, text, qos=1, retain=True, **fields):
+        self.broker.publish(Message(topic, text.encode(), retain, **fields), qos)
+
+    def retained(self):
+        return {topic: one.payload.decode() for topic, one in self.broker.stored.items() if "roamcast/" not in topic}
+
+    def states(self):
+        return [int(one.payload) for topic, one in sorted(self.broker.stored.items()) if topic.startswith("roamcast/")]
+
+    def seen(self):
+        return [message.payload.decode() for message in self.broker.seen]
+
+    def logged(self, text):
+        return sum(text in line for line in self.log)
+
+
+@contextlib.asynccontextmanager
+async def mesh(hosts=2, bridged=True, **config):
+    """Yield the sites of a network that has been up for 5 s."""
+    radio = RadioWorld(hosts, **config)
+    for pair in combinations(range(hosts), 2):
+        radio.link(*pair)
+
+    async def run_nodes():
+        while True:
+            await trio.sleep(STEP)
+            radio.run_until(trio.current_time())
+
+    def connect(address, warn, session=None):
+        return ModelConnection(sites[address.port].broker, session)
+
+    with patch.object(bridge, "Connection", connect):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(run_nodes)
+            sites = [Site(number, radio, nursery) for number in range(hosts)]
+            for site in sites if bridged else ():
+                site.start_bridge()
+            await trio.sleep(5)
+            yield sites
+            nursery.cancel_scope.cancel()
