@@ -170,7 +170,7 @@ def _outcomes(
         loss: tuple[object, ...] = (None, None, None, None)
         if delivered is not None and delivered <= deadline:
             in_time = True
-            if clock_error is None or clock_error <= delivered - published:
+            if clock_error != math.inf:  # leaving out the delays below a finite error would bias the rest
                 latency = delivered - published
         elif not node_down and state.evidence is not None:
             classifier = classifier or LossClassifier(state, state.evidence, event, filters, published)

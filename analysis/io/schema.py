@@ -94,7 +94,7 @@ TABLES = {
                 "latency",
                 "double",
                 "s",
-                "`delivered - published` for deliveries in time; null if the clocks may differ by more than that "
+                "`delivered - published` for deliveries in time; accurate to `clocks_apart`, null if that is infinite "
                 "([clocks](../concepts/clocks.md))",
             ),
             Column(

@@ -44,7 +44,7 @@ class Breakdown(NamedTuple):
     delivered     in time; the remaining columns cover only these pairs
     impossible    delivered before the bound, or without one
     early         delivered before the publication, by more than the clock error
-    withheld      without a latency, because the clock error exceeds it
+    withheld      without a latency, because the clock error has no bound
     recovered     by replay, recovery or handoff
     hops_sum      tree links crossed
     percentiles   latency percentiles 0 to 100 (s), or None; only in classes, kinds, nodes and sources

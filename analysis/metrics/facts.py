@@ -25,7 +25,7 @@ class Delivered(NamedTuple):
     latency: np.ndarray | None  # percentiles 0, 1, .. 100 of those in time, s; None if there are none
     hops: float  # of those in time, summed
     recovered: int  # of those in time, that recovery or replay delivered
-    withheld: int = 0  # of those in time, whose clocks may differ by more than the delay: not in `latency`
+    withheld: int = 0  # of those in time, whose clock error has no bound: not in `latency`
 
 
 class Flows(NamedTuple):

@@ -221,7 +221,7 @@ METRICS: list[Metric] = [
            "mean change in delay between consecutive deliveries from one host to one client", compared=True,
            plain=True),
     Metric("latency_withheld", "Latency", "withheld", "count", LOWER, of(Delivered, lambda f: f.withheld),
-           "deliveries in time whose clock error may exceed the delay; excluded from the latencies above",
+           "deliveries in time whose clock error has no bound; excluded from the latencies above",
            shown="some"),
     Metric("hops_mean", "Latency", "hops, mean", "number", LOWER,
            of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links crossed per delivery in time",

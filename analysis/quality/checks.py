@@ -202,14 +202,9 @@ def _check_latencies(result: RunResult) -> Iterator[Diagnostic]:
     if not withheld:
         return
     unbounded = [node for node, error in result.run.clocks.items() if math.isinf(error)]
-    errors = sorted(filter(math.isfinite, result.run.clocks.values()))
-    reasons = [f"the clocks of nodes {list_names(unbounded, {})} have no bound"] if unbounded else []
-    if len(errors) > 1:
-        reasons.append(f"two clocks may differ by up to {1000 * sum(errors[-2:]):.1f} ms")
-    effect = "latencies cover only the other, slower deliveries" if withheld < delivered else "there are no latencies"
     message = (
         f"the one-way delays of {withheld:,} of {delivered:,} deliveries in time are withheld from latencies: the "
-        f"clocks of publisher and subscriber may differ by more than the delay ({'; '.join(reasons)}); {effect}"
+        f"clocks of nodes {list_names(unbounded, {})} have no bound"
     )
     yield Diagnostic("withheld-latencies", "", message)
 

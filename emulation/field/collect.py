@@ -80,6 +80,7 @@ def collect(
     names: Mapping[NodeId, str] = {},
     tracks: Sequence[Path] = (),
     start: float | None = None,
+    first_starts: Mapping[NodeId, float] = {},
     notes: Sequence[str] = (),
 ) -> CollectResult:
     """Create the run directory `out` from log files or folders of them.
@@ -89,10 +90,11 @@ def collect(
     Args:
         config: The nodes' settings; by default those of `scenario`.
         walk: Selects one of several walks, counted from 1; by default the one with the most nodes.
-        scenario: Gives the measurement settings of [run], and the movement of a desk replay.
+        scenario: Gives the measurement settings of [run], the radio's standard, and the movement of a desk replay.
         names: The names of the nodes; by default their ids.
         tracks: GPX files, or folders of them, each named after its node.
         start: The true Unix time of the first node's start; by default that of GPS fixes or the wall clocks.
+        first_starts: The true Unix time at which each node's log begins. It dates only the walk that began then.
         notes: Further warnings for the manifest.
     """
     if config is None and scenario is not None:
@@ -128,8 +130,16 @@ def collect(
             histories = _write_logs(out, [log for log in node_logs if log.node in nodes], timing, clocks, desk_run)
         observed = contacts.observe(histories, settings, duration)
         names = _host_names([*nodes, *(observed.unrecorded if observed else ())], names)
+        if scenario is not None:
+            tables["radio"] = {"standard": scenario.radio.standard}
         replayable = observed is not None and _write_replay(out, tables, histories, observed, names, notes)
-        start = start or positions.gps_start(histories) or _wall_clock_start(timing, clocks)
+        start = start or _measured_start(first_starts, timing, clocks) or positions.gps_start(histories)
+        if start is None and first_starts and tracks:
+            notes.append(
+                "the devices were switched off before this walk, so their clocks may lag and shift the GPX tracks; "
+                "give the time at which the first was switched on again with --start"
+            )
+        start = start or _wall_clock_start(timing, clocks)
         if desk_run:
             located = _desk_positions(desk_run, scenario)
             directory.manifest["fidelity"] = desk_run.fidelity()
@@ -385,6 +395,19 @@ def _write_movement(directory: RunDirectory, located: positions.Positions, hosts
         mobility.write(located.movement(hosts, duration), directory.path / MOVEMENTS)
     if located.origin is not None:
         directory.manifest["origin"] = located.origin._asdict()
+
+
+def _measured_start(
+    first_starts: Mapping[NodeId, float], timing: _Timing, clocks: dict[IncarnationId, Clock]
+) -> float | None:
+    """Return the Unix time of run time 0 according to the nodes whose first incarnation belongs to this walk."""
+    first = {name[0]: name for name in reversed(timing.observations)}  # which are in the order of the logs
+    origins = [
+        first_starts[node] - clocks[name].run_time(timing.observations[name].first)
+        for node, name in first.items()
+        if node in first_starts and name in clocks
+    ]
+    return min(origins, default=None)
 
 
 def _wall_clock_start(timing: _Timing, clocks: dict[IncarnationId, Clock]) -> float | None:

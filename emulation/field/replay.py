@@ -35,7 +35,8 @@ def write_inputs(
 ) -> Tables:
     """Write the contact trace and the publications, and return the scenario that replays them, with all defaults.
 
-    `settings` has the tables [run] and [node]. Raises ScenarioError if the walk cannot be simulated, or TraceError.
+    `settings` has [run], [node] and perhaps [radio].
+    Raises ScenarioError if the walk cannot be simulated, or TraceError.
     """
     tables = copy.deepcopy(settings)
     duration = settings["run"]["duration"]
@@ -49,7 +50,7 @@ def write_inputs(
     tables["run"]["ignore_warnings"] = sorted(ignored.union(tables["run"].get("ignore_warnings") or ()))
     tables["hosts"] = {"names": [names[node] for node in hosts], "numbers": "ids"}
     tables["mobility"] = {"trace": CONTACTS, "format": "contacts", "time_zero": "file"}
-    tables["radio"] = {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}
+    tables["radio"] = tables.get("radio", {}) | {rate: tables["node"][rate] for rate in ("base_rate", "data_rate")}
     tables["node"]["root"] = hosts.get(tables["node"]["root"], 0)
     tables["node"]["seeds"] = ""  # addresses in the real network
     tables["faults"] = [fault for host, own in incarnations.items() for fault in _outages(host, own, duration)]

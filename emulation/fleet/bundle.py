@@ -36,6 +36,8 @@ NoNewPrivileges=yes
 [Install]
 WantedBy=multi-user.target
 """
+# Raspberry Pi OS keeps the journal in memory, and journald's own default syncs only every five minutes.
+_JOURNAL = b"[Journal]\nStorage=persistent\nSystemMaxUse=32M\nSyncIntervalSec=10\n"
 
 
 def prepare_keys(fleet: Fleet, create: bool) -> bool:
@@ -79,6 +81,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         player.WORKLOAD: workload.encode(fleet.scenario, device.id, fleet.desk),
         **{agent.CONFIG / name: source.read_bytes() for name, source in keys.values()},
         **{agent.UNITS / name: _unit(name, words).encode() for name, words in commands(device).items() if not root},
+        **({} if root else {agent.JOURNAL_CONFIG: _JOURNAL}),
     }
 
 

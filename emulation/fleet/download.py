@@ -73,7 +73,9 @@ def _copy(connection: Connection, source: str, target: Path, size: int) -> int:
     return offset - kept
 
 
-def merge(session: Session, run: str, out: Path, tracks: Sequence[Path], walk: int | None) -> CollectResult:
+def merge(
+    session: Session, run: str, out: Path, tracks: Sequence[Path], walk: int | None, start: float | None
+) -> CollectResult:
     """Create the run directory `out`. An earlier collection of the same run there is moved among the local copies.
 
     Raises FleetError, and the errors of `collect`.
@@ -91,13 +93,23 @@ def merge(session: Session, run: str, out: Path, tracks: Sequence[Path], walk: i
     except topologies.ScenarioError as error:
         scenario = fleet.scenario
         notes.append(f"the current scenario is used, because that of the run does not load: {error.problems[0]}")
-    starts = [json.loads(text) for path in copies.glob("*/run.json") if (text := path.read_text())]
-    start = min(entry["node_started"] for entry in starts) if starts and walk in (None, 1) else None
+    texts = {int(path.parent.name): path.read_text() for path in copies.glob("*/run.json")}
+    starts = {node: json.loads(text)["node_started"] for node, text in texts.items() if text}
     out.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=".", dir=out.parent) as scratch:
         names = dict(enumerate(scenario.names))
         new = Path(scratch, out.name)
-        result = collect(logs, new, walk=walk, scenario=scenario, names=names, tracks=tracks, start=start, notes=notes)
+        result = collect(
+            logs,
+            new,
+            walk=walk,
+            scenario=scenario,
+            names=names,
+            tracks=tracks,
+            start=start,
+            first_starts=starts,
+            notes=notes,
+        )
         (new / MARKER).write_text(run)
         if out.exists():
             shutil.move(out, tempfile.mkdtemp(prefix="replaced-", dir=copies))

@@ -37,21 +37,31 @@ def wheels(wheelhouse: Path, platform: Platform) -> list[Path]:
     return sorted((wheelhouse / str(platform)).glob("*.whl"))
 
 
+def requirements(platform: Platform) -> list[str]:
+    """Return pip's requirements, in the versions installed here. Raises FleetError for an unsupported platform."""
+    if platform.machine == "armv6l":
+        raise FleetError("cbor2 has no wheel for ARMv6 (Pi 1, Zero and Zero W); use a Zero 2 W, or a Pi 2 or later")
+    pins = {name: _pin(name) for name in REQUIREMENTS}
+    if platform.machine == "armv7l":
+        pins["cbor2"] = "cbor2==6.4.0"  # earlier releases have no wheel
+        del pins["cryptography"]  # nor has its dependency cffi, so the device uses Debian's package
+    return list(pins.values())
+
+
 def download(wheelhouse: Path, platform: Platform, pip: Sequence[str], environment: Mapping[str, str]) -> None:
-    """Download the dependencies with the command `pip`, in the versions installed here. Raises FleetError."""
+    """Download the dependencies with the command `pip`. Raises FleetError."""
     tags = [*(f"manylinux_2_{minor}" for minor in GLIBC_MINORS), "manylinux2014"]
     folder = wheelhouse / str(platform)
     wheelhouse.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=wheelhouse) as scratch:
         command = [*pip, "download", "--only-binary=:all:", "--retries=1", "--timeout=30", f"--dest={scratch}"]
         command += [f"--python-version={platform.python}", *(f"--platform={tag}_{platform.machine}" for tag in tags)]
-        result = subprocess.run([*command, *map(_pin, REQUIREMENTS)], env=environment, capture_output=True, text=True)
+        result = subprocess.run([*command, *requirements(platform)], env=environment, capture_output=True, text=True)
         if result.returncode:
             reason = result.stderr.strip().rpartition("\n")[2].removeprefix("ERROR: ")
             raise FleetError(
                 f"cannot download the wheels for {folder} ({reason}); with internet access, run `roamcast fleet "
                 f"wheels FLEET.toml --arch {platform.machine} --python {platform.python}`"
-                + ("" if "64" in platform.machine else ", or use a 64-bit system")
             )
         folder.mkdir(exist_ok=True)
         for wheel in Path(scratch).glob("*.whl"):

@@ -82,7 +82,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",
     "truncated-records": "A record file ends early, as after a power cut.",
     "unaligned-clocks": "The clocks of field nodes could not be aligned.",
-    "withheld-latencies": "Latencies shorter than the clocks' error are left out.",
+    "withheld-latencies": "Latencies are left out where a clock's error has no bound.",
 }
 
 # These describe a healthy run. Only the full table and the details of the report show them.

@@ -224,7 +224,7 @@ class Bed(ExitStack):
         (ssh / "ssh").chmod(0o755)
         for name, text in pages.files(TUTORIAL):
             text = re.sub(r".*id = (\d).*\n", lambda line: line[0] * (int(line[1]) < count), text)
-            (self.folder / name).write_text(text.partition("[radio]")[0])  # a TAP device has no ad hoc mode
+            (self.folder / name).write_text(text.partition("[radio]\nibss")[0])  # a TAP device has no ad hoc mode
         self._add_namespace(self.namespace)
         self._ip(self.namespace, "link add switch up type bridge", "address add 10.56.0.1/24 dev switch")
 

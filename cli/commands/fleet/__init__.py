@@ -32,6 +32,7 @@ VERBS = {
     "stop": "stop the nodes and the workload",
     "collect": "merge the nodes' records, from the devices or from copies, into a run directory, and analyse it",
 }
+DEBIAN_ARCHITECTURES = {"arm64": "aarch64", "armhf": "armv7l", "amd64": "x86_64"}
 PYTHONS = ("3.11", "3.13")  # of Raspberry Pi OS 12 and 13
 
 
@@ -88,7 +89,7 @@ def _wheels(args: Arguments, session: Session) -> None:
 
     folder = session.fleet.wheelhouse
     for python in args.python or PYTHONS:
-        platform = Platform({"arm64": "aarch64", "amd64": "x86_64"}.get(args.arch, args.arch), python)
+        platform = Platform(DEBIAN_ARCHITECTURES.get(args.arch, args.arch), python)
         _download_wheels(session.fleet, platform)
         print(f"{folder / str(platform)}: {len(wheels(folder, platform))} wheels")
 
@@ -97,7 +98,8 @@ def _download_wheels(fleet: Fleet, platform: Platform) -> None:
     from roamcast.cli.bootstrap import SetupError, pip
     from roamcast.emulation.fleet import FleetError, wheelhouse
 
-    info(f"downloading the wheels for {platform}...")
+    requirements = wheelhouse.requirements(platform)
+    info(f"downloading the wheels for {platform} ({', '.join(requirements)})...")
     try:
         with tempfile.TemporaryDirectory() as scratch:
             command = pip.command(Path(sys.executable), Path(scratch))

@@ -82,7 +82,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--start",
         type=_unix_time,
         metavar="TIME",
-        help="for copies: true time at which the first node started, such as 2026-05-01T10:00:00Z, if the nodes' "
+        help="true time at which the first node started, such as 2026-05-01T10:00:00Z, if the nodes' "
         "clocks were wrong; local time without a zone",
     )
 
@@ -104,7 +104,7 @@ def fleet_file(args: Arguments) -> Path | None:
         return None
     if others:
         raise UserError(f"{others[0]}: found together with the fleet file {path}; give only one of the two")
-    for option in ("config", "scenario", "start"):
+    for option in ("config", "scenario"):
         if getattr(args, option) is not None:
             raise UserError(f"--{option}: found together with a fleet file, but is for copied records; leave it out")
     return path
@@ -126,7 +126,7 @@ def from_devices(args: Arguments, session: Session) -> int:
     try:
         for device, outcome in download.download(session, chosen).items():
             print(f"{device}: {outcome}")
-        result = download.merge(session, chosen, out, args.gpx, args.walk)
+        result = download.merge(session, chosen, out, args.gpx, args.walk, args.start)
     except (DiskFull, OSError) as error:
         raise UserError(
             f"cannot store the records on this machine ({error}); fix that, and repeat the command"

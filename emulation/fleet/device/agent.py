@@ -10,6 +10,7 @@ import base64
 import errno
 import fcntl
 import hashlib
+import importlib.util
 import io
 import json
 import os
@@ -53,6 +54,7 @@ CURRENT_RUN = ROOT / "var/lib/roamcast/current"  # links to a run
 CONTROL = ROOT / "run/roamcast/control.sock"
 UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
+JOURNAL_CONFIG = ROOT / "etc/systemd/journald.conf.d/roamcast.conf"
 RUN_ID = re.compile(r"\d{8}-\d{6}")
 RUN_FILES = re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|run\.json")
 USER = "roamcast"
@@ -88,7 +90,13 @@ def platform() -> list[str]:
     if sys.hexversion < 0x030B0000:
         raise AgentError(f"found Python {version}, but 3.11 is needed; use Raspberry Pi OS 12 (Bookworm) or later")
     machine = (sysconfig.get_config_var("MULTIARCH") or os.uname().machine).partition("-")[0]
-    return [{"arm": "armv7l", "i386": "i686"}.get(machine, machine), version]
+    if machine == "arm":
+        machine = "armv6l" if os.uname().machine == "armv6l" else "armv7l"
+    if machine == "armv7l" and importlib.util.find_spec("cryptography") is None:
+        raise AgentError(
+            "a 32-bit system needs its own cryptography; on the device: sudo apt install python3-cryptography"
+        )
+    return ["i686" if machine == "i386" else machine, version]
 
 
 def state() -> dict[str, Any]:
@@ -113,7 +121,8 @@ def install(release: str, wheels: list[str]) -> None:
     _require_space(RELEASES, 2 * sum(item.file_size for archive in archives for item in archive.infolist()))
     folder = RELEASES / release
     try:
-        venv.create(folder, clear=True, symlinks=True)
+        has_cryptography = any("cryptography/__init__.py" in archive.namelist() for archive in archives)
+        venv.create(folder, system_site_packages=not has_cryptography, clear=True, symlinks=True)
         for archive in archives:
             archive.extractall(next(folder.glob("lib/*/site-packages")))
         _run(folder / "bin/python", "-I", "-c", _IMPORTS)
@@ -151,6 +160,9 @@ def configure(files: dict[str, str]) -> bool:
         _write(path, data, 0o600 if path.suffix in (".keys", ".key") else 0o644)
     if HAS_SYSTEMD:
         _run("systemctl", "daemon-reload")
+    if JOURNAL_CONFIG in changed:  # if this fails, the file still applies from the next boot
+        _query("systemctl", "restart", "systemd-journald")
+        _query("journalctl", "--flush")
     return True
 
 
@@ -196,10 +208,16 @@ def start_node(run: str, commands: dict[str, list[str]]) -> float:
             _spawn(unit, command)
     deadline = time.monotonic() + START_TIMEOUT
     while (status := node_status()) is None:
-        if time.monotonic() > deadline or _has_failed("roamcast.service"):
+        has_failed = _has_failed("roamcast.service")
+        if has_failed or time.monotonic() > deadline:
             reason = _last_message("roamcast.service")
             stop()
-            raise AgentError(f"the node did not start: {reason}")
+            if has_failed:
+                raise AgentError(f"the node did not start: {reason}")
+            raise AgentError(
+                f"the node was still starting after {START_TIMEOUT:.0f} s, and has been stopped; check the device's "
+                "load and power supply, and repeat this command"
+            )
         time.sleep(0.5)
     return time.monotonic() - float(status["uptime"])
 

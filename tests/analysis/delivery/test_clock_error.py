@@ -1,4 +1,4 @@
-"""In a field run, latencies below the clock error are withheld, and the others are accurate to that error."""
+"""In a field run, latencies are accurate to the clock error, and withheld if that has no bound."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def outcomes(run):
 
 
 @pytest.mark.extended
-def test_latencies_are_withheld_or_accurate(tmp_path):
+def test_latencies_below_the_clock_error_are_kept_and_the_error_is_stated(tmp_path):
     collect([write_logs(tmp_path / "cards")], tmp_path / "run", NodeConfig())
     errors = {
         clock["node"]: clock["error"]
@@ -102,19 +102,13 @@ def test_latencies_are_withheld_or_accurate(tmp_path):
     # as bounded, and not by luck
     assert ((measured - true).abs() <= pairs.clocks_apart + 1e-6).all()
     assert (measured - true).abs().max() > 1e-4
-    withheld = pairs.latency.isna()
-    assert (withheld == (pairs.clocks_apart > measured)).all()
-    assert 10 < withheld.sum() < len(pairs) / 2
-    assert set(zip(pairs[withheld].source, pairs[withheld].node, strict=True)) >= {(0, 2), (2, 0)}
+    assert (pairs.clocks_apart > measured).sum() > 10
+    assert pairs.latency.tolist() == pytest.approx(measured.tolist())
     numbers = result.numbers
-    assert numbers["latency_withheld"] == withheld.sum()
+    assert numbers["latency_withheld"] == 0
     assert numbers["delivered"] == len(pairs)
-    assert numbers["latency_median"] == pytest.approx(measured[~withheld].median(), abs=1e-9)
-    [note] = [note for note in result.notes if "withheld" in note]
-    assert note.startswith(f"the one-way delays of {withheld.sum()} of {len(pairs)} deliveries in time are withheld")
-    assert "two clocks may differ by up to" in note
-    assert "the other, slower deliveries" in note
-    assert note.partition(" (")[0] in render(result)
+    assert numbers["latency_median"] == pytest.approx(measured.median(), abs=1e-9)
+    assert f"clocks agree to {1000 * (errors[0] + errors[2]):.1f} ms" in render(result)
 
 
 @pytest.mark.extended

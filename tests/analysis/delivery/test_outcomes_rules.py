@@ -69,11 +69,11 @@ def test_an_event_for_an_area_is_expected_only_at_hosts_that_stay_there(fixes, e
     [
         (15, {}, (True, 5)),
         (15.1, {}, (False, None)),
-        (11, {0: 0.5, 2: 0.5}, (True, 1)),
-        (10.9, {0: 0.5, 2: 0.5}, (True, None)),
+        (10.5, {0: 0.5, 2: 0.5}, (True, 0.5)),
+        (10.5, {0: 0.5}, (True, None)),
     ],
 )
-def test_latency_needs_a_delivery_by_the_deadline_and_beyond_the_clock_error(at, clocks, expected):
+def test_latency_needs_a_delivery_by_the_deadline_and_a_bounded_clock_error(at, clocks, expected):
     assert rows("in_time", "latency", delivered=[delivery(at)], clocks=clocks) == [expected]
 
 

@@ -5,11 +5,13 @@ import tomllib
 import pytest
 
 from roamcast import topologies
+from roamcast.emulation.field.collect import collect
 from roamcast.emulation.fleet import bundle, config
 from roamcast.emulation.fleet.device import agent
 from roamcast.node.host import settings
 from roamcast.topologies import ScenarioError
 from tests.support import pages, testbed
+from tests.support.field_logs import node_records, record, with_records, write
 
 
 def load(folder, old="", new=""):
@@ -75,3 +77,10 @@ def test_a_repeated_host_is_left_out(tmp_path):
 
 def test_flooding_keeps_its_beacons(tmp_path):
     assert load(tmp_path, "[run]", 'node = {strategy = "flood", tree = "none"}\n[run]').scenario.node.flood_beacons
+
+
+def test_the_tutorials_replay_broadcasts_like_a_pi(tmp_path):
+    zero, one = (with_records(node_records(n, 1 - n), record(1, n, "contact_up", peer=1 - n)) for n in range(2))
+    collect([write(tmp_path / "logs", n0=zero, n1=one)], tmp_path / "walk", scenario=load(tmp_path).scenario)
+    radio = tomllib.loads((tmp_path / "walk/scenario.toml").read_text())["radio"]
+    assert (radio["standard"], radio["base_rate"]) == ("802.11g", 1e6)

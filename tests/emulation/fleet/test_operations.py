@@ -113,6 +113,22 @@ def test_a_node_that_cannot_start_gives_its_reason(bed):
         assert "did not start: there is no interface wlan7" in only_error(bed, "start")
 
 
+@pytest.mark.slow
+def test_a_start_timeout_does_not_quote_the_log_as_its_reason(bed):
+    drop_in = f"{agent.UNITS}/roamcast.service.d"
+    device = bed.devices[1]
+    device.shell(f"mkdir {drop_in}; printf '[Service]\\nExecStartPre=sleep 80\\n' > {drop_in}/slow.conf")
+    try:
+        assert "still starting after 60 s" in only_error(bed, "start")
+    finally:
+        device.shell(f"rm -r {drop_in}; systemctl daemon-reload")
+
+
+def test_the_logs_are_kept_on_the_card(bed):
+    assert fleet(bed, "start").returncode == 0
+    assert "node 0, epoch" in bed.devices[0].shell("journalctl --directory=/var/log/journal --identifier=roamcast")
+
+
 def test_a_device_without_a_radio(bed):
     with edited(bed.folder / "fleet.toml", "id = 1,", 'id = 1, radio = {ibss = "walk", channel = 1},'):
         assert "leave out [radio]" in only_error(bed, "deploy")
