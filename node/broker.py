@@ -209,7 +209,8 @@ class Broker:
             self.hop_handlers.update(component.hop_handlers)
             relay_handlers.update(component.relay_handlers)
         self.relay.set_handlers(relay_handlers, self._unhandled)
-        self.neighbors.beacon_extensions.append(self.routing.beacon_messages)
+        self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
+        self.neighbors.is_idle = self._is_idle
         self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)
         if self.signatures is not None:
             self._require_signatures(self.signatures)
@@ -348,6 +349,10 @@ class Broker:
         """Return whether the node is a two-way neighbor or an attached device."""
         session = self.sessions.by_device.get(node)
         return node in self.neighbors.two_way or (session is not None and session.link is not None)
+
+    def _is_idle(self) -> bool:
+        """Return whether no protocol needs to learn quickly of new and broken links."""
+        return not (self.routing.tracks_links() or self.sessions.by_device or self.config.carry != "none")
 
     def _is_attached(self, device: Peer) -> bool:
         return self.sessions.is_attached(device)

@@ -6,8 +6,8 @@ ones. The RFC's index is our epoch. With a key, epochs are random and unordered:
 current one.
 
 Verification expires, which limits how long an attacker can delay a datagram. To make renewal cheap, a node piggybacks
-a broadcast challenge on a beacon, and its neighbors piggyback the replies on theirs. Handshakes beyond the rate limit,
-as in a dense cell at start-up, also move to the beacons.
+a broadcast challenge on a beacon, and its neighbors piggyback the replies on theirs. Handshakes beyond the airtime
+budget (link/handshake_budget.py) or the rate limit also move to the beacons.
 
 If a key holder forges a high counter, the victim's datagrams look stale until its verification times out. The next
 handshake resets the window.
@@ -16,8 +16,10 @@ handshake resets the window.
 from __future__ import annotations
 
 import math
+from collections import deque
 from dataclasses import dataclass, field
 from hashlib import blake2s
+from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.auth.keys import Key
@@ -28,7 +30,7 @@ from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
 MAX_PEERS = 1024  # entries of each table
 REPLAY_WINDOW = 64  # packet counters
 MAX_REORDERING = 1.0  # s after which a reordered datagram counts as a replay
-IDLE_INTERVALS = 20  # beacon intervals of silence that end a verification; longer than any neighbor timeout
+IDLE_INTERVALS = 20  # times `hello_interval` of silence end a verification
 CONFLICT_INTERVALS = 3  # beacon intervals of silence before a peer yields its id to the incarnation that it replaced
 
 # These three times grow with a beacon interval above BASE_INTERVAL, by up to MAX_SCALE.
@@ -43,6 +45,7 @@ NONCE_REUSE = 3.0  # s for which retries carry the same nonce
 NONCE_LIFETIME = 5.0  # s within which the reply must arrive
 MIN_BACKOFF, MAX_BACKOFF = 0.25, 2.0  # s between two challenges to one id at one address
 MIN_BROADCAST_INTERVAL = 1.0  # s, while unicast challenges are rate-limited
+MAX_BROADCASTS = math.ceil(NONCE_LIFETIME / MIN_BROADCAST_INTERVAL)  # that await replies at the same time
 
 _MASK = (1 << REPLAY_WINDOW) - 1
 _HANDSHAKE = (wire.Challenge, wire.Reply)
@@ -50,6 +53,14 @@ _BEACONS = (wire.Hello, wire.News, wire.Beat)
 _HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # of a challenge or a reply
 
 Messages = tuple[wire.Message, ...]
+
+
+class Budget(Protocol):
+    """The airtime for handshakes; see link/handshake_budget.py."""
+
+    def beacon_heard(self, sender: NodeId) -> None: ...
+    def try_unicast(self) -> bool: ...
+    def broadcast_interval(self, reply_bytes: int) -> float: ...
 
 
 @dataclass(slots=True)
@@ -97,7 +108,7 @@ class _UnicastChallenge:
 
 @dataclass(slots=True)
 class _BroadcastChallenge:
-    """The latest challenge to all nodes in range."""
+    """A challenge to all nodes in range."""
 
     nonce: bytes | None
     created_at: float
@@ -112,7 +123,7 @@ def _nonce_generator(seed: bytes, key: Key) -> blake2s:
 class Challenges:
     """Filters datagrams after the MAC check. Sends only in response to a datagram, and sets no timers."""
 
-    def __init__(self, endpoint: Radio, key: Key) -> None:
+    def __init__(self, endpoint: Radio, key: Key, budget: Budget) -> None:
         self._endpoint = endpoint
         self._env = env = endpoint.env
         self._interval = endpoint.config.hello_interval
@@ -120,7 +131,9 @@ class Challenges:
         self._nonces = _nonce_generator(env.random.randbytes(16), key)
         self._peers: BoundedDict[NodeId, _PeerState] = BoundedDict(MAX_PEERS)
         self._unicasts: BoundedDict[tuple[NodeId, bytes], _UnicastChallenge] = BoundedDict(MAX_PEERS)
-        self._broadcast = _BroadcastChallenge(None, env.now())
+        self._broadcasts = deque([_BroadcastChallenge(None, env.now())], maxlen=MAX_BROADCASTS)  # latest first
+        self._budget = budget
+        self._first_beacon_by = env.now() + self._interval
         self._rate_limited = False  # a unicast challenge was suppressed since the last broadcast challenge
         self._deferred_replies: BoundedDict[Peer, wire.Reply] = BoundedDict(wire.MAX_BODY // _HANDSHAKE_BYTES)
         self._beacon: wire.Message | None = None  # our latest; devices send none
@@ -136,10 +149,12 @@ class Challenges:
         self._beacon = messages[0]
         extra: Messages = tuple(self._deferred_replies.values())
         self._deferred_replies.clear()
-        interval = MIN_BROADCAST_INTERVAL if self._rate_limited else BROADCAST_INTERVAL * self._scale
-        if self._env.now() - self._broadcast.created_at >= interval:
+        interval = BROADCAST_INTERVAL * self._scale
+        if self._rate_limited:
+            interval = min(max(self._budget.broadcast_interval(_HANDSHAKE_BYTES), MIN_BROADCAST_INTERVAL), interval)
+        if self._env.now() - self._broadcasts[0].created_at >= interval:
             nonce = self._new_nonce()
-            self._broadcast = _BroadcastChallenge(nonce, self._env.now())
+            self._broadcasts.appendleft(_BroadcastChallenge(nonce, self._env.now()))
             self._rate_limited = False
             extra = (wire.Challenge(nonce), *extra)
         if not extra:
@@ -147,7 +162,7 @@ class Challenges:
         free_bytes = max(wire.MAX_BODY - 1 - sum(map(wire.encoded_size, messages)), 0)
         return extra[: free_bytes // _HANDSHAKE_BYTES]
 
-    def admit(self, datagram: wire.Datagram, source: bytes) -> Messages | None:
+    def admit(self, datagram: wire.Datagram, source: bytes, is_unicast: bool = True) -> Messages | None:
         """Return the messages to handle from a datagram with a valid MAC, or count a drop and return None."""
         sender, counter, messages = datagram
         if sender == self._endpoint.local:
@@ -160,11 +175,15 @@ class Challenges:
             if type(messages[-1]) is not wire.Addressed:  # else a second copy is normal
                 self._endpoint.dropped("stale")
             return None
+        if type(messages[0]) in _BEACONS:
+            self._budget.beacon_heard(sender.node)
         if (challenged_at := self._take_reply(datagram, source)) is not None:
             state = state or self._verify(sender, counter, source, challenged_at)
             if state is not None:
                 state.verified_at = now
-        response = self._challenge(sender.node, source, state) + self._reply(datagram, verified=state is not None)
+        # The sender of a unicast is waiting for this node, and a device has no beacons to fall back on.
+        urgent = is_unicast or (self._beacon is None and now > self._first_beacon_by)
+        response = self._challenge(sender.node, source, state, urgent) + self._reply(datagram, state is not None)
         if response:
             self._endpoint.unicast(sender.node, *response)
         if state is None:
@@ -180,7 +199,7 @@ class Challenges:
             return None
         return state if self._env.now() - state.heard_at <= IDLE_INTERVALS * self._interval else None
 
-    def _challenge(self, node: NodeId, source: bytes, state: _PeerState | None) -> Messages:
+    def _challenge(self, node: NodeId, source: bytes, state: _PeerState | None, urgent: bool) -> Messages:
         """Return a challenge if one is due. The backoff is per id, so replays of many epochs cost no more than one."""
         now = self._env.now()
         if state is not None and now - state.verified_at < RENEW_AFTER * self._scale:
@@ -189,7 +208,8 @@ class Challenges:
         waited = now - pending.sent_at
         if waited < pending.backoff:
             return ()
-        if state is None and not self._endpoint.limiter.allow("challenges"):
+        affordable = urgent or self._budget.try_unicast()
+        if not affordable or (state is None and not self._endpoint.limiter.allow("challenges")):
             self._rate_limited = True
             return ()
         backs_off = state is None and waited <= 2 * MAX_BACKOFF
@@ -226,12 +246,12 @@ class Challenges:
         node = datagram.sender.node
         oldest = self._env.now() - NONCE_LIFETIME
         unicast = self._unicasts.get((node, source))
-        broadcast = self._broadcast
         if unicast is not None and unicast.nonce in nonces and unicast.created_at >= oldest:
             unicast.nonce = None
             return unicast.created_at
-        if broadcast.nonce in nonces and broadcast.created_at >= oldest and broadcast.answered.add_if_new(node):
-            return broadcast.created_at
+        for broadcast in self._broadcasts:
+            if broadcast.nonce in nonces and broadcast.created_at >= oldest and broadcast.answered.add_if_new(node):
+                return broadcast.created_at
         return None
 
     def _verify(self, sender: Peer, counter: int, source: bytes, challenged_at: float) -> _PeerState | None:
@@ -249,6 +269,8 @@ class Challenges:
         elif known is not None:
             if known.previous_epoch == sender.epoch and now - known.heard_at < CONFLICT_INTERVALS * self._interval:
                 self._record_conflict(sender, known.epoch)
+                return None
+            if challenged_at < known.verified_at:  # a withheld reply must not bring back an earlier incarnation
                 return None
             previous_epoch = known.epoch
         state = _PeerState(sender.epoch, previous_epoch, source, counter, now, now)

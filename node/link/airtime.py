@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import math
+
+from roamcast.node import wire
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.schema.ieee80211 import ACK_BYTES, CW_MIN, DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
 from roamcast.node.util.ratelimit import Rate, TokenBucket
@@ -22,6 +25,12 @@ def broadcast_cost(size: int, base_rate: float) -> float:
     return CONTENTION + PREAMBLE + (size + OVERHEAD_BYTES) * 8 / base_rate
 
 
+def transfer_cost(size: int, base_rate: float, data_rate: float) -> float:
+    """Return the airtime (s) of `size` bytes in unicast fragments, each of which a datagram acknowledges."""
+    fragments = math.ceil(size / wire.MAX_BODY)
+    return fragments * (unicast_cost(size // fragments, base_rate, data_rate) + unicast_cost(0, base_rate, data_rate))
+
+
 def broadcast_is_cheaper(size: int, losses: list[float], bystanders: int, base_rate: float, data_rate: float) -> bool:
     """Return whether one broadcast of `size` bytes costs less than a unicast to each recipient.
 
@@ -39,14 +48,20 @@ class AirtimeBudget:
     def __init__(self, node: LocalNode, share: float) -> None:
         self._now = node.env.now
         self._rate = node.config.base_rate
+        self._data_rate = node.config.data_rate
         self._bucket = TokenBucket(Rate(burst=share * BURST_TIME, per_second=share), self._now())
 
     def sent(self, size: int) -> None:
-        """Charge a broadcast of `size` bytes."""
-        self._bucket.consume(broadcast_cost(size, self._rate), self._now())
+        """Charge a message of `size` bytes: a broadcast, or unicast fragments if the message exceeds a datagram."""
+        fits = size <= wire.MAX_BODY
+        self.charge(broadcast_cost(size, self._rate) if fits else transfer_cost(size, self._rate, self._data_rate))
+
+    def charge(self, airtime: float) -> None:
+        """Charge `airtime` seconds."""
+        self._bucket.consume(airtime, self._now())
 
     def overheard(self, size: int) -> None:
-        """Charge a neighbor's broadcast. The debt is limited, so a neighbor cannot silence this node for long."""
+        """Charge a neighbor's message. The debt is limited, so a neighbor cannot silence this node for long."""
         if self.delay() < BURST_TIME:
             self.sent(size)
 

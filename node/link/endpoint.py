@@ -11,6 +11,7 @@ from roamcast.node.auth.keys import Keyring
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.link.fallback import RateFallback
+from roamcast.node.link.handshake_budget import HandshakeBudget
 from roamcast.node.link.time_scale import ScaledEnvironment, scaled_config
 from roamcast.node.link.traffic import Traffic
 from roamcast.node.mypyc import mypyc_attr
@@ -62,7 +63,7 @@ class Endpoint:
         self._cache = decode if isinstance(decode, wire.DecodeCache) else None  # in the simulator
         self.keys = keys or Keyring.from_passphrase(config.secret)
         self.keyed = self.keys is not None
-        self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key)
+        self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key, HandshakeBudget(self))
         self._is_established = is_established
         if config.encryption and self.keys is None:
             raise ValueError("encryption: found true without a group key")
@@ -108,7 +109,7 @@ class Endpoint:
         counter = decoded.counter
         messages = decoded.messages
         if self._challenges is not None:
-            admitted = self._challenges.admit(decoded, source)
+            admitted = self._challenges.admit(decoded, source, wire.is_unicast(datagram))
             if admitted is None:
                 return None
             decoded = wire.Datagram(sender, counter, admitted)

@@ -2,6 +2,8 @@
 
 NEWS and BEAT carry a checksum of the full state. A receiver that computes a different one has missed an update. It adds
 MISSED to its own next beacon, and the sender's next beacon is then a HELLO.
+
+A node that backs off states its interval in every beacon, because devices and new neighbors do not know its state.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from roamcast.node.types import Epoch, NodeId
 
 SEQUENCE_MODULUS: Final = 16  # of the sequence numbers in NEWS and BEAT
 REMOVAL_REPEATS: Final = 3  # beacons that repeat a shortened list: we could not hear a MISSED from the removed neighbor
+INTERVAL_REPEATS: Final = 4  # beacons that state the interval after a backoff has ended
 FULL_HELLO_PERIOD: Final = 64  # beacons
 NO_CHECKSUM: Final = -1
 
@@ -54,14 +57,17 @@ class BeaconEncoder:
         self._checksum = NO_CHECKSUM
         self._until_full = 0  # beacons
         self._list_repeats = 0  # beacons that must still carry the list
+        self._interval_repeats = 0  # likewise for the interval
 
-    def encode(self, hello: wire.Hello) -> wire.Hello | wire.News | wire.Beat:
+    def encode(self, hello: wire.Hello, backs_off: bool = False) -> wire.Hello | wire.News | wire.Beat:
         """Return the shortest beacon that conveys `hello` to the receivers of the previous one."""
         previous, self._previous = self._previous, hello
         state = _state(hello)
         if changed := state != self._state:
             self._state = state
             self._checksum = NO_CHECKSUM if is_partial(hello) else checksum(hello)
+        interval = hello.interval if backs_off or self._interval_repeats else None
+        self._interval_repeats = INTERVAL_REPEATS if backs_off else max(self._interval_repeats - 1, 0)
         self._until_full -= 1
         if (
             previous is None
@@ -75,7 +81,7 @@ class BeaconEncoder:
             self._until_full = FULL_HELLO_PERIOD
             self._list_repeats = 0
             return hello
-        if not changed and not self._list_repeats:
+        if not changed and not self._list_repeats and interval is None:
             return wire.Beat(hello.sequence % SEQUENCE_MODULUS, self._checksum)
         if previous.heard != hello.heard:
             self._list_repeats = REMOVAL_REPEATS
@@ -83,7 +89,7 @@ class BeaconEncoder:
         digests = hello.digests if hello.digests != previous.digests else None
         heard = hello.heard if self._list_repeats else None
         self._list_repeats = max(self._list_repeats - 1, 0)
-        return wire.News(hello.sequence % SEQUENCE_MODULUS, heard, tree_state, digests, self._checksum)
+        return wire.News(hello.sequence % SEQUENCE_MODULUS, interval, heard, tree_state, digests, self._checksum)
 
 
 class BeaconDecoder:
@@ -108,7 +114,8 @@ class BeaconDecoder:
             heard, count = (old.heard, old.heard_count) if delta.heard is None else (delta.heard, len(delta.heard))
             leader, depth, seeking = delta.tree_state or _tree_state(old)
             digests = old.digests if delta.digests is None else delta.digests
-            self.reset(wire.Hello(old.sequence, old.interval, heard, count, leader, depth, seeking, digests))
+            interval = old.interval if delta.interval is None else delta.interval
+            self.reset(wire.Hello(old.sequence, interval, heard, count, leader, depth, seeking, digests))
         if self.checksum != delta.checksum:
             self.hello = None
             self.checksum = NO_CHECKSUM

@@ -12,7 +12,9 @@ from bisect import bisect_left
 from functools import cache
 from typing import Final
 
+from roamcast.node import wire
 from roamcast.node.interfaces import Digest
+from roamcast.node.link.beacon_backoff import MAX_FACTOR
 from roamcast.node.link.hello import NO_CHECKSUM, SEQUENCE_MODULUS, BeaconDecoder
 from roamcast.node.link.relay import ACK_TIMEOUTS
 from roamcast.node.types import Epoch, Peer
@@ -73,9 +75,9 @@ def _lowest_loss(thresholds: tuple[int, int, int], min_missed: int) -> float:
 
 
 def clamp_interval(announced_ms: int, own: float) -> float:
-    """Return a neighbor's beacon interval in seconds, limited to within a factor of 4 of our `own` (s)."""
+    """Return a neighbor's beacon interval in seconds, from a quarter of our `own` (s) to MAX_FACTOR times that."""
     minimum = own if announced_ms == MAX_INTERVAL_MS else own / 4
-    return min(max(announced_ms / 1000, minimum), own * 4)
+    return min(max(announced_ms / 1000, minimum), own * MAX_FACTOR)
 
 
 class Neighbor:
@@ -86,12 +88,14 @@ class Neighbor:
         "unanswered", "unanswered_silence", "check_at", "decoder", "digests", "claimant", "outdated", "counter", "seen",
         "in_order", "sequence", "_aligned", "_wrap_assumed", "beacons", "loss", "_samples", "undecoded", "unlisted",
         "max_unlisted", "steady_checksum", "_lowest_loss", "timeout", "probe_after", "probes", "misses_before_probe",
+        "_own_interval",
     )  # fmt: skip
 
     def __init__(self, peer: Peer, counter: int, now: float, interval: float, source: bytes = b"") -> None:
         self.peer = peer
         self.listing = peer.node, peer.epoch  # as in a HELLO
         self.source = source  # the address of its first datagram
+        self._own_interval = interval  # our `hello_interval`
         self.interval = interval
         self.two_way = False
         self.first_heard_at = self.heard_at = self.beacon_at = now
@@ -142,7 +146,7 @@ class Neighbor:
         self.max_unlisted = 0  # at this count, the link is one-way
         self.steady_checksum = NO_CHECKSUM  # of the latest beacon, if the link is two-way and that beacon lists us
         self._lowest_loss = 1.0  # down to which the following timeouts hold
-        self.timeout = self.probe_after = MAX_MISSED_BEACONS * self.interval  # of silence
+        self.timeout = self.probe_after = self._silence(MAX_MISSED_BEACONS)  # of silence
         self.probes = MAX_PROBES
         self.misses_before_probe = MAX_MISSED_BEACONS  # beacons or ACKs
 
@@ -182,9 +186,19 @@ class Neighbor:
     def _update_timeouts(self, min_missed: int) -> None:
         missed, self.probes, until_timeout = thresholds = _thresholds(self.loss, min_missed)
         self._lowest_loss = _lowest_loss(thresholds, min_missed)
-        self.timeout = (until_timeout + JITTER_MARGIN) * self.interval
-        self.probe_after = (missed + JITTER_MARGIN) * self.interval
+        self.timeout = self._silence(until_timeout + JITTER_MARGIN)
+        self.probe_after = self._silence(missed + JITTER_MARGIN)
         self.misses_before_probe = missed
+
+    def _silence(self, intervals: float) -> float:
+        """Convert the neighbor's intervals to seconds. The limit bounds the lifetime of a forged neighbor."""
+        return min(intervals * self.interval, MAX_KEEPALIVE_INTERVALS * self._own_interval)
+
+    def interval_after(self, beacon: wire.News | wire.Beat) -> float:
+        """Return the interval that a compressed beacon states, or else the known one."""
+        if isinstance(beacon, wire.News) and beacon.interval is not None:
+            return clamp_interval(beacon.interval, self._own_interval)
+        return self.interval
 
     def expand_sequence(self, truncated: int, now: float) -> int | None:
         """Return the full sequence number of a NEWS or BEAT, or None if a later beacon has overtaken it."""

@@ -2,7 +2,8 @@
 
 Beyond the paper, only two-way links count. A neighbor comes up when `hello_up` of its last `hello_window` beacons have
 arrived and the latest one lists us. It goes down when it falls silent (neighbor.py), stops listing us, or restarts
-(binding.py). A beacon is a full HELLO, or one of its compressed forms, NEWS and BEAT (hello.py).
+(binding.py). A beacon is a full HELLO, or one of its compressed forms, NEWS and BEAT (hello.py). The interval
+between beacons varies (beacon_backoff.py).
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import NeighborListener, Radio
+from roamcast.node.link.beacon_backoff import BeaconBackoff
 from roamcast.node.link.binding import Binding
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.hello import NO_CHECKSUM, BeaconEncoder, HeardList, is_partial
@@ -44,6 +46,8 @@ MIN_HEARD: Final = 32  # list entries that extensions cannot displace
 HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entry of each list
 FIXED_BYTES: Final = 45  # upper bound for the other fields of HELLO and MISSED
 
+Extension = Callable[[], Iterable[wire.Message]]
+
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Neighbors(Component):
@@ -63,7 +67,7 @@ class Neighbors(Component):
         self._config = endpoint.config
         self._interval = endpoint.config.hello_interval
         self._min_missed = endpoint.config.hello_losses
-        self._interval_ms = min(round(self._interval * 1000), MAX_INTERVAL_MS)
+        self._backoff = BeaconBackoff(endpoint.config)
         self._local = endpoint.local
         self._listener = listener
         self._attached = attached
@@ -83,7 +87,9 @@ class Neighbors(Component):
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.two_way: dict[NodeId, Peer] = {}
-        self.beacon_extensions: list[Callable[[], Iterable[wire.Message]]] = []  # return messages for each beacon
+        self.beacon_extensions: list[Extension] = []  # return messages for each beacon
+        self.periodic_extensions: list[Extension] = []  # likewise every `hello_interval`, even if no beacon is due
+        self.is_idle: Callable[[], bool] = lambda: False  # whether no protocol needs to learn quickly of a broken link
         self.hop_handlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
@@ -94,7 +100,7 @@ class Neighbors(Component):
     def start(self) -> None:
         """Start sending beacons, at a random phase."""
         delay = self._env.random.uniform(0.0, self._interval)
-        self._timer = self._env.call_later(self._schedule.first_delay(delay), self._send_beacon)
+        self._timer = self._env.call_later(self._schedule.first_delay(delay), self._on_beacon_timer)
 
     def stop(self) -> None:
         """Cancel all timers."""
@@ -194,7 +200,7 @@ class Neighbors(Component):
         if len(entries) < MAX_NEIGHBORS:
             return True
         now = self._env.now()
-        active_since = now - (self._min_missed + JITTER_MARGIN) * self._interval
+        active_since = now - (self._min_missed + JITTER_MARGIN) * self._backoff.factor * self._interval
         evictable = (entry for entry in entries if not entry.two_way or entry.heard_at < active_since)
         oldest = min(evictable, key=lambda entry: entry.heard_at, default=None)
         if oldest is None or now - oldest.heard_at <= oldest.timeout:
@@ -206,16 +212,24 @@ class Neighbors(Component):
         return True
 
     # ---- sending beacons --------------------------------------------------------------------
-    def _send_beacon(self) -> None:
+    def _on_beacon_timer(self) -> None:
+        due = self._backoff.tick(self.is_idle()) or self._early_beacons > 0
         if self._early_beacons:
             self._early_beacons -= 1
         spacing = TRIGGER_DELAY * self._interval if self._early_beacons else self._interval
         delay = self._schedule.next_delay(spacing * self._env.random.uniform(0.9, 1.1))
-        self._timer = self._env.call_later(delay, self._send_beacon)
+        self._timer = self._env.call_later(delay, self._on_beacon_timer)
+        if due:
+            self._send_beacon()
+        elif messages := self._extension_messages(self.periodic_extensions, wire.MAX_BODY - FIXED_BYTES):
+            self._endpoint.broadcast(*messages)
+
+    def _send_beacon(self) -> None:
         self._sequence += 1
         digests = tuple(self._listener.digests())[:MAX_DIGESTS]
         free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(self._missed)
-        extra = self._extension_messages(free_bytes - MIN_HEARD * HEARD_BYTES)
+        extensions = self.periodic_extensions + self.beacon_extensions
+        extra = self._extension_messages(extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
         for message in extra:
             free_bytes -= wire.encoded_size(message)
         if self._missed:
@@ -225,8 +239,11 @@ class Neighbors(Component):
         listed = self._next_listed(heard, min(MAX_HEARD, free_bytes // HEARD_BYTES))
         leader, depth, _, seeking = self._listener.tree_status()
         depth = min(depth, 0xFF)
-        hello = wire.Hello(self._sequence, self._interval_ms, listed, len(heard), leader, depth, seeking, digests)
-        self._endpoint.broadcast(self._encoder.encode(hello), *extra)
+        interval_ms = min(round(self._backoff.factor * self._interval * 1000), MAX_INTERVAL_MS)
+        hello = wire.Hello(self._sequence, interval_ms, listed, len(heard), leader, depth, seeking, digests)
+        beacon = self._encoder.encode(hello, self._backoff.factor > 1)
+        self._backoff.sent(wire.encoded_size(beacon), len(heard))
+        self._endpoint.broadcast(beacon, *extra)
 
     def _heard_peers(self) -> list[tuple[NodeId, Epoch]]:
         """Return the peers whose beacons arrive, and remove expired entries."""
@@ -239,10 +256,10 @@ class Neighbors(Component):
                 heard.append(entry.listing)
         return heard
 
-    def _extension_messages(self, free_bytes: int) -> list[wire.Message]:
+    def _extension_messages(self, extensions: list[Extension], free_bytes: int) -> list[wire.Message]:
         """Return the other components' messages that fit this beacon, and broadcast the rest separately."""
         fitting = []
-        for extension in self.beacon_extensions:
+        for extension in extensions:
             for message in extension():
                 if (size := wire.encoded_size(message)) <= free_bytes:
                     fitting.append(message)
@@ -287,7 +304,7 @@ class Neighbors(Component):
         entry.decoder.apply(message)
         hello = entry.decoder.hello
         heard = hello.heard if hello is not None else message.heard if type(message) is wire.News else None
-        self._on_beacon(entry, sequence, entry.interval, heard)
+        self._on_beacon(entry, sequence, entry.interval_after(message), heard)
 
     def _on_missed(self, _sender: Peer, message: wire.Missed) -> None:
         if self._local.node in message.nodes:
@@ -302,15 +319,20 @@ class Neighbors(Component):
 
     def _on_beacon(self, entry: Neighbor, sequence: int, interval: float, heard: HeardList | None) -> None:
         """Handle a beacon of any form. `heard` is None if the sender's list could not be decoded."""
+        if not entry.beacons or self._env.now() - entry.beacon_at > entry.timeout:
+            self._backoff.neighbors_changed()
+        shortened = interval < entry.interval
         entry.count_beacon(sequence, interval, self._min_missed)
         entry.beacon_at = self._env.now()
+        if shortened and entry.two_way:
+            self._schedule_check(entry)
         entry.steady_checksum = NO_CHECKSUM
         hello = entry.decoder.hello
         entry.undecoded = entry.undecoded + 1 if hello is None else 0
         # A new neighbor gets one beacon of grace, because it sends a HELLO anyway once it hears us.
         if entry.undecoded > (0 if entry.two_way else 1) and len(self._missed) < MAX_MISSED:
             self._missed[entry.peer.node] = None
-        if not entry.two_way and self._ends_partition(entry):
+        if not entry.two_way and self._backoff.budget_factor == 1 and self._ends_partition(entry):
             self._trigger_beacon()
         max_unlisted = 2
         if hello is not None and is_partial(hello):  # wait for a whole rotation of the list
@@ -347,7 +369,7 @@ class Neighbors(Component):
             self._early_beacons = self._config.hello_up
             self._timer.cancel()
             delay = TRIGGER_DELAY * self._interval * self._env.random.uniform(0.5, 1.0)
-            self._timer = self._env.call_later(self._schedule.first_delay(delay), self._send_beacon)
+            self._timer = self._env.call_later(self._schedule.first_delay(delay), self._on_beacon_timer)
 
     def _lists_us(self, heard: HeardList) -> bool:
         local_node, local_epoch = self._local
@@ -366,8 +388,7 @@ class Neighbors(Component):
         entry.two_way = True
         self.two_way[entry.peer.node] = entry.peer
         self._monitored += (entry,)
-        entry.check_at = self._next_check(entry)
-        self._set_silence_timer(entry.check_at, self._env.now())
+        self._schedule_check(entry)
         self._env.record("neighbor_up", neighbor=entry.peer.node, epoch=entry.peer.epoch)
         self._listener.neighbor_up(entry.peer)
 
@@ -381,10 +402,15 @@ class Neighbors(Component):
             return
         entry.two_way = False
         entry.reset_beacons()
+        self._backoff.neighbors_changed()
         self._monitored = tuple(other for other in self._monitored if other is not entry)
         del self.two_way[entry.peer.node]
         self._env.record("neighbor_down", neighbor=entry.peer.node, epoch=entry.peer.epoch, reason=reason)
         self._listener.neighbor_down(entry.peer, reason)
+
+    def _schedule_check(self, entry: Neighbor) -> None:
+        entry.check_at = self._next_check(entry)
+        self._set_silence_timer(entry.check_at, self._env.now())
 
     def _set_silence_timer(self, due: float, now: float) -> None:
         """Make the timer fire by `due`. One timer serves all neighbors, and arriving datagrams do not move it."""

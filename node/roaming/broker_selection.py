@@ -92,7 +92,7 @@ class BrokerSelector:
         entry = self._candidates[sender.node].entry
         sequence = entry.expand_sequence(message.sequence, self._env.now())
         if sequence is not None:
-            self._count_beacon(sender, sequence, entry.interval)
+            self._count_beacon(sender, sequence, entry.interval_after(message))
 
     def _count_beacon(self, sender: Peer, sequence: int, interval: float) -> None:
         candidate = self._candidates[sender.node]
@@ -167,4 +167,7 @@ class BrokerSelector:
 
     def _is_eligible(self, other: Candidate, now: float) -> bool:
         recent = other.entry.beacons & (1 << self._config.hello_window) - 1
-        return recent.bit_count() >= self._config.hello_up and not other.is_gone(now) and now >= other.avoid_until
+        weight = max(other.entry.interval / self._config.hello_interval, 1.0)  # or a backoff would delay attachments
+        return (
+            weight * recent.bit_count() >= self._config.hello_up and not other.is_gone(now) and now >= other.avoid_until
+        )

@@ -68,7 +68,7 @@ class BaseStrategy(Strategy):
         """Called when a neighbor has fallen silent, no longer hears this node, or has restarted."""
 
     def on_beacon(self) -> Iterable[Any]:
-        """Return or yield messages to broadcast with the beacon that is about to be sent, every `hello_interval`."""
+        """Return or yield messages to broadcast every `hello_interval`, with the beacon if one is due."""
         return ()
 
     def on_message(self, sender: int, message: Any) -> None:

@@ -82,8 +82,12 @@ class Strategy(Component):
         self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
 
     # ---- neighbors
+    def tracks_links(self) -> bool:
+        """Return whether the strategy now needs to learn quickly of new and broken links. If not, beacons back off."""
+        return True
+
     def beacon_messages(self) -> tuple[wire.Message, ...]:
-        """Return the messages to append to the beacon that is about to be sent."""
+        """Return the messages to broadcast in this `hello_interval`, with the beacon if one is due."""
         return ()
 
     def position_changed(self, x: float, y: float) -> None:

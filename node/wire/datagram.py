@@ -23,7 +23,7 @@ from roamcast.node.wire.messages import Message
 
 __all__ = [
     "MAX_BODY", "MAX_DATAGRAM", "PORT", "Datagram", "MacContext", "decode", "encode", "fits", "overhead", "verify",
-    "claimed_sender", "decrypt", "replace_mac", "DecodeCache",
+    "claimed_sender", "is_unicast", "decrypt", "replace_mac", "DecodeCache",
 ]  # fmt: skip
 
 _HEADER = schema.header()
@@ -129,6 +129,11 @@ def replace_mac(datagram: bytes, mac: MacContext) -> bytes:
     content = datagram[:-_MAC_BYTES]
     destination = mac.destination if datagram[_FLAGS_OFFSET] & _UNICAST else None
     return content + _compute_mac(content, mac.key, mac.source, destination)
+
+
+def is_unicast(datagram: bytes) -> bool:
+    """Return whether the MAC of a verified datagram covers a destination."""
+    return bool(datagram[_FLAGS_OFFSET] & _UNICAST)
 
 
 def claimed_sender(datagram: bytes) -> NodeId:

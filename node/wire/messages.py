@@ -153,7 +153,7 @@ class Hello(Message):
 
     def __init__(self, sequence: int, interval: int, heard: tuple[tuple[NodeId, Epoch], ...], heard_count: int, leader: NodeId, depth: int, seeking: bool, digests: tuple[tuple[NodeId, int, int, bytes], ...]) -> None:
         self.sequence: Final = sequence  # increases by one per beacon
-        self.interval: Final = interval  # ms: time to the next beacon, before jitter
+        self.interval: Final = interval  # ms: longest time to the next beacon, before jitter
         self.heard: Final = heard  # neighbors heard, with their epochs
         self.heard_count: Final = heard_count  # total number of neighbors heard; if they do not all fit, the list rotates from beacon to beacon
         self.leader: Final = leader  # leader of the sender's tree; an orphan fragment names its root
@@ -273,15 +273,16 @@ class Beat(Message):
 class News(Message):
     """A beacon that carries only changes; a null field is unchanged since the previous beacon."""
 
-    __slots__ = ("sequence", "heard", "tree_state", "digests", "checksum")
-    _fields: ClassVar = ("sequence", "heard", "tree_state", "digests", "checksum")
+    __slots__ = ("sequence", "interval", "heard", "tree_state", "digests", "checksum")
+    _fields: ClassVar = ("sequence", "interval", "heard", "tree_state", "digests", "checksum")
     code: ClassVar = 7
     name: ClassVar = "NEWS"
     family: ClassVar = "neighbors"
     scope: ClassVar = "hop"
 
-    def __init__(self, sequence: int, heard: tuple[tuple[NodeId, Epoch], ...] | None, tree_state: tuple[NodeId, int, bool] | None, digests: tuple[tuple[NodeId, int, int, bytes], ...] | None, checksum: int) -> None:
+    def __init__(self, sequence: int, interval: int | None, heard: tuple[tuple[NodeId, Epoch], ...] | None, tree_state: tuple[NodeId, int, bool] | None, digests: tuple[tuple[NodeId, int, int, bytes], ...] | None, checksum: int) -> None:
         self.sequence: Final = sequence  # as in BEAT
+        self.interval: Final = interval  # ms: as in HELLO; always present while the sender backs off
         self.heard: Final = heard  # as in HELLO; the complete list
         self.tree_state: Final = tree_state  # leader, depth and seeking, as in HELLO
         self.digests: Final = digests  # as in HELLO
@@ -289,7 +290,7 @@ class News(Message):
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.sequence, self.heard, self.tree_state, self.digests, self.checksum)
+        return (self.sequence, self.interval, self.heard, self.tree_state, self.digests, self.checksum)
 
 
 @final

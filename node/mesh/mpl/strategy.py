@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import NamedTuple
 
 from roamcast.node import wire
@@ -17,6 +18,8 @@ from roamcast.node.types import Peer
 
 CONTROL_SHARE = 0.08  # of the airtime, for summaries and requests
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
+SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
+UNICAST_HOLD = 30.0  # s after an event that exceeds a datagram, for which unicasts need a current neighbor table
 REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
 
@@ -35,6 +38,7 @@ class Mpl(MeshStrategy):
         assert ctx.transport is not None
         self._transport = ctx.transport
         self._started_at = self.now()
+        self._unicasts_until = -math.inf
         self._history = History()
         self._control_budget = AirtimeBudget(ctx.endpoint, CONTROL_SHARE)
         self._transmitter = Transmitter(ctx.endpoint, self._broadcast)
@@ -50,8 +54,10 @@ class Mpl(MeshStrategy):
         self._requests.remove(entry.tag)
         self._summaries.trickle.reset()
         size = wire_size(event)
+        if size > wire.MAX_BODY:
+            self._unicasts_until = self.now() + UNICAST_HOLD
         if header is not None and header.is_repair:
-            self._repair_overheard(size)
+            self._repair_overheard(event)
             self._summaries.offer([entry])
             self._summaries.note_missing(entry)
         elif size > MAX_FLOODED_BYTES:
@@ -67,7 +73,7 @@ class Mpl(MeshStrategy):
         self._requests.remove(tag)
         self._transmitter.overheard(tag)
         if header.is_repair:
-            self._repair_overheard(wire_size(event))
+            self._repair_overheard(event)
 
     def _deliver_received(self, event: Event, header: Header) -> None:
         if not header.is_repair:
@@ -81,6 +87,9 @@ class Mpl(MeshStrategy):
     # ---- repair
     def on_neighbor_up(self, neighbor: int) -> None:
         self._summaries.trickle.reset()
+
+    def tracks_links(self) -> bool:
+        return self.now() < self._unicasts_until
 
     def beacon_messages(self) -> tuple[wire.Message, ...]:
         return self._summaries.for_beacon()
@@ -99,23 +108,36 @@ class Mpl(MeshStrategy):
         self._control_budget.overheard(len(request.tags))
         tags = split_tags(request.tags)
         self._requests.overheard(tags)
-        if request.recipient not in (self.node, None):
-            return
-        may_unicast = request.recipient == self.node and not self._transport.is_sending(sender.node)
+        is_asked = request.recipient in (self.node, None)
+        may_unicast = request.recipient is not None and not self._transport.is_sending(sender.node)
         for tag in tags:
             entry = self._history.by_tag.get(tag)
             if entry is None or (event := self.stored_event(entry.id)) is None:
                 continue
-            self._summaries.note_missing(entry)
-            if (size := wire_size(event)) <= wire.MAX_BODY:
+            size = wire_size(event)
+            if is_asked:
+                self._summaries.note_missing(entry)
+            if is_asked and size <= wire.MAX_BODY:
                 delay = REPLY_JITTERS * self._transmitter.jitter(size) if request.recipient is None else 0.0
                 self._transmitter.add_repair(tag, event, delay)
-            elif may_unicast:
+            elif size > wire.MAX_BODY and may_unicast and self._reserve_unicast(event) and is_asked:
                 self.send_event(sender.node, event, Header(is_repair=True))
 
-    def _repair_overheard(self, size: int) -> None:
-        if size <= wire.MAX_BODY:  # larger events come by unicast
-            self._transmitter.repair_budget.overheard(size)
+    def _reserve_unicast(self, event: Event) -> bool:
+        """Charge a requested unicast, or return False. All holders in range do so, since they cannot overhear it."""
+        if self._is_spreading(event):
+            return True
+        if self._transmitter.repair_budget.delay():
+            return False
+        self._transmitter.repair_budget.sent(wire_size(event))
+        return True
+
+    def _repair_overheard(self, event: Event) -> None:
+        if not self._is_spreading(event):
+            self._transmitter.repair_budget.overheard(wire_size(event))
+
+    def _is_spreading(self, event: Event) -> bool:
+        return wire_size(event) > MAX_FLOODED_BYTES and self.now() - event.published_at < SPREADING_TIME
 
     def _busy_for(self) -> float:
         """Return the seconds for which the repairs that are under way leave no room for further ones."""

@@ -511,6 +511,19 @@ def test_broadcast_nonce_is_valid_once_per_id_and_expires():
     assert not forge(world, Peer(9, 1), 1, reply)
 
 
+def test_overlapping_broadcast_challenges_stay_valid_but_do_not_bring_back_an_earlier_incarnation():
+    world = KeyedWorld()
+    mark = len(world.capture)
+    start_replay_flood(world, [0], wire.Reset(1), 100)
+    while len(challenges := world.sent(0, wire.Challenge, mark, unicast=False)) < 3:
+        world.run(0.1)
+    first, withheld, last = (wire.Reply(one.nonce) for one in challenges)
+    assert forge(world, Peer(7, 1), 1, first)
+    assert not forge(world, Peer(7, 2), 1, last)  # the nonce does not show which incarnation is the later one
+    assert forge(world, Peer(8, 2), 1, last)
+    assert not forge(world, Peer(8, 1), 1, withheld)
+
+
 def test_a_full_beacon_takes_only_the_replies_that_fit():
     world = KeyedWorld()
     endpoint = world.sim.brokers[0].endpoint

@@ -85,11 +85,11 @@ def test_encoder_chooses_the_shortest_form():
     state = wire.Hello(0, 500, ((2, 1), (3, 1)), 2, 1, 0, False, ((2, 7, 4, bytes(8)),))
     assert encode() == state
     assert encode() == wire.Beat(2, checksum(state))
-    assert encode(depth=1) == wire.News(3, None, (1, 1, False), None, checksum(state))
-    assert encode(digests=()) == wire.News(4, None, None, (), checksum(state))
+    assert encode(depth=1) == wire.News(3, None, None, (1, 1, False), None, checksum(state))
+    assert encode(digests=()) == wire.News(4, None, None, None, (), checksum(state))
     for _ in range(REMOVAL_REPEATS):  # the removed neighbor may miss some
         assert encode(heard=((2, 1),), heard_count=1) == wire.News(
-            number % SEQUENCE_MODULUS, ((2, 1),), None, None, checksum(state)
+            number % SEQUENCE_MODULUS, None, ((2, 1),), None, None, checksum(state)
         )
     assert type(encode()) is wire.Beat
     assert encode(heard=((2, 1), (4, 1)), heard_count=2) == state  # a new neighbor needs the full state

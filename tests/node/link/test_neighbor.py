@@ -24,9 +24,9 @@ def test_a_lossier_link_gets_more_beacons_and_probes(loss, schedule, timeout):
 
 
 @pytest.mark.parametrize(
-    ("announced", "own", "interval"), [(0, 2, 0.5), (700, 2, 0.7), (9000, 2, 8), (65535, 100, 100)]
+    ("announced", "own", "interval"), [(0, 2, 0.5), (700, 2, 0.7), (17000, 2, 16), (65535, 100, 100)]
 )
-def test_an_announced_interval_stays_within_a_factor_of_four(announced, own, interval):
+def test_an_announced_interval_stays_between_a_quarter_and_eight_times_our_own(announced, own, interval):
     assert clamp_interval(announced, own) == interval
 
 

@@ -207,10 +207,40 @@ def test_several_holders_share_one_repair_budget():
     assert 0.5 < airtime < 0.18 * (5 + 1)
 
 
+def test_unicast_repairs_keep_to_the_same_share():
+    network = Network(3, base_rate=1e6, data_rate=1e6)
+    for _ in range(10):
+        for host in range(3):
+            network.publish(host, size=5000, interval=0.02)
+    network.run(5)
+    network.link(0, 1, 2, 0)
+    network.run(6)
+    airtime = 8 * sum(map(len, network.sent(wire.Relay))) / 1e6
+    assert 0.3 < airtime < 0.18 * (6 + 1) + 3 * 0.04  # each host may overdraw its budget by one event
+    network.run(40)
+    network.assert_all_delivered_once()
+
+
+def test_the_repair_budget_does_not_delay_new_large_events():
+    network = cell(2, base_rate=1e6, data_rate=1e6)
+    network.publish(0, count=6, size=20_000, interval=0.3)
+    network.run(1)
+    network.assert_all_delivered_once()
+
+
+def test_summaries_are_not_delayed_while_beacons_back_off():
+    network = cell(2)
+    network.run(40)
+    network.datagrams.clear()
+    network.publish(0, count=16, interval=0.5)
+    assert sum(len(network.sent(kind)) for kind in (wire.Hello, wire.News, wire.Beat)) <= 10
+    assert len(network.sent(wire.MplSummary)) > 20
+
+
 def test_summaries_are_suppressed_in_a_cell_and_back_off_without_events():
     network = cell(8)
     network.publish(0, count=20, interval=0.5)
-    assert 20 <= len(network.sent(wire.MplSummary)) <= 60  # of 160 beacons
+    assert 20 <= len(network.sent(wire.MplSummary)) <= 60  # in 160 beacon intervals
     network.run(15)
     network.datagrams.clear()
     network.run(32)

@@ -1,0 +1,76 @@
+"""Beacons keep to their share of the channel, and neighbors follow the announced interval."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.link.beacon_backoff import BEACON_SHARE
+from tests.node.support.lossy_air import Air, Host
+
+
+def cell(air: Air, *nodes: int, idle: bool = False, **config) -> list[Host]:
+    hosts = [Host(air, node, hello_interval=0.5, **config) for node in nodes]
+    for host in hosts:
+        host.neighbors.is_idle = lambda: idle
+        host.neighbors.start()
+    return hosts
+
+
+def interval(host: Host) -> float:
+    return host.sent[-1][0] - host.sent[-2][0]
+
+
+@pytest.mark.parametrize(("count", "rate"), [(4, 5e4), (12, 5e4), pytest.param(50, 1e6, marks=pytest.mark.extended)])
+def test_beacons_keep_to_their_share_and_nobody_is_suspected(count, rate):
+    air = Air()
+    hosts = cell(air, *range(count), base_rate=rate)
+    air.run(60.0)
+    sizes = [wire.encoded_size(messages[0]) for host in hosts for time, _, messages in host.sent if time > 20]
+    share = sum(broadcast_cost(wire.overhead() + size, rate) for size in sizes) / 40
+    assert BEACON_SHARE / 2 < share < BEACON_SHARE
+    for host in hosts:
+        assert [change[1] for change in host.changes] == ["up"] * (count - 1)
+        assert not host.suspicions
+
+
+@pytest.mark.parametrize("config", [{"beacon_backoff": False}, {"tree": "colored"}, {"tree": "fixed"}], ids=str)
+def test_some_settings_keep_the_interval(config):
+    air = Air()
+    first, _ = cell(air, 1, 2, idle=True, base_rate=1e4, **config)
+    air.run(20.0)
+    assert interval(first) == pytest.approx(0.5, rel=0.1)
+
+
+def test_only_an_idle_node_backs_off_and_only_until_its_neighbors_change():
+    air = Air()
+    (idle,) = cell(air, 1, idle=True)
+    (busy,) = cell(air, 2)
+    air.run(50.0)
+    assert [interval(idle), interval(busy)] == pytest.approx([2.0, 0.5], rel=0.1)
+    (newcomer,) = cell(air, 3)
+    air.run(52.5)
+    assert 1 in newcomer.two_way()
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_lost_announcements_take_no_neighbor_down(seed):
+    air = Air(seed, loss=0.3)
+    hosts = cell(air, 1, 2, 3, idle=True)
+    air.run(100.0)
+    for host in hosts:
+        assert interval(host) > 1.5
+        assert [change[1] for change in host.changes] == ["up", "up"]
+
+
+@pytest.mark.parametrize("needed_at", [50.0, 50.5, 51.0, 51.5])
+def test_a_break_is_noticed_quickly_once_the_link_is_needed(needed_at):
+    air = Air()
+    observer, leaver = cell(air, 1, 2, idle=True)
+    air.run(needed_at)
+    leaver.neighbors.is_idle = lambda: False
+    air.run(needed_at + 0.6)
+    leaver.neighbors.stop()
+    air.run(needed_at + 1.25)
+    assert observer.suspicions
