@@ -125,7 +125,7 @@ def test_a_burst_of_the_largest_payloads_survives_a_repair(relay, rate):
 @pytest.mark.parametrize(
     ("case", "overrides", "reasons"),
     [
-        ("ferry", {"node.carry": "epidemic", "node.cache_bytes": 900}, {None: 4, "overflow": 6}),
+        ("ferry", {"node.carry": "epidemic", "node.cache_bytes": 900, "workload.payload": 0}, {None: 4, "overflow": 6}),
         ("ferry", {"node.carry": "spray_and_wait", "node.spray_copies": 1}, {"no_end_to_end_path": 10}),
         ("late", {"workload.publish": [VALVE | {"at": 1, "lifetime": 50}]}, {None: 1}),
     ],

@@ -28,6 +28,7 @@ pause = [0, 30]
 range = 150
 
 [workload]
+payload = 0
 kinds = {max(SUBSCRIPTIONS, hosts * SUBSCRIPTIONS // SUBSCRIBERS_PER_EVENT)}
 subscriptions = {SUBSCRIPTIONS}
 publish_interval = {hosts / EVENTS_PER_SECOND}

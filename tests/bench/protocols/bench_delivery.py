@@ -28,6 +28,7 @@ COMMON = {
     "run.warm_up": 30,
     "run.capture": False,
     "workload.kinds": 20,
+    "workload.payload": 0,
     "workload.subscriptions": 2,
     "workload.publish_interval": 5,
 }

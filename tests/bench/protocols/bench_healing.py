@@ -38,7 +38,7 @@ def scenario(hosts: int, cure: str, seed: int) -> dict:
         "mobility": {"model": "random_waypoint", "area": [side, side], "speed": [0.5, 2], "pause": [0, 30]},
         "radio": {"range": 150},
         "node": dict(CURES[cure]),
-        "workload": {"kinds": 20, "subscriptions": 2, "publish_interval": hosts / 4},
+        "workload": {"kinds": 20, "subscriptions": 2, "publish_interval": hosts / 4, "payload": 0},
         "faults": [{"at": FAULT, "action": "corrupt", "chance": 0.3}],
     }
 

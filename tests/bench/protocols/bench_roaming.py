@@ -65,6 +65,7 @@ trace = "walk.movements"
 [radio]
 {RADIOS[radio]}
 [workload]
+payload = 0
 roam = {devices}
 subscribe = [{{ hosts = {devices}, filter = 'kind = "a"' }}]
 publish = [{", ".join(f"{{ hosts = [{k}], at = {5 + k / BROKERS}, every = 1, event = {{ kind = 'a' }} }}" for k in range(BROKERS))}]
