@@ -62,7 +62,7 @@ def scenario(
         "mobility": {"model": "static", "positions": positions},
         "radio": {"range": 110},
         "node": {"replay_window": 0},
-        "workload": {"subscribe": [{"hosts": subscribers, "filter": WANTED}], "publish": list(published)},
+        "workload": {"subscribe": [{"hosts": subscribers, "filter": WANTED}], "publish": list(published), "payload": 0},
         "faults": sorted(faults or [], key=lambda fault: fault["at"]),
     }
     for name, table in tables.items():
