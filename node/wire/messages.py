@@ -1180,24 +1180,25 @@ class RelayAck(Message):
 class Leader(Message):
     """The leader's beacon on its way down the tree: each node sends its position to its children."""
 
-    __slots__ = ("leader", "epoch", "sequence", "depth", "seeking", "path")
-    _fields: ClassVar = ("leader", "epoch", "sequence", "depth", "seeking", "path")
+    __slots__ = ("leader", "epoch", "sequence", "depth", "seeking", "path", "height")
+    _fields: ClassVar = ("leader", "epoch", "sequence", "depth", "seeking", "path", "height")
     code: ClassVar = 30
     name: ClassVar = "LEADER"
     family: ClassVar = "tree"
     scope: ClassVar = "link"
 
-    def __init__(self, leader: NodeId, epoch: Epoch, sequence: int, depth: int, seeking: bool, path: tuple[NodeId, ...]) -> None:
+    def __init__(self, leader: NodeId, epoch: Epoch, sequence: int, depth: int, seeking: bool, path: tuple[NodeId, ...], height: int) -> None:
         self.leader: Final = leader  # root of the tree, or of the orphan fragment while seeking
         self.epoch: Final = epoch  # the leader's boot epoch
         self.sequence: Final = sequence  # increases by one per beacon from (leader, epoch)
         self.depth: Final = depth  # depth of the sender
         self.seeking: Final = seeking  # the root is an orphan looking for a new link
         self.path: Final = path  # root path: the sender, its parent and so on
+        self.height: Final = height  # height of the sender, which its children stay below
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.leader, self.epoch, self.sequence, self.depth, self.seeking, self.path)
+        return (self.leader, self.epoch, self.sequence, self.depth, self.seeking, self.path, self.height)
 
 
 @final
@@ -1252,47 +1253,49 @@ class Rrep(Message):
 
 @final
 class Join(Message):
-    """A root's request to open a link. It follows `route`, crosses its last hop, then climbs from parent to parent to a root."""
+    """A root's request to open a link. It follows `route`, crosses its last hop, then climbs from parent to parent to a node that may grant it."""
 
-    __slots__ = ("request", "reconfiguration_id", "path", "route", "walk")
-    _fields: ClassVar = ("request", "reconfiguration_id", "path", "route", "walk")
+    __slots__ = ("request", "reconfiguration_id", "path", "route", "walk", "height")
+    _fields: ClassVar = ("request", "reconfiguration_id", "path", "route", "walk", "height")
     code: ClassVar = 33
     name: ClassVar = "JOIN"
     family: ClassVar = "tree"
     scope: ClassVar = "hop"
 
-    def __init__(self, request: int, reconfiguration_id: tuple[NodeId, NodeId, int] | None, path: tuple[NodeId, ...], route: tuple[NodeId, ...], walk: tuple[NodeId, ...]) -> None:
+    def __init__(self, request: int, reconfiguration_id: tuple[NodeId, NodeId, int] | None, path: tuple[NodeId, ...], route: tuple[NodeId, ...], walk: tuple[NodeId, ...], height: int) -> None:
         self.request: Final = request  # join number at the root, which is first in `route`
         self.reconfiguration_id: Final = reconfiguration_id  # the lost link, when this is a repair
         self.path: Final = path  # reconfiguration path, near old end first, for the far new end; empty: unknown
         self.route: Final = route  # the root, ..., near new end, far new end
         self.walk: Final = walk  # nodes visited from the far new end upward
+        self.height: Final = height  # height of the joining root
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.request, self.reconfiguration_id, self.path, self.route, self.walk)
+        return (self.request, self.reconfiguration_id, self.path, self.route, self.walk, self.height)
 
 
 @final
 class Grant(Message):
-    """The root at the end of the walk lets the other root join. Returns along the walk and the route."""
+    """The node at the end of the walk lets the root join. Returns along the walk and the route."""
 
-    __slots__ = ("request", "route", "walk", "link_token")
-    _fields: ClassVar = ("request", "route", "walk", "link_token")
+    __slots__ = ("request", "route", "walk", "link_token", "height")
+    _fields: ClassVar = ("request", "route", "walk", "link_token", "height")
     code: ClassVar = 34
     name: ClassVar = "GRANT"
     family: ClassVar = "tree"
     scope: ClassVar = "hop"
 
-    def __init__(self, request: int, route: tuple[NodeId, ...], walk: tuple[NodeId, ...], link_token: int) -> None:
+    def __init__(self, request: int, route: tuple[NodeId, ...], walk: tuple[NodeId, ...], link_token: int, height: int) -> None:
         self.request: Final = request  # request number of the JOIN
         self.route: Final = route  # route of the JOIN
         self.walk: Final = walk  # walk of the JOIN, complete
         self.link_token: Final = link_token  # token of the link to open; 0 until the far new end sets it
+        self.height: Final = height  # height in the JOIN
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.request, self.route, self.walk, self.link_token)
+        return (self.request, self.route, self.walk, self.link_token, self.height)
 
 
 @final
@@ -1321,23 +1324,24 @@ class Refuse(Message):
 class Activate(Message):
     """The root has joined: each node on the route reverses its parent pointer, and the last two open the link."""
 
-    __slots__ = ("reconfiguration_id", "path", "route", "link_token", "over")
-    _fields: ClassVar = ("reconfiguration_id", "path", "route", "link_token", "over")
+    __slots__ = ("reconfiguration_id", "path", "route", "link_token", "over", "height")
+    _fields: ClassVar = ("reconfiguration_id", "path", "route", "link_token", "over", "height")
     code: ClassVar = 36
     name: ClassVar = "ACTIVATE"
     family: ClassVar = "tree"
     scope: ClassVar = "hop"
 
-    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int] | None, path: tuple[NodeId, ...], route: tuple[NodeId, ...], link_token: int, over: int) -> None:
+    def __init__(self, reconfiguration_id: tuple[NodeId, NodeId, int] | None, path: tuple[NodeId, ...], route: tuple[NodeId, ...], link_token: int, over: int, height: int) -> None:
         self.reconfiguration_id: Final = reconfiguration_id  # the lost link, when this is a repair
         self.path: Final = path  # reconfiguration path, near old end first; empty: unknown
         self.route: Final = route  # route of the JOIN
         self.link_token: Final = link_token  # token of the link to open
         self.over: Final = over  # token of the tree link used for this hop; on the last hop, the new link
+        self.height: Final = height  # height in the JOIN
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.reconfiguration_id, self.path, self.route, self.link_token, self.over)
+        return (self.reconfiguration_id, self.path, self.route, self.link_token, self.over, self.height)
 
 
 @final

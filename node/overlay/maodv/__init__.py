@@ -4,6 +4,7 @@ tree     links, the parent pointer and leader beacons (LEADER, PROBE, LEAVE)
 repair   route discovery after the loss of a parent (RREQ, RREP)
 merge    discovery of a link to another tree (OFFER)
 join     loop-free activation of the link that a repair or merge selected (JOIN, GRANT, REFUSE, ACTIVATE, REPLACED)
+height   the order of the nodes that lets a join be granted locally
 reroot   pointer reversal in a planned exchange (TURN)
 
 The *leader* is the root of a tree. An *orphan* has lost its parent, and acts as its subtree's root during the repair;

@@ -6,11 +6,13 @@ overlap: two orphans of equal depth can adopt each other. This handshake replace
     r ---- route ---- P ==== Q ---- walk ---- h      r joins the tree of root h over the new link P-Q
 
 1. JOIN follows its route down from r to Q. It then walks up the parent pointers, recording each node.
-2. A node answers REFUSE if the walk would revisit a node, and h does so while its own JOIN is pending.
-   Otherwise h answers GRANT, to which Q adds the new link's token. An orphan grants only to higher ids.
+2. The first node that is high enough above r (height.py) answers GRANT, which raises the nodes on its way back to Q.
+   Q adds the new link's token. If no node is high enough, h rises and grants. It answers REFUSE instead while its own
+   JOIN is pending, or if it is an orphan with a higher id than r. A walk that would revisit a node is refused too.
 3. If the JOIN has not timed out, r commits. ACTIVATE reverses the parent pointers from r to P and opens the link.
 4. After a repair, REPLACED informs the rest of the reconfiguration path.
 
+Only h grants with planned exchanges, on a fixed network, and with `parent_selection = "nearest"`.
 docs/development/loop-freedom.md has the proof and its premises.
 """
 
@@ -76,6 +78,11 @@ def _lost_link(message: wire.Join | wire.Activate) -> LinkId | None:
     return None if message.reconfiguration_id is None else LinkId(*message.reconfiguration_id)
 
 
+def _height_to_grant(message: wire.Join) -> int:
+    """Return the height at which the walk's last node has room below it for all nodes back to r."""
+    return message.height + len(message.route) + len(message.walk) - 2
+
+
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Join:
     """Originates this root's joins, and forwards or answers those of other roots."""
@@ -89,6 +96,11 @@ class Join:
         self._config = ctx.endpoint.config
         self._local = ctx.endpoint.local.node
         self._tree = tree
+        self._grants_locally = (
+            self._config.tree == "maodv"
+            and self._config.parent_selection == "etx"
+            and "exchanges" not in self._config.features()  # they reverse pointers regardless of the heights
+        )
         self._request = self._env.random.getrandbits(31)  # so that replies to an earlier incarnation do not match
         self.pending: _Outgoing | None = None
         self.granted_as_orphan = False  # reset by each repair
@@ -112,7 +124,7 @@ class Join:
         A repair passes the `lost` link and the reconfiguration `path`, if known. `hops` estimates the distance to h.
         """
         self._request = (self._request + 1) & 0xFFFFFFFF
-        message = wire.Join(self._request, lost, path or (), route, ())
+        message = wire.Join(self._request, lost, path or (), route, (), self._tree.height.value)
         self.pending = _Outgoing(message, done, self._env.now())
         finish = partial(self._finish, self.pending)
         if self._next_hop(route, 0) is None:
@@ -198,7 +210,9 @@ class Join:
             return
         if self._valid_walks is not None:
             self._valid_walks.add_if_new((message.route[0], message.request))
-        if parent is None:
+        if self._grants_locally and self._tree.height.reaches(_height_to_grant(message)):
+            self._end_walk(message)
+        elif parent is None:
             self._reply_as_root(message, sender)
         elif parent in message.walk or parent in message.route:
             self._refuse(message, sender, "met")
@@ -225,8 +239,12 @@ class Join:
         if self.pending or (orphan and message.route[0] < self._local):
             self._refuse(message, sender, "busy")
         else:
-            self.granted_as_orphan |= orphan
-            self._grant(wire.Grant(message.request, message.route, message.walk, 0))
+            self._tree.height.raise_to(_height_to_grant(message))
+            self._end_walk(message)
+
+    def _end_walk(self, message: wire.Join) -> None:
+        self.granted_as_orphan |= self._tree.state is TreeState.ORPHAN
+        self._grant(wire.Grant(message.request, message.route, message.walk, 0, message.height))
 
     def _refuse(self, message: wire.Join | wire.Grant, previous_hop: NodeId, reason: str) -> None:
         self._relay.send(previous_hop, wire.Refuse(message.request, message.route, message.walk, reason))
@@ -247,9 +265,14 @@ class Join:
             self._commit_or_fail(message)
         elif isinstance(message, wire.Refuse):
             self._relay.send(chain[index - 1], message)
-        elif self._local in message.walk and self._is_invalidated(message):
+        elif self._local not in message.walk:
+            self._grant(message)
+        elif self._is_invalidated(message):
             self._refuse(message, chain[index - 1], "busy")
+        elif sender.node != self._tree.parent:
+            self._refuse(message, chain[index - 1], "gone")
         else:
+            self._tree.height.raise_to(message.height + index)
             self._grant(message)
 
     def _is_invalidated(self, message: wire.Grant) -> bool:
@@ -279,7 +302,9 @@ class Join:
         else:
             self._finish(pending, "joined")
             join = pending.message
-            self._activate(0, wire.Activate(join.reconfiguration_id, join.path, join.route, reply.link_token, 0))
+            self._activate(
+                0, wire.Activate(join.reconfiguration_id, join.path, join.route, reply.link_token, 0, join.height)
+            )
 
     def _on_activate(self, sender: Peer, message: wire.Activate) -> None:
         index = route_index(message.route, self._local, sender.node)
@@ -302,7 +327,8 @@ class Join:
         tree = self._tree
         lost = _lost_link(message)
         next_hop = self._next_hop(route, index)
-        if next_hop is None:
+        tree.height.raise_to(message.height + index)
+        if next_hop is None or (self._grants_locally and tree.height.reaches(message.height + index + 1)):
             uplink = None if tree.parent is None else tree.links[tree.parent]
             tree.start_repair(lost, tree.root_path)
             if uplink is not None and len(tree.links) > self._config.max_links:  # free the link reserved for a parent

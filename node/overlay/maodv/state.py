@@ -7,6 +7,7 @@ from enum import auto
 from typing import Protocol
 
 from roamcast.node import wire
+from roamcast.node.overlay.maodv.height import Height
 from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.util.fsm import State, Transitions
 
@@ -41,6 +42,7 @@ class TreeNode(Protocol):
     parent: NodeId | None
     leader: NodeId  # the root, even if that is an orphan
     depth: int
+    height: Height
     root_path: Route  # this node and its ancestors, truncated to MAX_PATH
 
     def is_child(self, node: NodeId) -> bool: ...

@@ -17,6 +17,7 @@ from roamcast.node import wire
 from roamcast.node.interfaces import TreeStatus
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import MAX_DEPTH, Context
+from roamcast.node.overlay.maodv.height import BEACON_RISE, HOP_GAP, Height
 from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.merge import Merge
 from roamcast.node.overlay.maodv.repair import Repair, response_cost
@@ -59,6 +60,7 @@ class RootedTree(Tree, ABC):
         self.leader, self.leader_epoch = ctx.endpoint.local
         self.sequence = 0  # of the leader's latest beacon
         self.depth = 0
+        self.height = Height()
         self.root_path: Route = (self.local,)
         self._lost_links: SeenSet[LinkId] = SeenSet(LINK_HISTORY)
         self._first_child_beacon: BoundedDict[LinkId, float] = BoundedDict(LINK_HISTORY)  # arrival times
@@ -231,6 +233,8 @@ class RootedTree(Tree, ABC):
         for link in [link for link in self.links.values() if not self._channels.serves_tree(link)]:
             self.link_failed(link, "no_channel")
         if self.parent is None:
+            if self.has_leader and not self.join.pending:
+                self.height.raise_to(self.height.value + BEACON_RISE)
             self._originate_beacon()
         elif self._env.now() - self._leader_heard_at > self._leader_timeout():
             self.link_failed(self.links[self.parent], "no_leader")
@@ -253,7 +257,9 @@ class RootedTree(Tree, ABC):
 
     def _send_beacon(self, links: list[LinkId]) -> None:
         seeking = self.state in SEEKING
-        beacon = wire.Leader(self.leader, self.leader_epoch, self.sequence, self.depth, seeking, self.root_path)
+        beacon = wire.Leader(
+            self.leader, self.leader_epoch, self.sequence, self.depth, seeking, self.root_path, self.height.value
+        )
         self._channels.send(links, beacon)
 
     def _on_beacon(self, link: LinkId, message: wire.Leader) -> None:
@@ -280,7 +286,9 @@ class RootedTree(Tree, ABC):
         state = TreeState.DETACHED if message.seeking else TreeState.MEMBER
         if not fresh and state is self.state and root_path == self.root_path:
             return
-        if fresh or self.state is TreeState.ATTACHING:
+        self.height.raise_to(message.height - HOP_GAP)
+        # A parent that stays too low is corrupted state. The timeout then leads to a join, which restores the order.
+        if (fresh and not self.height.reaches(message.height)) or self.state is TreeState.ATTACHING:
             self._leader_heard_at = self._env.now()
         self.leader = message.leader
         self.leader_epoch = message.epoch

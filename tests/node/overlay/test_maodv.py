@@ -282,7 +282,7 @@ def test_only_fresh_beacons_from_the_parent_count():
     world = converged(LINE)
     core = world.nodes[2]
     tree = core.tree
-    good = wire.Leader(0, 1, tree.sequence + 5, 1, False, (1, 0))
+    good = wire.Leader(0, 1, tree.sequence + 5, 1, False, (1, 0), 0)
     before = tree.status(), tree.root_path
 
     def heard(link, message, reason):
@@ -491,11 +491,11 @@ def test_the_largest_messages_fit_a_datagram():
     largest = [
         wire.Rreq(reconfiguration_id, far, 255, 255, ids[:MAX_PATH], ids[:18], 17),
         wire.Rrep(far, ids[:18], 17, 255, ids[:MAX_PATH], True, 1),
-        wire.Join(far, reconfiguration_id, ids[:MAX_PATH], ids[:MAX_PATH], ()),
-        wire.Join(far, reconfiguration_id, (), ids[:MAX_PATH], ids),
-        wire.Grant(far, ids[:MAX_PATH], ids, far),
+        wire.Join(far, reconfiguration_id, ids[:MAX_PATH], ids[:MAX_PATH], (), 2**64 - 1),
+        wire.Join(far, reconfiguration_id, (), ids[:MAX_PATH], ids, 2**64 - 1),
+        wire.Grant(far, ids[:MAX_PATH], ids, far, 2**64 - 1),
         wire.Refuse(far, ids[:MAX_PATH], ids, "busy"),
-        wire.Activate(reconfiguration_id, ids[:MAX_PATH], ids[:MAX_PATH], far, far),
+        wire.Activate(reconfiguration_id, ids[:MAX_PATH], ids[:MAX_PATH], far, far, 2**64 - 1),
         wire.Replaced(reconfiguration_id, reconfiguration_id, ids[:MAX_PATH]),
         wire.Offer(far, 255, far, ids[:63], 1),
         wire.Leave(far),
@@ -504,7 +504,7 @@ def test_the_largest_messages_fit_a_datagram():
     for message in largest:
         datagram = wire.encode(local, far, [wire.Relay(far, message)], MAC_CONTEXT)
         assert verify_and_decode(datagram).messages[0].message == message
-    leader = wire.Leader(far, epoch, far, 255, True, ids[:MAX_PATH])
+    leader = wire.Leader(far, epoch, far, 255, True, ids[:MAX_PATH], 2**64 - 1)
     assert len(wire.encode(local, far, [wire.Data(((far, far, far),) * 16, leader)], MAC_CONTEXT)) <= wire.MAX_DATAGRAM
 
 
@@ -514,13 +514,14 @@ some = st.integers(0, 6)
 ids = st.lists(some, max_size=6).map(tuple)
 link = st.tuples(some, some, st.integers(0, 3))
 number = st.integers(0, 3)
+height = st.sampled_from([0, 2**20, 2**63, 2**64 - 1])
 arbitrary_messages = st.one_of(
     st.builds(wire.Rreq, st.none() | link, number, number, number, ids, ids, st.none() | some),
     st.builds(wire.Rrep, number, ids, number, number, ids, st.booleans(), number),
-    st.builds(wire.Join, number, st.none() | link, ids, ids, ids),
-    st.builds(wire.Grant, number, ids, ids, number),
+    st.builds(wire.Join, number, st.none() | link, ids, ids, ids, height),
+    st.builds(wire.Grant, number, ids, ids, number, height),
     st.builds(wire.Refuse, number, ids, ids, st.sampled_from(["busy", "", "?" * 16])),
-    st.builds(wire.Activate, st.none() | link, ids, ids, number, number),
+    st.builds(wire.Activate, st.none() | link, ids, ids, number, number, height),
     st.builds(wire.Replaced, link, link, ids),
     st.builds(wire.Offer, some, number, some, ids, number),
     st.builds(wire.Leave, number),
@@ -550,7 +551,7 @@ def test_a_flood_of_joins_and_offers_is_bounded():
     handlers = world.nodes[2].handlers
     peer = world.nodes[1].local
     for i in range(3000):
-        handlers[wire.Relay](peer, wire.Relay(10**6 + i, wire.Join(i, None, (), (1, 2), ())))
+        handlers[wire.Relay](peer, wire.Relay(10**6 + i, wire.Join(i, None, (), (1, 2), (), 0)))
         handlers[wire.Relay](world.nodes[3].local, wire.Relay(10**6 + i, wire.Offer(i, 1, 9, (3,), 1)))
         handlers[wire.Rreq](peer, wire.Rreq(None, i, 1, 9, (), (1,), None))
     assert sum(map(len, tree.join._incoming.values())) <= 32
@@ -566,10 +567,10 @@ def test_a_granted_join_is_evicted_last():
     near = world.nodes[3].local
     beyond = world.nodes[1].local
     for request in range(MAX_INCOMING):
-        handlers[wire.Relay](near, wire.Relay(10**6 + request, wire.Join(request, None, (), (3, 2), ())))
-    handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (3, 2), (2, 1), 0)))
+        handlers[wire.Relay](near, wire.Relay(10**6 + request, wire.Join(request, None, (), (3, 2), (), 0)))
+    handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (3, 2), (2, 1), 0, 0)))
     assert tree.join._incoming[3][3, 0].link_token
-    handlers[wire.Relay](near, wire.Relay(10**6 + MAX_INCOMING, wire.Join(MAX_INCOMING, None, (), (3, 2), ())))
+    handlers[wire.Relay](near, wire.Relay(10**6 + MAX_INCOMING, wire.Join(MAX_INCOMING, None, (), (3, 2), (), 0)))
     assert (3, 0) in tree.join._incoming[3]
     assert (3, 1) not in tree.join._incoming[3]
 

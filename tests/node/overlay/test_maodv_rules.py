@@ -58,11 +58,11 @@ def test_a_grant_for_an_expired_join_commits_nothing():
     core.tree.join.cancel()
     core.tree.join.start((0, 1, 9), None, None, 3, outcomes.append)
     first, second = (message.request for _, message in sent)
-    receives(core, 1, wire.Grant(first, (0, 1, 9), (9,), 77))
+    receives(core, 1, wire.Grant(first, (0, 1, 9), (9,), 77, 0))
     assert not outcomes
     assert core.tree.parent is None
     assert core.drops["late"] == 1
-    receives(core, 1, wire.Grant(second, (0, 1, 9), (9,), 77))
+    receives(core, 1, wire.Grant(second, (0, 1, 9), (9,), 77, 0))
     assert outcomes == ["joined"]
     assert core.tree.parent == 1
 
@@ -71,20 +71,20 @@ def test_activate_is_accepted_only_over_the_parent_link():
     core = converged(LINE).nodes[1]
     link = core.tree.links[0]
     sent = relayed(core)
-    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token ^ 1))
+    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token ^ 1, 0))
     assert core.tree.parent == 0
     assert core.drops["not_parent"] == 1
     assert type(sent[0][1]) is wire.Leave
-    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token))
+    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token, 0))
     assert core.tree.parent == 2
 
 
 def test_a_join_is_granted_once():
     core = converged(LINE).nodes[1]
     sent = relayed(core)
-    receives(core, 9, wire.Join(5, None, (), (9, 1), ()))
+    receives(core, 9, wire.Join(5, None, (), (9, 1), (), 0))
     for _ in range(2):
-        receives(core, 0, wire.Grant(5, (9, 1), (1, 0), 0))
+        receives(core, 0, wire.Grant(5, (9, 1), (1, 0), 0, 0))
     assert [type(message) for _, message in sent] == [wire.Join, wire.Grant]
     assert core.drops["unsolicited"] == 1
 
@@ -93,7 +93,7 @@ def test_a_walk_has_a_maximum_length():
     core = converged(LINE).nodes[1]
     sent = relayed(core)
     walk = (*range(100, 100 + MAX_WALK - 2), 2)
-    receives(core, 2, wire.Join(5, None, (), (99, 100), walk))
+    receives(core, 2, wire.Join(5, None, (), (99, 100), walk, 0))
     assert isinstance(sent[-1][1], wire.Refuse)
     assert sent[-1][1].reason == "far"
 
@@ -109,7 +109,7 @@ def test_a_walk_has_a_maximum_length():
 def test_a_join_that_contradicts_the_tree_is_refused(sender, route, walk, reason):
     core = converged(LINE).nodes[2]
     sent = relayed(core)
-    receives(core, sender, wire.Join(5, None, (), route, walk))
+    receives(core, sender, wire.Join(5, None, (), route, walk, 0))
     assert [(to, type(message), message.reason) for to, message in sent] == [(sender, wire.Refuse, reason)]
 
 
@@ -223,7 +223,7 @@ def test_only_a_fresh_beacon_resets_the_leader_timeout():
     world = converged(LINE)
     tree = world.nodes[2].tree
     heard = tree._leader_heard_at
-    leader = wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0))
+    leader = wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0), 0)
     world.run(world.time + 0.1)
     for more, fresh in ((0, False), (1, True)):
         tree.link_handlers[wire.Leader](tree.links[1], leader._replace(sequence=leader.sequence + more))
@@ -345,7 +345,7 @@ def test_a_merge_ends_after_max_busy_retries():
 def test_an_orphan_grants_only_to_higher_ids(originator, reply):
     _, core, _ = seeking()
     sent = relayed(core)
-    receives(core, originator, wire.Join(5, None, (), (originator, 2), ()))
+    receives(core, originator, wire.Join(5, None, (), (originator, 2), (), 0))
     assert [type(message) for _, message in sent] == [reply]
 
 
@@ -354,7 +354,7 @@ def test_the_far_end_closes_the_lost_link_and_acts_as_old_end_only_if_the_link_w
     core = converged(LINE).nodes[0]
     sent = relayed(core)
     lost = core.tree.links[1] if had_link else LinkId(0, 1, 77)
-    receives(core, 2, wire.Join(5, lost, (), (1, 2, 0), ()))
+    receives(core, 2, wire.Join(5, lost, (), (1, 2, 0), (), 0))
     core.tree.confirm_pending_link(LinkId(0, 2, sent[0][1].link_token))
     assert lost not in core.open
     assert [call[-1] for call in core.listener if call[0] == "replaced"] == ["new_far"] + ["old_far"] * had_link
@@ -363,6 +363,6 @@ def test_the_far_end_closes_the_lost_link_and_acts_as_old_end_only_if_the_link_w
 def test_a_former_leader_continues_its_own_beacon_sequence():
     tree = converged(LINE).nodes[2].tree
     own = tree._own_sequence = 50
-    tree.link_handlers[wire.Leader](tree.links[1], wire.Leader(9, 1, 0, 1, False, (1, 9)))
+    tree.link_handlers[wire.Leader](tree.links[1], wire.Leader(9, 1, 0, 1, False, (1, 9), 0))
     tree.link_failed(tree.links[1], "channel")
     assert tree.sequence > own

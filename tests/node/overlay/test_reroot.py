@@ -151,8 +151,8 @@ def test_pointers_above_the_old_link_are_unchanged_even_if_they_lead_to_it(chain
     chain.check_at_rest()
 
 
-WALK = wire.Join(5, None, (), (9, 4), (4, 3))
-GRANT = wire.Grant(5, (9, 4), (4, 3, 2, 1, 0), 0)
+WALK = wire.Join(5, None, (), (9, 4), (4, 3), 0)
+GRANT = wire.Grant(5, (9, 4), (4, 3, 2, 1, 0), 0, 0)
 
 
 @pytest.mark.parametrize(("steps", "answer"), [

@@ -378,7 +378,7 @@ def test_broker_messages_from_a_device_are_dropped():
     fake.attach()
     for message in (
         wire.Sub((parse("n = 1"),), None),
-        wire.Leader(5, 1, 1, 0, False, (5,)),
+        wire.Leader(5, 1, 1, 0, False, (5,), 0),
         forged(),
         wire.Stop(5, 1, 9, 1, b"p" * 16, (), (5,), ()),
         handed(1, 1),

@@ -128,7 +128,7 @@ def test_parent_lost_while_a_new_parent_is_activated():
     intruder.say(
         0,
         *(wire.Data(((1, above.link_token, at),), lie) for at, lie in lies),
-        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.link_token)),
+        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.link_token, 0)),
     )
     world.crash(0)
     for number in victim.relay._in_flight.copy():
@@ -142,7 +142,9 @@ def test_parent_lost_while_a_new_parent_is_activated():
 
 OUTGROWN = {
     "a full datagram to relay": lambda: datagram_filling(lambda pad: wire.Relay(1, wire.Routed((2, 1, 0), event(pad)))),
-    "the longest walk": lambda: wire.Relay(1, wire.Join(1, None, (), (7, INVENTED_IDS[0]), (*INVENTED_IDS[:127], 2))),
+    "the longest walk": lambda: wire.Relay(
+        1, wire.Join(1, None, (), (7, INVENTED_IDS[0]), (*INVENTED_IDS[:127], 2), 0)
+    ),
     "the longest offer": lambda: wire.Relay(1, wire.Offer(8, 0, 7, (*INVENTED_IDS[:62], 1), 1)),
 }
 

@@ -60,7 +60,7 @@ def invented_neighbors(attacker, step):
     for node in range(100 + 6 * step, 106 + 6 * step):
         for counter in range(1, 5):
             attacker.send(Peer(node, 1), counter, 1, hello(counter, 1, leader=node))
-        attacker.send(Peer(node, 1), 5, 1, wire.Relay(1, wire.Join(1, None, (), (node, 1), ())))
+        attacker.send(Peer(node, 1), 5, 1, wire.Relay(1, wire.Join(1, None, (), (node, 1), (), 0)))
 
 
 @attack()
@@ -138,7 +138,7 @@ def flooded_numbers_ahead(attacker, step):
 
 @attack()
 def leader_sequence_ahead(attacker, step):
-    attacker.spoof_in_channel(0, 1, wire.Leader(0, 1, 2**31 + step, 0, False, (0,)))
+    attacker.spoof_in_channel(0, 1, wire.Leader(0, 1, 2**31 + step, 0, False, (0,), 0))
 
 
 @attack()

@@ -129,7 +129,7 @@ class LoneBroker(FixedWorld):
         self.neighbors = self.broker.neighbors
         if parent is not None:
             self.open_link(parent, is_parent=True)
-            self.on_link(parent, wire.Leader(2, 1, 1, 1, False, (parent, 2)))  # the leader is the grandparent
+            self.on_link(parent, wire.Leader(2, 1, 1, 1, False, (parent, 2), 0))  # the leader is the grandparent
         for child in children:
             self.open_link(child)
 

@@ -49,7 +49,7 @@ class Intruder:
     def ask(self, name: int) -> LinkId:
         """Request a link, and return the one that the broker grants."""
         request = next(self._numbers)
-        self.relay(name, wire.Join(request, None, (), (name, self.node), ()))
+        self.relay(name, wire.Join(request, None, (), (name, self.node), (), 0))
         if self.broker.tree.parent is not None:
             self.world.run(0.02)
         return LinkId.between(name, self.node, self.broker.tree.join._incoming[name][name, request].link_token)
@@ -65,7 +65,7 @@ class Intruder:
 
     def activate(self, link: LinkId) -> None:
         name = link.other_end(self.node)
-        self.relay(name, wire.Activate(None, (), (name, self.node), link.link_token, link.link_token))
+        self.relay(name, wire.Activate(None, (), (name, self.node), link.link_token, link.link_token, 0))
 
     def attach(self, name: int, link_token: int) -> LinkId:
         """Attach as a device."""

@@ -54,5 +54,5 @@ def test_a_full_broker_has_capacity_only_for_a_parent_or_a_present_child():
 
 def test_an_activation_over_several_hops_is_dropped():
     world = LoneBroker(children=[6])
-    world.receive(6, wire.Relay(1, wire.Activate(None, (), (7, 6, 5), 8, 0)))
+    world.receive(6, wire.Relay(1, wire.Activate(None, (), (7, 6, 5), 8, 0, 0)))
     assert world.drops() == {"bad_route": 1}
