@@ -31,6 +31,7 @@ from roamcast.node.interfaces import (
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode
+from roamcast.node.link.fallback import GRAY_ZONE_BEACONS
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.link.relay import Relay
@@ -96,13 +97,13 @@ class Broker:
         self.endpoint = endpoint
         endpoint.work.budget = work_budget
         self.local = endpoint.local
-        self._monitor = monitor = CongestionMonitor(endpoint.config.data_rate)
+        self._monitor = monitor = CongestionMonitor(endpoint.config.data_rate, routed=config.tree == "fixed")
         self.neighbors = tree_class.neighbors_class(endpoint, self, monitor, self._is_attached)
         self.signatures = Signatures(endpoint, signing) if config.signatures else None
         self.relay = Relay(endpoint, self.neighbors, monitor)
         self.source_router = SourceRouter(endpoint, self.relay, self)
         self.links = self.channel_manager_class(endpoint, self.neighbors, self, monitor)
-        self.relay.on_timeout = self.links.on_timeout = endpoint.fallback.timed_out
+        self.relay.on_timeout = self.links.on_timeout = self._unicast_timed_out
         self.qualities = QualityEstimator(endpoint, self.neighbors, self.links)
 
         # Protocols. Those that the settings turn off are None.
@@ -400,6 +401,10 @@ class Broker:
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
         self.neighbors.unanswered(link.other_end(self.local.node), since)
+
+    def _unicast_timed_out(self, node: NodeId) -> None:
+        if all(self.neighbors.beacons(node)[-GRAY_ZONE_BEACONS:]):
+            self.endpoint.fallback.timed_out(node)
 
     def link_pending(self, link: LinkId) -> bool:
         return self.tree.link_pending(link)

@@ -89,9 +89,6 @@ class Neighborhood(Protocol):
     def etx(self, node: NodeId) -> float:
         """Return the expected number of transmissions per datagram to the node, at least 1."""
 
-    def is_fading(self, node: NodeId) -> bool:
-        """Return whether many of the node's latest beacons are missing. The ETX takes longer to show this."""
-
 
 class HopRelay(Protocol):
     def send(
@@ -106,6 +103,9 @@ class HopRelay(Protocol):
 
     def was_quiet(self) -> bool:
         """Return whether there has been too little traffic lately to explain lost beacons."""
+
+    def is_busy(self) -> bool:
+        """Return whether traffic takes much of the airtime."""
 
     def slowdown(self) -> float:
         """Return the factor, at least 1, by which congestion lengthens a handshake."""

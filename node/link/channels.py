@@ -554,6 +554,8 @@ class ChannelManager(Component):
     def _grace(self, channel: Channel) -> float:
         """Return how long to keep trying beyond `channel_give_up`, in s."""
         now = self._env.now()
+        if channel.peer in self._neighbors.two_way and self._monitor.is_weak(self._neighbors.etx(channel.peer), now):
+            return 0.0
         grace = self._monitor.grace(now)
         heard = now - self._neighbors.heard_at(channel.peer) < self._config.channel_give_up + grace
         return grace + (BUNDLED_GRACE if channel.bundled else HEARD_GRACE) if heard else grace

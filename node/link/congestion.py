@@ -16,6 +16,7 @@ DECAY_TIME: Final = 4.0  # s; time constant of the estimate's decay without samp
 GRACE_ROUND_TRIPS: Final = 70
 BUSY_GRACE = 0.7  # s
 MAX_GRACE = 3.0  # s
+WEAK_ETX = 3.0
 IDLE_ROUND_TRIP = 0.005  # s for which the protocols' timers are chosen
 MAX_SLOWDOWN = 4.0  # factor
 
@@ -47,8 +48,9 @@ class CongestionMonitor:
     All links share one estimate, because they share the radio: a quiet link suffers from the load on the others.
     """
 
-    def __init__(self, rate: float) -> None:
-        """`rate` is the radio's, in bit/s."""
+    def __init__(self, rate: float, routed: bool = False) -> None:
+        """`rate` is the radio's, in bit/s. On a `routed` network, only the round trip reveals the load of others."""
+        self._routed = routed
         self._rate = rate
         self._bytes = 0
         self._counted_since = 0.0
@@ -76,6 +78,10 @@ class CongestionMonitor:
         """Return whether there has been too little traffic lately to explain lost beacons."""
         return not self.is_busy(now) and now - self._loaded_at > QUIET_TIME
 
+    def is_weak(self, etx: float, now: float) -> bool:
+        """Return whether a link with this ETX loses more beacons than the load explains."""
+        return etx > WEAK_ETX and not self._routed and not self.is_busy(now)
+
     def sample(self, round_trip: float, now: float) -> None:
         smoothed = self.round_trip(now)
         self._smoothed = smoothed + (clamp(round_trip, 0.0, MAX_SAMPLE) - smoothed) / 8
@@ -90,7 +96,12 @@ class CongestionMonitor:
         return min(4 * self.round_trip(now), MAX_SAMPLE)
 
     def grace(self, now: float) -> float:
-        """Return the longest silence that congestion explains. Hidden terminals can mask a sender for that long."""
+        """Return the longest silence that congestion explains. Hidden terminals can mask a sender for that long.
+
+        Long round trips alone are no evidence: the radio's retries to a departing neighbor cause them too.
+        """
+        if self.was_quiet(now) and not self._routed:
+            return 0.0
         return min(max(GRACE_ROUND_TRIPS * self.round_trip(now), BUSY_GRACE * self.is_busy(now)), MAX_GRACE)
 
     def slowdown(self, now: float) -> float:

@@ -120,6 +120,7 @@ class Endpoint:
         self.traffic.received.count(messages, len(datagram))
         if decoded.messages and type(marker := decoded.messages[-1]) is wire.Addressed:
             if marker.recipient != self.local.node:
+                self.fallback.overheard(len(datagram))
                 return wire.Datagram(sender, counter, ())
             if marker.timed_out:
                 self.fallback.asked(sender.node)

@@ -18,7 +18,8 @@ from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 MIN_DURATION, MAX_DURATION = 0.1, 6.4  # s; quadruples each time that unicasts fail again soon afterwards
-AIRTIME: Final = Rate(burst=0.03, per_second=0.03)  # s of copies, because congestion causes timeouts too
+AIRTIME: Final = Rate(burst=0.03, per_second=0.03)  # s of copies in a neighborhood, as congestion causes timeouts too
+GRAY_ZONE_BEACONS: Final = 3  # the latest ones, which must all have arrived; otherwise the link is just weak
 MAX_PEERS: Final = 256
 
 
@@ -46,6 +47,10 @@ class RateFallback:
         """Note that the node has had a timeout, possibly because our replies are lost."""
         self._asked_at.put(node, now := self._env.now())
         self._active_until = max(self._active_until, now + self._config.ack_delay + MIN_DURATION)
+
+    def overheard(self, size: int) -> None:
+        """Charge a neighbor's copy of `size` bytes, so that the limit holds at any density."""
+        self._airtime.try_consume(broadcast_cost(size, self._config.base_rate), self._env.now())
 
     def marker(self, node: NodeId, messages: tuple[wire.Message, ...]) -> wire.Addressed | None:
         """Return the ADDRESSED to append to these messages for the node, or None for a plain unicast."""

@@ -37,8 +37,8 @@ MAX_NEIGHBORS: Final = 256  # table entries, not counting attached devices
 TRIGGERED_BEACONS: Final = Rate(burst=2, per_second=0.05)
 TRIGGER_DELAY: Final = 0.1  # beacon intervals
 MAX_ETX: Final = 16.0
-FADING_LOSSES: Final = 4
-FADING_WINDOW: Final = 10  # beacons
+MOVEMENT_TIME: Final = 5.0  # s after a neighbor's departure for which hosts are assumed to move
+BEACON_DECAY: Final = 0.8  # the weight of a beacon relative to the next one, while hosts move
 ENTRY_LIFETIME: Final = 600.0  # s of silence
 MAX_UNDECODED: Final = 16  # consecutive undecodable beacons after which they count as not listing us
 MAX_HEARD, MAX_DIGESTS, MAX_MISSED = 64, 16, 16  # list entries in one beacon
@@ -47,6 +47,15 @@ HEARD_BYTES, DIGEST_BYTES, MISSED_BYTES = 11, 35, 5  # upper bounds for one entr
 FIXED_BYTES: Final = 45  # upper bound for the other fields of HELLO and MISSED
 
 Extension = Callable[[], Iterable[wire.Message]]
+
+
+def _recent_delivery(history: int) -> float:
+    """Return the exponentially weighted share of ones in a bitmap of beacons, whose latest is in bit 0."""
+    received = total = 0.0
+    for age in range(history.bit_length() - 1, -1, -1):
+        received = received * BEACON_DECAY + (history >> age & 1)
+        total = total * BEACON_DECAY + 1.0
+    return received / total if history else 0.0
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -81,6 +90,7 @@ class Neighbors(Component):
         self._timer: Timer | None = None
         self._silence_timer: Timer | None = None
         self._silence_due = math.inf
+        self._departure_at = -math.inf  # s; when a neighbor last fell silent
         self._monitored: tuple[Neighbor, ...] = ()  # the two-way entries
         self._schedule = DriftFreeSchedule(self._env)
         self._early_beacons = 0  # still to be sent
@@ -130,22 +140,19 @@ class Neighbors(Component):
     def etx(self, node: NodeId) -> float:
         """Return the expected transmission count of the link to a node, from 1 to MAX_ETX.
 
-        De Couto et al., MobiCom 2003. We assume equal loss in both directions.
+        De Couto et al., MobiCom 2003. We assume equal loss in both directions. While neighbors depart, the latest
+        beacons weigh most. Otherwise a few losses in a row are probably chance.
         """
         entry = self._table.get(node)
         if entry is None:
             return MAX_ETX
+        if self._env.now() - self._departure_at < MOVEMENT_TIME:
+            return 1 / max(_recent_delivery(self._history(node)) ** 2, 1 / MAX_ETX)
         if entry.beacons and not entry.beacons & (entry.beacons + 1):  # none is missing
             return 1.0
         recent = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
         delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history offsets a burst of losses
         return 1 / max(delivery**2, 1 / MAX_ETX)
-
-    def is_fading(self, node: NodeId) -> bool:
-        """Return whether FADING_LOSSES of the node's last FADING_WINDOW beacons are missing."""
-        received = self._history(node)
-        missing = ~received & ((1 << received.bit_length()) - 1) & ((1 << FADING_WINDOW) - 1)
-        return missing.bit_count() >= FADING_LOSSES
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Return whether each of a neighbor's recent beacons arrived, oldest first, including overdue ones."""
@@ -460,6 +467,7 @@ class Neighbors(Component):
         if (
             silence >= entry.timeout and silence >= self._timeout(entry)
         ) or self._env.now() + 1e-9 >= self._beacon_deadline(entry):
+            self._departure_at = self._env.now()
             self._down(entry, "silent")
             return
         if silence >= entry.probe_after:

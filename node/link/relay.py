@@ -55,6 +55,7 @@ class Relay(Component):
         self.on_timeout: Callable[[NodeId], None] = lambda node: None
         self._number = 0
         self._in_flight: dict[int, _SentMessage] = {}
+        self._finished: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_IN_FLIGHT)  # time of the last try
         self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(MAX_PEERS)
         self._timeouts: BoundedDict[NodeId, int] = BoundedDict(MAX_PEERS)  # since the neighbor's last ACK
         self.hop_handlers = {wire.Relay: self._on_relay, wire.RelayAck: self._on_ack}
@@ -97,6 +98,10 @@ class Relay(Component):
         """Return whether there has been too little traffic lately to explain lost beacons."""
         return self._monitor.was_quiet(self._env.now())
 
+    def is_busy(self) -> bool:
+        """Return whether traffic takes much of the airtime."""
+        return self._monitor.is_busy(self._env.now())
+
     def slowdown(self) -> float:
         """Return the factor by which congestion lengthens a handshake."""
         return self._monitor.slowdown(self._env.now())
@@ -137,12 +142,16 @@ class Relay(Component):
 
     def _may_be_busy(self, sent: _SentMessage, heard_at: float) -> bool:
         now = self._env.now()
+        if self._monitor.is_weak(self._neighbors.etx(sent.destination), now):
+            return False
         if heard_at > sent.first_sent_at:
             return now - sent.first_sent_at < self._monitor.grace(now) + HEARD_GRACE
         return now - heard_at < self._monitor.grace(now)
 
     def _remove(self, sent: _SentMessage) -> None:
         self._in_flight.pop(sent.envelope.number, None)
+        if sent.tries > 1:
+            self._finished.put((sent.destination, sent.envelope.number), sent.sent_at)
         if sent.timer is not None:
             sent.timer.cancel()
 
@@ -157,6 +166,9 @@ class Relay(Component):
             self._remove(sent)
             self._timeouts.pop(sender.node, None)
             self._monitor.sample(self._env.now() - sent.sent_at, self._env.now())  # a lower bound after a retry
+        elif (sent_at := self._finished.get((sender.node, ack.number))) is not None:
+            # Only late ACKs reveal a round trip beyond the timeout, during which retries just lengthen the queues.
+            self._monitor.sample(self._env.now() - sent_at, self._env.now())
 
     def _on_relay(self, sender: Peer, envelope: wire.Relay) -> None:
         if sender.node not in self._neighbors.two_way:

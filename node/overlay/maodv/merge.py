@@ -27,7 +27,7 @@ MAX_OFFERS = 16
 MAX_FAILURES = 3  # failed joins per merge, apart from busy retries
 MAX_BUSY_RETRIES = 6
 BUSY_BACKOFF = 0.05  # s
-OFFER_WINDOW = 0.4  # s
+OFFER_WINDOW = 0.4  # s on an idle channel
 OFFERS_PER_WINDOW = 4  # forwarded for each other tree; a node originates only the first
 MAX_WINDOWS = 64
 
@@ -66,6 +66,7 @@ class Merge:
     def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
         self._endpoint = ctx.endpoint
         self._neighbors = ctx.neighbors
+        self._relay = ctx.relay
         self._env = ctx.endpoint.env
         self._config = ctx.endpoint.config
         self._local = ctx.endpoint.local.node
@@ -139,7 +140,7 @@ class Merge:
             self._join.expire_early(self._to_offer(message).timeout_hops)
         now = self._env.now()
         start, count = self._windows.get(message.leader, (now, 0))
-        if now - start >= OFFER_WINDOW:
+        if now - start >= OFFER_WINDOW * self._relay.slowdown():
             start = now
             count = 0
         if count < limit:
@@ -202,7 +203,7 @@ class Merge:
             self._failures += 1
             self._offers.remove(offer)
             if self._offers and self._failures < MAX_FAILURES:
-                self._select_after(0.0)
+                self._select_after(BUSY_BACKOFF * 2**self._failures * (self._relay.slowdown() - 1))
             else:
                 self._finish("timeout" if outcome == "timeout" else "refused")
 

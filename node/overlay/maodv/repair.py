@@ -181,13 +181,10 @@ class Repair:
         exchanges_links = self._config.make_before_break == "on" or self._config.optimize != "none"
         if not self._by_etx or exchanges_links or not tree.has_leader:
             return False
-        if (cost := link_cost(self._neighbors.etx(parent))) >= POOR_COST:
-            max_cost = cost / SWITCH_GAIN
-        elif self._neighbors.is_fading(parent):
-            max_cost = 1.0  # if all links lose beacons, small differences are random
-        else:
+        cost = link_cost(self._neighbors.etx(parent))
+        if cost < POOR_COST or self._relay.is_busy():
             return False
-        return self._relay.was_quiet() and bool(self._likely_parents(tree.depth, tree.root_path, max_cost))
+        return bool(self._likely_parents(tree.depth, tree.root_path, cost / SWITCH_GAIN))
 
     def neighbor_up(self) -> None:
         """Repeat an unanswered request for the new neighbor."""
@@ -311,7 +308,7 @@ class Repair:
         if seeking and orphan < tree.leader:
             return
         receivers = len(self._neighbors.two_way) if message.crossing is None and message.attempt else 1
-        if receivers > DENSE_CELL and self._suppress_reply(receivers):
+        if receivers * self._relay.slowdown() > DENSE_CELL and self._suppress_reply(receivers):
             return
         if tree.depth > message.depth and message.attempt <= 1 and not seeking:
             if len(route) < MAX_REQUEST_ROUTE and len(route) - crossing <= self._config.request_hops:

@@ -263,6 +263,17 @@ def test_a_link_lasts_longer_if_the_peer_is_heard_or_the_channel_is_busy(heard, 
     assert give_up <= at - 10 < give_up + 0.5
 
 
+@pytest.mark.parametrize(("etx", "give_up"), [(2.0, 6.5), (4.0, 6)])
+def test_a_weak_link_gets_no_more_time_for_being_heard(etx, give_up):
+    host = opened(event(0), channel_give_up=6)
+    host.neighbors.two_way[2] = None
+    host.neighbors.etx = lambda node: etx
+    host.neighbors.unanswered = lambda node, since: None
+    host.neighbors.heard_at = lambda node: host.now()
+    host.wait(20)
+    assert give_up <= host.failed[0][0] - 10 < give_up + 0.5
+
+
 def test_a_closed_link_sends_nothing():
     host = opened(event(0))
     host.wait()

@@ -12,7 +12,7 @@ from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
 
 
 def monitor_with(round_trip: float) -> CongestionMonitor:
-    monitor = CongestionMonitor(1e6)
+    monitor = CongestionMonitor(1e6, routed=True)
     for _ in range(100):
         monitor.sample(round_trip, 0.0)
     return monitor
@@ -25,6 +25,16 @@ def test_timeouts_follow_the_round_trip_and_recover_without_samples():
     assert monitor.grace(30.0) < 0.001
     assert monitor.slowdown(30.0) == 1
     assert monitor_with(1e9).grace(0.0) == congestion.MAX_GRACE
+
+
+@pytest.mark.parametrize(("load", "patient", "weak"), [(0.0, False, True), (0.05, True, True), (0.2, True, False)])
+def test_only_load_excuses_late_replies_and_lost_beacons(load, patient, weak):
+    monitor = CongestionMonitor(1e6)
+    monitor.count(int(load * 1e6 / 8))
+    monitor.sample(0.1, 1.0)
+    assert (monitor.grace(1.0) > 0.5) == patient
+    assert monitor.is_weak(4.0, 1.0) == weak
+    assert not monitor.is_weak(2.0, 1.0)
 
 
 def test_the_busy_state_has_hysteresis():

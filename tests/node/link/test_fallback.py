@@ -86,3 +86,21 @@ def test_copies_take_three_percent_of_the_airtime():
         copies = sum(rates.marker(2, ACK) is not None for _ in range(200))
         assert copies * broadcast_cost(8, 6e6) == pytest.approx(expected, rel=0.05)
         host.wait(0.5)
+
+
+def test_the_copies_of_neighbors_count_towards_the_limit():
+    _, rates = lone_fallback()
+    for _ in range(200):
+        rates.overheard(1)
+    rates.timed_out(2)
+    assert rates.marker(2, ACK) is None
+
+
+@pytest.mark.parametrize("departed", [False, True])
+def test_only_a_neighbor_whose_beacons_arrive_gets_copies(departed):
+    world = tree_of((0, 1))
+    if departed:
+        world.brokers[1].neighbors.stop()
+    world.run(0.7)
+    world.brokers[0].relay.on_timeout(1)
+    assert (world.brokers[0].endpoint.fallback.marker(1, ACK) is None) == departed

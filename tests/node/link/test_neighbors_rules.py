@@ -40,13 +40,13 @@ def test_etx_is_the_inverse_square_of_the_delivery_ratio(host, beacons, etx):
     assert host.neighbors.etx(2) == pytest.approx(etx)
 
 
-@pytest.mark.parametrize(
-    ("beacons", "fading"),
-    [((), False), ((1, 5), False), ((1, 6), True), ((1, *range(6, 12)), True), ((1, *range(6, 13)), False)],
-)
-def test_four_of_ten_missing_beacons_mean_fading(host, beacons, fading):
-    host.hello(2, *beacons)
-    assert host.neighbors.is_fading(2) == fading
+@pytest.mark.parametrize(("silence", "moving"), [(6, True), (12, False)])
+def test_the_latest_beacons_dominate_the_etx_only_while_neighbors_depart(host, silence, moving):
+    host.hello(9, 1, 2, 3)
+    host.wait(silence)
+    host.hello(2, *range(1, 13), 16)  # leaving
+    host.hello(3, 1, *range(8, 17))  # approaching
+    assert (host.neighbors.etx(2) > host.neighbors.etx(3)) == moving
 
 
 @pytest.mark.parametrize(("silence", "overdue"), [(0.6, 0), (0.7, 1), (2.2, 4), (100, 16)])
@@ -55,7 +55,6 @@ def test_overdue_beacons_count_as_missing(host, silence, overdue):
     host.hello(2, 1, 2)
     host.wait(silence)
     assert host.neighbors.beacons(2) == [True, True] + [False] * overdue
-    assert host.neighbors.is_fading(2) == (overdue >= 4)
 
 
 @pytest.mark.parametrize(("silence", "needed"), [(0.6, 2), (0.7, 1)])

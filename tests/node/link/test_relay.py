@@ -227,10 +227,27 @@ def test_any_datagram_answers_a_probe(endpoint):
     ("round_trip", "heard", "least", "most"), [(0.0, False, 0.2, 0.3), (0.0, True, 1.0, 1.2), (0.05, False, 2.0, 3.0)]
 )
 def test_a_busy_or_audible_neighbor_gets_more_time(endpoint, round_trip, heard, least, most):
+    endpoint.monitor.was_quiet = lambda now: not round_trip
     for _ in range(50):
         endpoint.monitor.sample(round_trip, 0.0)
     (seconds,) = seconds_until_failure(endpoint, LEAVE, heard)
     assert least <= seconds <= most
+
+
+def test_an_audible_neighbor_with_a_weak_link_gets_no_more_time(endpoint):
+    endpoint.etx = lambda node: 4.0
+    (seconds,) = seconds_until_failure(endpoint, LEAVE, heard=True)
+    assert seconds < 0.3
+
+
+def test_a_late_ack_lengthens_the_timeouts(endpoint):
+    relay, _ = make_relay(endpoint)
+    relay.send(1, LEAVE)
+    while endpoint.timers:
+        endpoint.run_timers()
+    endpoint.time += 0.4
+    relay.hop_handlers[wire.RelayAck](Peer(1, 1), wire.RelayAck(relay._number))
+    assert endpoint.monitor.timeout(endpoint.time) == pytest.approx(0.2)
 
 
 def lone_relay(beacons=(1, 2, 3)):

@@ -62,7 +62,10 @@ def test_repeated_pointer_reversals_cannot_exceed_the_limit():
     links = []
     for name in NEIGHBORS:
         if (parent := tree.parent) is not None:
-            intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].link_token, 0))
+            intruder.relay(
+                parent,
+                wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].link_token, tree.height.value),
+            )
             links.append(len(tree.links))
     assert links == [2, 3, 4, 5, 4]
     assert tree.parent is None  # the extra link is dropped with the parent

@@ -99,7 +99,7 @@ def test_a_lossy_parent_is_replaced_unless_congestion_explains_the_loss(busy, pa
     world = converged(FIGURE_3)
     world.connect([*FIGURE_3, (B, E)])
     world.nodes[B].etx = lambda node: 4.0 if node == A else 1.0
-    world.nodes[B].relay.was_quiet = lambda: not busy
+    world.nodes[B].relay.is_busy = lambda: busy
     world.run(world.time + 8)
     assert world.nodes[B].tree.parent == parent
     assert world.faults() == []
@@ -308,16 +308,18 @@ def test_only_fresh_beacons_from_the_parent_count():
 # ---- concurrent joins
 
 
-def test_mutual_joins_are_refused_as_busy():
+@pytest.mark.parametrize(("advantage", "first"), [(0, "busy"), (1, "joined")])
+def test_mutual_joins_are_refused_unless_one_root_is_higher(advantage, first):
     world = World(2, 1, merge_wait=1e6, delay=(0.01, 0.01))
     world.connect([(0, 1)])
     world.run(4)
     outcomes = []
     for n in (0, 1):
+        world.nodes[n].tree.height.raise_to(10**6 + n * advantage)
         world.nodes[n].tree.join.start((n, 1 - n), None, None, 2, outcomes.append)
     world.run(world.time + 1)
-    assert outcomes == ["busy", "busy"]
-    assert not world.links()
+    assert outcomes == [first, "busy"]
+    assert len(world.links()) == advantage
 
 
 def test_circular_joins_close_no_cycle():
@@ -463,11 +465,13 @@ def test_a_restarted_old_end_ignores_replaced():
     assert not world.nodes[0].drops
 
 
-def test_a_crashed_leader_is_replaced():
-    world = converged([(a, b) for a in range(6) for b in range(a)])
+@pytest.mark.parametrize(("selection", "successors"), [("nearest", [1]), ("etx", range(1, 6))])
+def test_a_crashed_leader_is_replaced(selection, successors):
+    """With local grants, the lowest id may join a node that has not noticed the crash yet."""
+    world = converged([(a, b) for a in range(6) for b in range(a)], parent_selection=selection)
     world.crash(0)
     world.settle(12)
-    assert world.nodes[5].tree.leader == 1
+    assert world.nodes[5].tree.leader in successors
 
 
 # ---- bounds
@@ -561,7 +565,7 @@ def test_a_flood_of_joins_and_offers_is_bounded():
 
 
 def test_a_granted_join_is_evicted_last():
-    world = converged(LINE)
+    world = converged(LINE, parent_selection="nearest")
     handlers = world.nodes[2].handlers
     tree = world.nodes[2].tree
     near = world.nodes[3].local

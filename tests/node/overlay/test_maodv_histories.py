@@ -9,10 +9,22 @@ import pytest
 from roamcast.node.overlay.maodv import merge, repair, tree
 from roamcast.node.overlay.maodv.state import TreeState
 from roamcast.node.util.fsm import transition
-from tests.node.support.maodv_world import Walkers, World
+from tests.node.support import maodv_world
+from tests.node.support.maodv_world import Walkers
 
 DELAYS = [(0.001, 0.01), (0.001, 0.2), (0.01, 0.5)]  # s; the last is far beyond the relay's timeout
 LOSSES = [0.0, 0.05, 0.2, 0.4]
+
+
+class World(maodv_world.World):
+    """Also checks the order of the heights at each new link. With every fourth seed, only roots grant joins."""
+
+    def __init__(self, count, seed, **options):
+        super().__init__(count, seed, parent_selection="nearest" if seed % 4 == 3 else "etx", **options)
+
+    def check(self, new):
+        super().check(new)
+        assert self.misordered() == []
 
 
 def assert_converges(world):

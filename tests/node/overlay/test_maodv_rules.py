@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.link.congestion import MAX_SLOWDOWN
 from roamcast.node.overlay.maodv.join import HOPS_PER_TIMEOUT, MAX_WALK
 from roamcast.node.overlay.maodv.merge import (
     DEPTH_LIMIT,
@@ -19,6 +20,7 @@ from roamcast.node.overlay.maodv.repair import Candidate
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.maodv_world import LINE, converged
 
+HIGH = 2**40  # above every node
 RING = [(0, 1), (1, 2), (2, 3), (3, 4), (4, 0)]
 
 
@@ -71,20 +73,36 @@ def test_activate_is_accepted_only_over_the_parent_link():
     core = converged(LINE).nodes[1]
     link = core.tree.links[0]
     sent = relayed(core)
-    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token ^ 1, 0))
+    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token ^ 1, HIGH))
     assert core.tree.parent == 0
     assert core.drops["not_parent"] == 1
     assert type(sent[0][1]) is wire.Leave
-    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token, 0))
+    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token, HIGH))
     assert core.tree.parent == 2
+
+
+def test_a_node_that_has_risen_above_its_place_stops_the_reversal():
+    core = converged(LINE).nodes[1]
+    core.tree.height.raise_to(HIGH + 2)
+    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, core.tree.links[0].link_token, HIGH))
+    assert core.tree.parent is None
+
+
+@pytest.mark.parametrize(("sender", "reply"), [(0, wire.Grant), (8, wire.Refuse)])
+def test_only_the_grant_of_the_parent_raises_a_node(sender, reply):
+    core = converged(LINE).nodes[1]
+    sent = relayed(core)
+    receives(core, sender, wire.Grant(5, (9, 2), (2, 1, sender), 0, HIGH))
+    assert [type(message) for _, message in sent] == [reply]
+    assert (core.tree.height.value == HIGH + 2) == (reply is wire.Grant)
 
 
 def test_a_join_is_granted_once():
     core = converged(LINE).nodes[1]
     sent = relayed(core)
-    receives(core, 9, wire.Join(5, None, (), (9, 1), (), 0))
+    receives(core, 9, wire.Join(5, None, (), (9, 1), (), HIGH))
     for _ in range(2):
-        receives(core, 0, wire.Grant(5, (9, 1), (1, 0), 0, 0))
+        receives(core, 0, wire.Grant(5, (9, 1), (1, 0), 0, HIGH))
     assert [type(message) for _, message in sent] == [wire.Join, wire.Grant]
     assert core.drops["unsolicited"] == 1
 
@@ -93,7 +111,7 @@ def test_a_walk_has_a_maximum_length():
     core = converged(LINE).nodes[1]
     sent = relayed(core)
     walk = (*range(100, 100 + MAX_WALK - 2), 2)
-    receives(core, 2, wire.Join(5, None, (), (99, 100), walk, 0))
+    receives(core, 2, wire.Join(5, None, (), (99, 100), walk, HIGH))
     assert isinstance(sent[-1][1], wire.Refuse)
     assert sent[-1][1].reason == "far"
 
@@ -205,7 +223,7 @@ def test_requests_have_a_hop_limit():
     core.broadcast = lambda *messages: broadcasts.extend(messages)
     for hops in ((101, 0), (100, 101, 0)):
         core.tree.repair.on_broadcast_rreq(Peer(0, 1), request(hops))
-    world.run(world.time + 0.01)
+    world.run(world.time + 0.1)
     assert [message.route for message in broadcasts if type(message) is wire.Rreq] == [(101, 0, 1)]
 
 
@@ -223,7 +241,7 @@ def test_only_a_fresh_beacon_resets_the_leader_timeout():
     world = converged(LINE)
     tree = world.nodes[2].tree
     heard = tree._leader_heard_at
-    leader = wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0), 0)
+    leader = wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0), HIGH)
     world.run(world.time + 0.1)
     for more, fresh in ((0, False), (1, True)):
         tree.link_handlers[wire.Leader](tree.links[1], leader._replace(sequence=leader.sequence + more))
@@ -285,7 +303,7 @@ def test_offers_must_come_from_children_and_are_rate_limited():
     for far in range(10, 12 + OFFERS_PER_WINDOW):
         receives(core, 2, wire.Offer(7, 1, far, (2,), 1))
     assert len(found) == OFFERS_PER_WINDOW
-    world.run(world.time + OFFER_WINDOW + 0.01)
+    world.run(world.time + OFFER_WINDOW * MAX_SLOWDOWN)
     receives(core, 2, wire.Offer(7, 1, 9, (2,), 1))
     assert len(found) == OFFERS_PER_WINDOW + 1
 
@@ -345,7 +363,7 @@ def test_a_merge_ends_after_max_busy_retries():
 def test_an_orphan_grants_only_to_higher_ids(originator, reply):
     _, core, _ = seeking()
     sent = relayed(core)
-    receives(core, originator, wire.Join(5, None, (), (originator, 2), (), 0))
+    receives(core, originator, wire.Join(5, None, (), (originator, 2), (), HIGH))
     assert [type(message) for _, message in sent] == [reply]
 
 

@@ -128,7 +128,7 @@ def test_parent_lost_while_a_new_parent_is_activated():
     intruder.say(
         0,
         *(wire.Data(((1, above.link_token, at),), lie) for at, lie in lies),
-        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.link_token, 0)),
+        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.link_token, victim.tree.height.value)),
     )
     world.crash(0)
     for number in victim.relay._in_flight.copy():

@@ -105,7 +105,7 @@ def test_refused_join_opens_no_link():
     world.run(5)
     intruder = Intruder(world, 1)
     intruder.meet(9)
-    intruder.relay(9, wire.Join(1, None, (), (0, 9, 1), (), 0))  # refused, because it would close a cycle
+    intruder.relay(9, wire.Join(1, None, (), (0, 9, 1), (), 2**40))  # refused, because it would close a cycle
     intruder.activate(LinkId(1, 9, 0))
     assert 9 not in world.brokers[1].tree.links
 

@@ -138,7 +138,7 @@ def flooded_numbers_ahead(attacker, step):
 
 @attack()
 def leader_sequence_ahead(attacker, step):
-    attacker.spoof_in_channel(0, 1, wire.Leader(0, 1, 2**31 + step, 0, False, (0,), 0))
+    attacker.spoof_in_channel(0, 1, wire.Leader(0, 1, 2**31 + step, 0, False, (0,), 2**62 + step))
 
 
 @attack()

@@ -72,9 +72,6 @@ class Core:
     def heard_at(self, node):
         return self.heard[node][2] if node in self.heard else float("-inf")
 
-    def is_fading(self, node):
-        return False
-
     def etx(self, node):
         return 1.0
 
@@ -293,6 +290,16 @@ class World(ClockedWorld):
                         raise Cycle(f"t={self.time:.3f}: {new} closes a cycle")
                     seen.add(far)
                     todo.append(far)
+
+    def misordered(self):
+        """Return the nodes that are as high as their parents, except on links that ACTIVATE is reversing."""
+        return [
+            n
+            for n, core in self.nodes.items()
+            if core.tree.parent is not None and self.exists(core.tree.links[core.tree.parent])
+            if (parent := self.nodes[core.tree.parent].tree).parent != n
+            if core.tree.height.reaches(parent.height.value)
+        ]
 
     def partitions(self):
         """Return the connected components of the running hosts."""
