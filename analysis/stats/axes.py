@@ -105,7 +105,8 @@ def _numeric_axis(runs: Runs, key: str) -> tuple[list[float], str] | None:
     pairs = [value if isinstance(value := run.value(key), list) else [value, value] for run in runs]
     if not all(len(pair) == 2 and set(map(type, pair)) <= {int, float} for pair in pairs):
         return None
-    lows, highs = map(list, zip(*pairs))
+    lows = [low for low, _ in pairs]
+    highs = [high for _, high in pairs]
     name = _AXIS_NAMES.get(key) or key.rpartition(".")[2].replace("_", " ")
     unit = describe_key(key, Scenario)[0]
     is_area = name == "area"  # a width and a height

@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from roamcast.analysis import AnalysisError, load
+from roamcast.analysis.metrics import registry
 from roamcast.emulation.studies import study
 from tests.support import command
 from tests.support.study import write_study
@@ -100,3 +101,14 @@ def test_a_process_with_an_outdated_plugin_refuses_to_sweep(tmp_path, monkeypatc
     (tmp_path / "mine.py").write_text("METRICS = []  # edited\n")
     with pytest.raises(AnalysisError, match="mine.py: its code has changed since it was loaded; restart Python"):
         study.sweep(write_study(tmp_path), tmp_path / "out")
+
+
+def test_an_exception_in_a_metric_names_its_line(tmp_path, monkeypatch):
+    (tmp_path / "mine.py").write_text(
+        "from roamcast.analysis.metrics.registry import Metric, Sent, of\n"
+        "METRICS = [Metric('mine', 'Mine', 'mine', 'count', '', of(Sent, lambda facts: 1 / 0), 'fails')]\n"
+    )
+    monkeypatch.setenv("ROAMCAST_METRIC_PLUGINS", str(tmp_path / "mine.py"))
+    [metric] = registry._plugin_metrics()
+    with pytest.raises(AnalysisError, match=r"the metric mine failed: ZeroDivisionError: .*mine\.py:2$"):
+        metric.formula.function(None)
