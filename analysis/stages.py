@@ -31,7 +31,7 @@ from roamcast.analysis.io.run import Run, with_end
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, overhead, recovery
 from roamcast.analysis.metrics.collect import run_metrics
-from roamcast.analysis.network import outages, roaming, tree, uptime
+from roamcast.analysis.network import modes, outages, roaming, tree, uptime
 from roamcast.analysis.network.intervals import Intervals, build_intervals
 from roamcast.analysis.quality import unrecorded
 from roamcast.analysis.quality.checks import check_run
@@ -149,6 +149,8 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
     signals = read_signals(run)
     if len(signals.table):
         tables.write("signals", signals.table)
+    suspended = modes.suspensions(records, spans.uptime)
+    tree_outages = outages.find_outages(spans.tree_links, broker_contacts, broker_uptime, network.end)
     result = RunResult(
         run=run,
         tables=tables,
@@ -162,9 +164,11 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         traffic=overhead.totals(ingest.sums),
         repairs=tree.repairs(records),
         seeking_times=tree.seeking_times(records),
-        outages=outages.find_outages(spans.tree_links, broker_contacts, broker_uptime, network.end),
+        outages=outages.censor_at_suspensions(tree_outages, suspended),
         links=tree.link_changes(records),
-        shape=tree.sample_shape(broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count),
+        shape=tree.sample_shape(
+            broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count, suspended
+        ),
         deliveries={"remote": sums["remote"], "local": sums["local"], "duplicates": ingest.counts.get("duplicate", 0)},
         uptime=spans.uptime,
         contacts=spans.contacts,

@@ -117,6 +117,7 @@ class Broker:
             seen=SeenEvents(env.now, config.signatures, endpoint.limiter),
             neighbors=self.neighbors,
             transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
+            is_congested=self.links.is_congested,
             measures_outages=True,
             observe=self._observe,
         )
@@ -209,6 +210,7 @@ class Broker:
         for component in link_layer + self.core.components:
             self.hop_handlers.update(component.hop_handlers)
             relay_handlers.update(component.relay_handlers)
+        self.neighbors.beacon_extensions.append(self.routing.beacon_status)
         self.relay.set_handlers(relay_handlers, self._unhandled)
         self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
         self.neighbors.is_idle = self._is_idle
@@ -385,7 +387,8 @@ class Broker:
         return [link.other_end(self.local.node) for link in self.routing.links]
 
     def tree_status(self) -> TreeStatus:
-        return self.tree.status()
+        status = self.tree.status()
+        return status._replace(repairing=True) if self.tree.suspended else status  # so that no neighbor tries to join
 
     def digests(self) -> list[Digest]:
         return self.core.tree_routing.digests() if self.config.digest else []

@@ -15,10 +15,10 @@ from roamcast.node.schema.key import Finding
 
 
 class _PresetMeta(type):
-    """Applies the preset before `__init__`, which cannot tell an omitted key from one that is set to its default."""
+    """Applies implied defaults before `__init__`, which cannot tell an omitted key from one set to its default."""
 
     def __call__(cls, *args: Any, **given: Any) -> Any:
-        return super().__call__(*args, **config.preset_defaults(given) | given)
+        return super().__call__(*args, **config.implied_defaults(given) | given)
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,7 @@ class NodeConfig(Keys, metaclass=_PresetMeta):
             yield from ((key, f"has no effect without {without}") for key in names if key in chosen)
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
             unused = ("data_rate",) if self.beacon_backoff else ("base_rate", "data_rate")
-            rates = (key for key in unused if values[key] != defaults[key] and self.strategy != "mpl")
+            rates = (key for key in unused if values[key] != defaults[key] and self.strategy not in ("adaptive", "mpl"))
             yield from ((key, "has no effect without multicast in a tree, or node.optimize") for key in rates)
         for key in (key for key in ("roam_margin", "roam_dwell") if values[key] != defaults[key]):
             yield key, "has no effect on a broker; give it to each RoamingClient, which decides when it moves"

@@ -90,6 +90,7 @@ class RoutingCore:
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
+        is_congested: Callable[[], bool] = bool,
         measures_outages: bool = False,
         observe: EventObserver = _ignore_event,
     ) -> None:
@@ -121,6 +122,7 @@ class RoutingCore:
             neighbors=neighbors,
             transport=transport,
             has_room=channels.accepts_control,
+            is_congested=is_congested,
             announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
             measures_outages=measures_outages,
             observe=observe,

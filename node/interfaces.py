@@ -225,6 +225,9 @@ class SessionRouter(Router, Protocol):
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         """Subscribe to several filters with as few messages as possible."""
 
+    def mode(self) -> str:
+        """Return how this node forwards events at present: "tree", "broadcast", or "dual" for both."""
+
     def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""
 

@@ -37,7 +37,8 @@ _TREE_BY_MESSAGE = {
 def _shared_settings(config: NodeConfig) -> dict[str, str]:
     """Return the settings that all nodes must share, as text by key."""
     values = {key: getattr(config, key) for key in _COMMON_KEYS}
-    if config.strategy == "subscription":
+    if config.strategy in ("adaptive", "subscription"):
+        values["strategy"] = "subscription"  # the two agree on tree links
         values |= {key: as_text(getattr(config, key)) for key in _PROTOCOL_KEYS}
     if config.strategy in ("leased", "wrapped"):
         values |= {key: f"{getattr(config, key):g}" for key in ("lease", "refresh")}
@@ -112,6 +113,8 @@ class SettingsCheck(Component):
         """Infer a two-way neighbor's settings from a hop message that has no handler here."""
         if theirs := _TREE_BY_MESSAGE.get(type(message)):
             self._compare(neighbor, "tree", self._endpoint.config.tree, theirs)
+        elif type(message) is wire.Mode:
+            self._compare(neighbor, "strategy", self._endpoint.config.strategy, "adaptive")
         elif type(message) is wire.Once:
             self._compare(neighbor, "retransmission", "true", "false")
 

@@ -39,12 +39,16 @@ def merge_layers(layers: Sequence[tuple[Path, Tables]]) -> Tables:
 
 
 def _without_preset_defaults(tables: Tables) -> Tables:
-    """Return a layer without the defaults that a run directory lists and that would override another node.preset."""
+    """Return a layer without the defaults that a run directory lists and that would override implied ones."""
     node = tables.get("node")
     if not isinstance(node, dict) or not config.includes_defaults(node):
         return tables
     defaults = config.defaults() | config.preset_defaults(node)
     implied = {name for preset in config.presets().values() for name in preset if node.get(name) == defaults[name]}
+    if all(node.get(name) == defaults[name] for name in ("strategy", *config.TREE_PROTOCOL_KEYS)):
+        implied.update(config.TREE_PROTOCOL_KEYS)
+    else:
+        implied.discard("strategy")
     return tables | {"node": {name: value for name, value in node.items() if name not in implied}}
 
 

@@ -13,6 +13,7 @@ from roamcast.analysis.delivery.event import Event
 from roamcast.analysis.network import roaming, uptime
 from roamcast.analysis.network.forest import Forest, Hop, TreeStates
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
+from roamcast.analysis.network.modes import BroadcastTimes, mode_intervals
 from roamcast.topologies.validation.stabilization import floods
 
 if TYPE_CHECKING:
@@ -90,6 +91,7 @@ class Evidence(NamedTuple):
 
     forest: Forest  # includes the attachments of roaming clients
     tree_states: TreeStates
+    broadcast_times: BroadcastTimes
     opened: Mapping[str, float]  # by link: when both ends had opened it
     closed: Mapping[LinkEnd, float]
     withheld: Mapping[LinkEnd, tuple[float, float]]  # when a reconciler withheld subscriptions from the new link
@@ -119,6 +121,7 @@ def collect_evidence(
     return Evidence(
         forest=Forest(links, intervals.tree_ends),
         tree_states=TreeStates(tables["tree_state"]),
+        broadcast_times=BroadcastTimes(mode_intervals(tables, intervals.uptime)),
         opened=dict(sorted(iter_rows(intervals.tree_links, "link", "up"), reverse=True)),
         closed=_first_times(tables["link_lost"]),
         withheld=_withheld(tables),

@@ -90,20 +90,20 @@ class LossClassifier:
         self, client: Client, bound: float | None, source_down: bool
     ) -> tuple[str, str, int | None, int | None]:
         """Return the columns `reason`, `detail`, `near` and `far` of a lost pair, given two of its other columns."""
-        event = self._event
         host = client[0]
-        path = self._evidence.forest.path(event.source, host, event.published)
-        remaining = self._trace.remaining(path) if path and not self._config.treeless else []
+        path = self._tree_path(host)
+        by_broadcast = self._by_broadcast(host, path)
+        remaining = self._trace.remaining(path) if path and not by_broadcast else []
         cause = (
             self._at_endpoints(client, bound, source_down)
-            or self._rejected(host, remaining)
+            or self._rejected(host, remaining, by_broadcast)
             or self._in_store(bound)
             or self._detached(host)
-            or self._disconnected(host, bound, path)
+            or self._disconnected(host, bound, needs_tree=path is None and not by_broadcast)
         )
         if cause is None and self._evidence.middleware:
             cause = "unknown", f"{self._evidence.middleware} does not record the paths of events"
-        elif cause is None and self._config.treeless:
+        elif cause is None and by_broadcast:
             cause = self._without_tree(host)
             cause = self._moved(host, remaining, cause) or cause
         elif cause is None:
@@ -112,6 +112,33 @@ class LossClassifier:
         cause = self._corrupted(client, remaining, cause) or cause
         reason, detail = self._congested(host, bound, remaining[:1] or path or [], cause) or cause
         return (reason, detail, remaining[0].near, remaining[0].far) if remaining else (reason, detail, None, None)
+
+    def _tree_path(self, host: int) -> list[Hop] | None:
+        """Return the path from the publisher, or else from the nearest host at which a broadcast entered the tree."""
+        event = self._event
+        forest = self._evidence.forest
+        path = forest.path(event.source, host, event.published)
+        if path is not None or self._config.treeless or not self._was_broadcast:
+            return path
+        holders = forest.fragments(host, host, event.published) & self._trace.seen.keys()
+        paths = (forest.path(holder, host, event.published) for holder in sorted(holders))
+        return min(filter(None, paths), key=len, default=None)
+
+    def _by_broadcast(self, host: int, path: list[Hop] | None) -> bool:
+        """Return whether broadcasts, and not the tree, had to bring the event over the missing hop."""
+        if self._config.treeless:
+            return True
+        if path is None:
+            hosts = self._evidence.forest.fragments(host, host, self._event.published)
+            return self._was_broadcast and any(map(self._broadcasts, hosts))
+        return any(self._broadcasts(near) and self._broadcasts(far) for near, far, _ in self._trace.remaining(path)[:1])
+
+    def _broadcasts(self, host: int) -> bool:
+        return self._evidence.broadcast_times.overlap(host, self._event.published, self._deadline)
+
+    @cached_property
+    def _was_broadcast(self) -> bool:
+        return self._config.treeless or any(map(self._broadcasts, self._trace.seen))
 
     # Rules for all protocols
 
@@ -127,15 +154,15 @@ class LossClassifier:
             return "late", f"delivered after the deadline, {how}"
         if client in self._trace.slow_clients:
             return SLOW_CLIENT
-        if source_down and self._only_at_source and not self._trace.queued and not self._config.treeless:
+        if source_down and self._only_at_source and not self._trace.queued and not self._was_broadcast:
             return "node_down", "the publisher's host went down before anything took the event over"
         return None
 
-    def _rejected(self, host: int, remaining: list[Hop]) -> Cause | None:
+    def _rejected(self, host: int, remaining: list[Hop], by_broadcast: bool) -> Cause | None:
         """The sender must have had the real event, since anybody can forge one with the same id."""
         trace = self._trace
         rejections = self._evidence.rejections
-        if not self._config.treeless:
+        if not by_broadcast:
             hops = [(hop.far, hop.near) for hop in remaining[:1] if (hop.far, hop.near) in rejections]
         elif self._only_at_source:
             hops = [(receiver, sender) for receiver, sender in rejections if sender == self._event.source]
@@ -164,12 +191,12 @@ class LossClassifier:
             return "overflow", "a full event store evicted it"
         return "no_end_to_end_path", "it was stored, but no host with a copy met the subscriber for long enough"
 
-    def _disconnected(self, host: int, bound: float | None, path: list[Hop] | None) -> Cause | None:
+    def _disconnected(self, host: int, bound: float | None, needs_tree: bool) -> Cause | None:
         source = self._event.source
         published = self._event.published
         if self._config.radio_known and bound != published:
             return "no_end_to_end_path", "hosts not connected when it was published; only carrying would have helped"
-        if path is None and not self._config.treeless and self._state.radio.needs_one_way_link(source, host, published):
+        if needs_tree and self._state.radio.needs_one_way_link(source, host, published):
             return "no_end_to_end_path", "hosts connected only over a one-way link, which a tree cannot use"
         return None
 
@@ -230,10 +257,19 @@ class LossClassifier:
             return "overflow", "the publisher's radio had a full queue"
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
             return HOLDER_DOWN
-        broker = min(self._evidence.forest.fragments(host, host, published) - self._devices, default=host)
+        broker = self._broker_of(host)
         if broker in self._trace.seen:
             return BROKER_KEPT if broker != host else NOT_DELIVERED
         return self._mesh.cause(broker)
+
+    def _broker_of(self, host: int) -> int:
+        """Return the broker to which a roaming client was attached, or else the host itself."""
+        if host not in self._devices:
+            return host
+        forest = self._evidence.forest
+        at = self._event.published
+        path = forest.path(host, min(forest.fragments(host, host, at) - self._devices, default=host), at)
+        return path[0].far if path else host
 
     @cached_property
     def _mesh(self) -> MeshTrace:

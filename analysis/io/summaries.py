@@ -34,6 +34,7 @@ KEPT = {
     "subscribed": ["client", "filter", "hash", "constraints"],
     "unsubscribed": ["client", "hash"],
     "retained": ["event", "key", "clear"],
+    "mode_changed": ["mode"],
     "tree_state": ["leader", "repairing", "parent"],
     "repair_started": ["cause"],
     "repair_ended": ["cause", "outcome", "seconds"],

@@ -85,6 +85,7 @@ def _host(report: DeviceReport, is_heard: bool) -> Host:
         leader=status["leader"],
         parent=status["parent"],
         repairing=bool(status["repairing"]),
+        broadcasting=status["mode"] == "broadcast",
         published=status["counters"]["published"],
         delivered=status["counters"]["delivered"],
     )

@@ -18,7 +18,7 @@ _PREFIX = re.compile(rb'\{"t": ?([-+.\de]+), ?"node": ?-?\d+, ?"kind": ?"(\w+)"'
 # Only these are parsed, because the emulation needs the processor.
 _KINDS = frozenset(
     b"""node_started node_stopped host_up host_down radio_up radio_down link_gained link_lost device_attached
-    device_detached tree_state published delivered""".split()
+    device_detached tree_state mode_changed published delivered""".split()
 )
 
 
@@ -92,6 +92,7 @@ class _Follower:
             return
         if kind == "node_started":
             self._tree[node].clear()
+            host.broadcasting = False
         match kind:
             # The world's file and the node's are not read in a common order.
             case "node_started" | "host_up" if record["t"] >= self._changed_at[node]:
@@ -113,5 +114,7 @@ class _Follower:
                 host.leader = record["leader"]
                 host.parent = record["parent"]
                 host.repairing = record["repairing"]
+            case "mode_changed":
+                host.broadcasting = record["mode"] == "broadcast"
             case "published" | "delivered":
                 setattr(host, kind, getattr(host, kind) + 1)

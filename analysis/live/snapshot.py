@@ -29,6 +29,7 @@ class Host:
     leader: int | None = None
     parent: int | None = None
     repairing: bool = False
+    broadcasting: bool = False  # instead of using its tree
     published: int | None = None
     delivered: int | None = None
 
@@ -86,6 +87,7 @@ class LiveMap:
             "names": [host.name for host in hosts],
             "presence": [None] * len(hosts),
             "uptime": [x for k, row in enumerate(rows) if row["up"] for x in (k, 0, FOREVER)],
+            "broadcasting": [x for k, row in enumerate(rows) if row["broadcasting"] for x in (k, 0, FOREVER)],
             "leaders": [x for k, row in enumerate(rows) for x in (k, 0, row["leader"], row["repairing"])],
             "radio": [x for link in radio for x in (*link, 0, FOREVER)],
             "tree": [x for link in tree for x in (*link, 0, FOREVER)],

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.metrics import aggregate, energy, facts, overhead, recovery, registry
-from roamcast.analysis.network import outages, roaming, tree, uptime
+from roamcast.analysis.network import modes, outages, roaming, tree, uptime
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -81,6 +81,8 @@ def _network(result: RunResult) -> Iterator[object]:
     yield uptime.measure_churn(result.uptime, result.contacts if run.radio_known else None, hosts, run.window)
     if run.treeless:
         return
+    if run.scenario.get("node", {}).get("strategy") == "adaptive":
+        yield modes.mode_facts(result.ingest.tables, result.uptime, run.window)
     if run.scenario.get("node", {}).get("tree") != "colored":  # which records no repairs
         yield facts.Repairs(tree.count_joins(result.repairs, "repair"))
         merges = tree.count_joins(result.repairs, "merge")

@@ -209,6 +209,15 @@ class Protocol(NamedTuple):
     fragments: int
 
 
+class Modes(NamedTuple):
+    """How the strategy `adaptive` forwarded events. Times are in host seconds within the measurement window."""
+
+    broadcast: float
+    dual: float
+    uptime: float
+    suspensions: int  # of the tree at a node, over the whole run
+
+
 class Repairs(NamedTuple):
     """Repairs of lost tree links."""
 

@@ -22,9 +22,9 @@ from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
 from roamcast.analysis.metrics import aggregate, energy, flows, overhead
-from roamcast.analysis.metrics.facts import AfterWarmUp, Cost, LatencyParts, Repairs, Safety, Sent
+from roamcast.analysis.metrics.facts import AfterWarmUp, Cost, LatencyParts, Modes, Repairs, Safety, Sent
 from roamcast.analysis.metrics.registry import compute_metrics
-from roamcast.analysis.network import roaming, tree
+from roamcast.analysis.network import modes, roaming, tree
 from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals, iter_rows
 from roamcast.analysis.network.timeline import round_time
 from roamcast.analysis.network.uptime import measure_churn, total_uptime
@@ -153,12 +153,20 @@ class MetricsCollector:
             overhead.counter_facts(self._sums()["counted"]),
             overhead.protocol_facts(self.counts, overhead.by_type(self._sums())),
         ]
+        if self._scenario.node.strategy == "adaptive":
+            facts.append(modes.mode_facts(self._tables, self._intervals.uptime, self._window))
         if not self.treeless and self._scenario.node.tree != "colored":
             facts.append(Repairs(tree.count_joins(tree.repairs(self._tables), "repair")))
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
         facts.append(LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"]))
-        return compute_metrics(*facts, unknown=(Repairs,))
+        return compute_metrics(
+            *facts,
+            unknown=(
+                Modes,
+                Repairs,
+            ),
+        )
 
     def _overhead(self, totals: EventTotals, skip_warm_up: bool) -> tuple[Sent, Cost]:
         """Return the overhead of the whole run, or of the time after the warm-up. `totals` covers the same time."""

@@ -17,7 +17,7 @@ from roamcast.analysis.metrics.facts import Outages
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.analysis.network.timeline import intersect, overlapping
 
-REPAIRABLE = ["joined", "path_lost", "ended"]  # outcomes of outages whose ends still had a radio path
+REPAIRABLE = ["joined", "path_lost", "ended", "suspended"]  # outcomes of outages whose ends still had a radio path
 PROMPT = 2.0  # s; the target time for a repair
 _UP, _DOWN, _OUTAGE = range(3)  # the order within one instant, since intervals are closed
 
@@ -42,6 +42,16 @@ def find_outages(tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.Da
         seconds[row] = t - lost[row]
         outcomes[row] = outcome
     return losses.assign(seconds=seconds, outcome=outcomes).sort_values(["lost", "link"], ignore_index=True)
+
+
+def censor_at_suspensions(outages: pd.DataFrame, suspensions: pd.DataFrame) -> pd.DataFrame:
+    """Return the outages, ended with the outcome `suspended` where an end left the tree to broadcast (modes.py)."""
+    starts = suspensions.groupby("node")["up"].agg(list).to_dict()
+    censored = outages.copy()
+    for row, i, j, lost, seconds in outages[["i", "j", "lost", "seconds"]].itertuples():
+        if waits := [t - lost for host in (i, j) for t in starts.get(host, ()) if lost <= t < lost + seconds]:
+            censored.loc[row, ["seconds", "outcome"]] = min(waits), "suspended"
+    return censored
 
 
 def _contact_losses(tree_links: pd.DataFrame, contacts: pd.DataFrame, uptime: pd.DataFrame, end: float) -> pd.DataFrame:

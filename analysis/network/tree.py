@@ -16,7 +16,7 @@ from roamcast.analysis.network.intervals import Tables, iter_rows
 
 MAX_SAMPLES = 1200
 SAMPLES_PER_BATCH = 50  # bounds the memory for large networks
-EXCHANGED = "exchanged"  # the reason for a link that was closed on purpose
+PLANNED = ("exchanged", "suspended")  # the reasons for a link that was closed on purpose
 _REFUSED = ["busy", "no_path", "refused"]  # outcomes of an exchange that changed nothing
 
 
@@ -29,8 +29,8 @@ class LinkChanges(NamedTuple):
 
     @property
     def broken(self) -> int:
-        """The number of links that were lost and not exchanged."""
-        return sum(count for reason, count in self.lost.items() if reason != EXCHANGED)
+        """The number of links that were lost and not closed on purpose."""
+        return sum(count for reason, count in self.lost.items() if reason not in PLANNED)
 
 
 def link_changes(tables: Tables, since: float = -np.inf) -> LinkChanges:
@@ -95,12 +95,18 @@ def exchange_facts(ended: pd.DataFrame, started: int, enabled: bool) -> Exchange
 
 
 def sample_shape(
-    uptime: pd.DataFrame, contacts: pd.DataFrame, links: pd.DataFrame, end: float, hosts: int
+    uptime: pd.DataFrame,
+    contacts: pd.DataFrame,
+    links: pd.DataFrame,
+    end: float,
+    hosts: int,
+    suspensions: pd.DataFrame | None = None,
 ) -> pd.DataFrame:
     """Sample the network every second until `end` (s), but at most MAX_SAMPLES times. Host ids are below `hosts`.
 
     Columns: `t`, `hosts` that were up, radio `partitions` and tree `fragments` (single hosts count), `cycles` (links
     beyond those of a forest), `radio_pairs` (of hosts connected by radio) and `tree_pairs` (those also in one tree).
+    During its `suspensions` (modes.py), a host is in no fragment or pair.
     """
     rows = []
     times = _sample_times(end)
@@ -109,17 +115,21 @@ def sample_shape(
         running = np.zeros((len(batch), hosts), dtype=bool)
         samples, active = _active(uptime, batch)
         running[samples, uptime["node"].to_numpy(np.int64)[active]] = True
+        on_tree = running.copy()
+        if suspensions is not None:
+            samples, active = _active(suspensions, batch)
+            on_tree[samples, suspensions["node"].to_numpy(np.int64)[active]] = False
         partitions, _ = _components(contacts, batch, hosts)
         fragments, link_counts = _components(links, batch, hosts)
-        for t, up, partition, fragment, link_count in zip(
-            batch, running, partitions, fragments, link_counts, strict=True
+        for t, up, members, partition, fragment, link_count in zip(
+            batch, running, on_tree, partitions, fragments, link_counts, strict=True
         ):
             cycles = link_count - (hosts - len(set(fragment.tolist())))
-            radio = partition[up].tolist()
-            tree = fragment[up].tolist()
+            radio = partition[members].tolist()
+            tree = fragment[members].tolist()
             sizes = Counter(radio).values(), Counter(zip(radio, tree, strict=True)).values()
             pairs = [sum(size * (size - 1) // 2 for size in group) for group in sizes]
-            rows.append((t, len(radio), len(set(radio)), len(set(tree)), cycles, *pairs))
+            rows.append((t, int(up.sum()), len(set(partition[up].tolist())), len(set(tree)), cycles, *pairs))
     return pd.DataFrame(rows, columns=["t", "hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"])
 
 

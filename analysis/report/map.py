@@ -18,6 +18,7 @@ from roamcast import mobility
 from roamcast.analysis.delivery.areas import Area, subscribed_area
 from roamcast.analysis.io.filesystem import local_copy
 from roamcast.analysis.network.intervals import build_intervals, iter_rows
+from roamcast.analysis.network.modes import suspensions
 from roamcast.analysis.report.charts import axis_limit
 from roamcast.analysis.report.event_traces import trace_events
 from roamcast.analysis.report.run_details import mininet_script
@@ -63,6 +64,7 @@ def playback_data(result: RunResult) -> Playback:
         unplaced = [name for host, name in run.hosts.items() if not _appears(trajectories[host])]
         notes += [f"hosts without positions are not on the map: {', '.join(unplaced)}"] if unplaced else []
     curves = [name for name, known in (("fragments", not run.treeless), ("partitions", run.radio_known)) if known]
+    suspended = suspensions(result.ingest.tables, result.uptime)
     host_count = max(len(trajectories), 1 + max(run.hosts, default=-1))
     data = {
         "end": round(run.ended * TIME_SCALE),
@@ -80,6 +82,7 @@ def playback_data(result: RunResult) -> Playback:
         "uptime": layer("uptime intervals", result.uptime, ["node", "up", "down"]),
         "radio": layer("radio links", result.contacts, ["i", "j", "up", "down"]),
         "tree": layer("tree links", result.tree_links, ["i", "j", "up", "down"]),
+        "broadcasting": layer("broadcasting hosts", suspended, ["node", "up", "down"]),
         "leaders": layer("leader changes", _leader_changes(result.tree_states), ["node", "up", "leader", "repairing"]),
         "areas": _subscribed_areas(result),
         "shape": {name: result.shape[name].astype(int).tolist() for name in curves},

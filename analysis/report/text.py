@@ -112,6 +112,8 @@ class Summary(Mapping[str, float]):
             known.sort(key=lambda m: CHURN_HEADLINE.index(m.key) if m.key in CHURN_HEADLINE else len(CHURN_HEADLINE))
         if math.isnan(self.get("messages", 0)):  # airtime is the only known cost of another system
             headline = headline | {"airtime_share"}
+        if self.get("broadcast_share", 0) > 0:
+            headline = headline | {"broadcast_share"}
         rows = [
             self._row(m)
             for m in known

@@ -115,8 +115,12 @@ def _describe_tree(status: Mapping[str, Any]) -> str:
     parent = "none" if status["parent"] is None else status["parent"]
     if status["role"] == "device":
         return f"roaming client, broker {parent}"
+    if status["mode"] == "broadcast":
+        return "not in use; events travel by broadcast"
     children = " ".join(map(str, status["children"])) or "none"
     text = f"leader {status['leader']}, depth {status['depth']}, parent {parent}, children {children}"
+    if status["mode"] == "dual":
+        text += "; events also travel by broadcast"
     return f"{text} (repairing)" if status["repairing"] else text
 
 

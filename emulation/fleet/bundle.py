@@ -73,7 +73,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         **{key: root + str(agent.CONFIG / name) for key, (name, _) in keys.items()},
         **({"schedule": root + str(agent.SCHEDULE)} if fleet.desk else {}),
         **device.node_file,
-        "node": {key: value for key, value in settings.items() if value != getattr(defaults, key)},
+        "node": {key: value for key, value in settings.items() if key == "strategy" or value != getattr(defaults, key)},
     }
     return {
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),

@@ -368,7 +368,9 @@ class Neighbors(Component):
             return False
         if (hello := entry.decoder.hello) is None:
             return not self.two_way
-        return hello.sequence >= BEACON_HISTORY and hello.leader != self._listener.tree_status().leader
+        status = self._listener.tree_status()
+        can_join = not (hello.seeking and status.repairing)
+        return can_join and hello.sequence >= BEACON_HISTORY and hello.leader != status.leader
 
     def _trigger_beacon(self) -> None:
         """Send the next beacons early, like the triggered HELLOs of RFC 6130, so that the link comes up sooner."""

@@ -39,6 +39,9 @@ class Tap:
         self._optimizer.consumed(id_of(event))
         self._routing.publish(event)
 
+    def mode(self) -> str:
+        return self._routing.mode()
+
     def synchronized_links(self) -> list[LinkId]:
         return self._routing.synchronized_links()
 

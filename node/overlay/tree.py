@@ -22,6 +22,10 @@ class Tree(Component):
     endpoint_class: ClassVar[type[Endpoint]] = Endpoint
     neighbors_class: ClassVar[type[Neighbors]] = Neighbors
 
+    def __init__(self) -> None:
+        super().__init__()
+        self.suspended = False  # while the node broadcasts its events instead (node/adaptive)
+
     def status(self) -> TreeStatus:
         """Return this node's position in its tree."""
         raise NotImplementedError

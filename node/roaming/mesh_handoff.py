@@ -1,4 +1,4 @@
-"""The handoff of handoff.py in a network without a tree.
+"""The handoff of handoff.py in a network where some or all brokers have no tree.
 
 STOP is flooded by broadcasts and records its route, like a route request of DSR (RFC 4728). HANDED and FETCH follow
 that route with per-hop acknowledgements. No FIFO channel keeps STOP behind the subscriptions and the events in transit,
@@ -21,13 +21,12 @@ JITTER = 0.01  # s before a rebroadcast, at most
 
 
 class MeshHandoffs(Handoffs):
-    """Handoffs over radio links. `args` are the arguments of `Handoffs`."""
+    """Handoffs over tree links where there are any, and over radio links. `args` are the arguments of `Handoffs`."""
 
     def __init__(self, neighbors: Neighborhood, router: SourceRouting, *args: Any) -> None:
         super().__init__(*args)
         self._neighbors = neighbors
         self._router = router
-        self.link_handlers = {}
         self.hop_handlers = {wire.StopFlood: self._on_stop_flood}
         self.routed_handlers = {
             wire.Handed: partial(self._on_routed, self._on_handed),
@@ -38,18 +37,26 @@ class MeshHandoffs(Handoffs):
         message = envelope.message
         if type(message) is not wire.Stop or message.tree_path:
             self._endpoint.dropped("misplaced")
-        elif sender.node in self._neighbors.two_way and self._local not in message.route:
+        elif self._broadcasts() and sender.node in self._neighbors.two_way and self._local not in message.route:
             self._on_stop(sender.node, message)
 
     def _on_routed(self, handler: Callable[[NodeId, Any], None], route: Route, message: Any) -> None:
-        if route == message.route:
-            handler(route[-2], message)
-        else:
-            self._endpoint.dropped("bad_route")
+        handler(route[-2], message)
+
+    def _broadcasts(self) -> bool:
+        return self._routing.mode() != "tree"
 
     def _flood(self, message: wire.Stop, previous_hop: NodeId | None) -> None:
-        delay = HEAD_START * self._config.handoff_wait if previous_hop is None else JITTER * self._env.random.random()
-        self._env.call_later(delay, lambda: self._endpoint.broadcast(wire.StopFlood(message)))
+        if self._routing.mode() != "broadcast":
+            super()._flood(message, previous_hop)
+        if self._broadcasts():
+            head_start = HEAD_START * self._config.handoff_wait
+            delay = head_start if previous_hop is None else JITTER * self._env.random.random()
+            self._env.call_later(delay, lambda: self._endpoint.broadcast(wire.StopFlood(message)))
 
     def _forward(self, message: wire.Handed | wire.Fetch, index: int) -> None:
-        self._router.send(message.route, message)
+        hop = message.route[index : index + 2]
+        if self._broadcasts() and len(hop) == 2 and self._link_to(hop[1]) is None:
+            self._router.send(hop, message)
+        else:
+            super()._forward(message, index)

@@ -65,7 +65,8 @@ class Sessions(Component):
         self._sweep_scheduled = False
         self._watcher: FilterObserver = lambda *_: None
         args = endpoint, channels, routing, tree, self, verifier
-        self.handoffs = MeshHandoffs(neighbors, router, *args) if self._config.tree == "none" else Handoffs(*args)
+        may_broadcast = self._config.tree == "none" or self._config.strategy == "adaptive"
+        self.handoffs = MeshHandoffs(neighbors, router, *args) if may_broadcast else Handoffs(*args)
         self.hop_handlers = {
             **self.handoffs.hop_handlers,
             wire.Attach: self._on_attach,

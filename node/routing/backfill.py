@@ -50,7 +50,8 @@ class RecentEvents:
         links: list[LinkId],
     ) -> None:
         """Store an event that arrived over `in_link` and leaves over `links`."""
-        if entry := self.store.add(event, published_at, in_link is None, now - published_at + self._window):
+        is_local = in_link is None and event.hop_count == 0
+        if entry := self.store.add(event, published_at, is_local, now - published_at + self._window):
             entry.links = (*links,) if in_link is None else (in_link, *links)
             if entry.size > LARGE_EVENT_BYTES:
                 self._large_added_at = now

@@ -53,6 +53,7 @@ class Context:
     neighbors: Neighborhood | None  # in a world with a radio
     transport: OneHopTransport | None  # likewise
     has_room: Callable[[LinkId], bool]  # the channels' flow control for subscription changes
+    is_congested: Callable[[], bool]  # whether events wait long for a tree link
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
     # triggers the wildcard at once.
     announcements_may_wait: bool
@@ -81,6 +82,10 @@ class Strategy(Component):
         self.table = ctx.table
         self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
 
+    def mode(self) -> str:
+        """Return how this node forwards events at present: "tree", "broadcast", or "dual" for both."""
+        return "tree" if self.uses_tree else "broadcast"
+
     # ---- neighbors
     def tracks_links(self) -> bool:
         """Return whether the strategy now needs to learn quickly of new and broken links. If not, beacons back off."""
@@ -88,6 +93,10 @@ class Strategy(Component):
 
     def beacon_messages(self) -> tuple[wire.Message, ...]:
         """Return the messages to broadcast in this `hello_interval`, with the beacon if one is due."""
+        return ()
+
+    def beacon_status(self) -> tuple[wire.Message, ...]:
+        """Return the messages that describe this node. They are sent only with a beacon, and back off with it."""
         return ()
 
     def position_changed(self, x: float, y: float) -> None:

@@ -25,6 +25,21 @@ from roamcast.node.schema.plugins import Plugin, PluginError
 
 PLUGIN_KEYS = ("strategy", "reconcile")  # keys to which plugins can add choices
 FLOODING_STRATEGIES = ("flood", "counter_flood", "probabilistic_flood", "mpr_flood")
+# Whoever sets one of these, even to its default, studies the tree. Broadcasts would hide the effect.
+TREE_PROTOCOL_KEYS = (
+    "tree",
+    "reconcile",
+    "recovery",
+    "order",
+    "optimize",
+    "make_before_break",
+    "forwarding",
+    "advertisements",
+    "location_tables",
+    "parent_selection",
+    "retransmission",
+    "carry",
+)
 MIN_BACKFILL = 1.0  # s of replay_window with advertisements
 PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/plugins.md)"
 
@@ -232,6 +247,12 @@ def preset_defaults(values: Mapping[str, Any]) -> dict[str, Any]:
     return changed
 
 
+def implied_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the defaults that the keys of a user's [node] table change: by a preset, or by a protocol of the tree."""
+    strategy = {} if given.keys().isdisjoint(TREE_PROTOCOL_KEYS) else {"strategy": "subscription"}
+    return strategy | preset_defaults(given)
+
+
 def includes_defaults(given: Collection[str]) -> bool:
     """Return whether a [node] table with these keys lists the defaults too, as in a run directory."""
     return 2 * len(given) > len(keys())
@@ -363,6 +384,8 @@ def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> It
             for name, default in preset.items()
         )
         yield f"node.preset = {quote(values['preset'])}: {', '.join(settings)}"
+    elif "strategy" not in given and (chosen := [name for name in TREE_PROTOCOL_KEYS if name in given]):
+        yield f'node.strategy = "subscription", the tree alone, because node.{chosen[0]} is set'
     if values["tree"] == "none":  # nobody expects the mechanisms of a tree here
         return
     for name, cause in switched_off(values).items():

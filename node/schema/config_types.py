@@ -10,7 +10,7 @@ class Keys:
 
     tree: str = "maodv"  # how the overlay tree is maintained; by default, the first choice that suits the strategy
     reconcile: str = "timed"  # how subscriptions are updated when the tree changes
-    strategy: str = "subscription"  # how far subscriptions and events travel
+    strategy: str = "adaptive"  # how far subscriptions and events travel; subscription by default if you choose one of the tree's protocols, such as reconcile or recovery
     forwarding: str = "identity"  # which subscriptions are forwarded
     advertisements: str = "off"  # whether subscriptions are routed by what publishers advertise
     recovery: str = "none"  # how lost events are recovered

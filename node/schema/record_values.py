@@ -64,6 +64,7 @@ def number_range(name: str, whole: bool) -> tuple[float, float]:
 LINK_LOST = {
     "silent": "the neighbor was silent for hello_losses intervals",
     "idle": "on a fixed network, the tree no longer uses the neighbor",
+    "suspended": "this node left the tree to broadcast its events",
     "one_way": "the neighbor reports that it no longer hears this node",
     "restarted": "the neighbor's node restarted and lost its tables",
     "channel": "the reliable channel gave up: too many retransmissions, or too long without an acknowledgement",
@@ -184,6 +185,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "event_dropped": {"reason": "link_lost overflow congestion hops"},
         "event_rejected": {"reason": REJECTIONS},
         "neighbor_down": {"reason": _NEIGHBOR},
+        "mode_changed": {"mode": "tree dual broadcast", "cause": "breaks stalls neighbor stable load"},
         "link_lost": {"reason": LINK_LOST},
         "link_replaced": {"role": "old_near old_far new_near new_far on_path"},
         "repair_started": {"cause": "repair merge"},

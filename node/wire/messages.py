@@ -94,6 +94,7 @@ __all__ = [
     "StrategyFragment",
     "MplSummary",
     "MplRequest",
+    "Mode",
     "TaggedEvent",
     "PushGossip",
     "GossipRequest",
@@ -1855,6 +1856,29 @@ class MplRequest(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.recipient, self.tags)
+
+
+@final
+class Mode(Message):
+    """Follows a beacon, with the strategy adaptive: the sender's mode and its estimates, each relative to its limit. Omitted while the tree is stable."""
+
+    __slots__ = ("mode", "distance", "breaks", "stalls", "load")
+    _fields: ClassVar = ("mode", "distance", "breaks", "stalls", "load")
+    code: ClassVar = 19
+    name: ClassVar = "MODE"
+    family: ClassVar = "neighbors"
+    scope: ClassVar = "hop"
+
+    def __init__(self, mode: int, distance: int, breaks: int, stalls: int, load: int) -> None:
+        self.mode: Final = mode  # 0: tree, 1: dual, 2: broadcast
+        self.distance: Final = distance  # hops to the nearest node at which the tree cannot keep up; 5 for none
+        self.breaks: Final = breaks  # %: rate at which radio links break
+        self.stalls: Final = stalls  # %: how often the tree is split, or has a backlog at a light load
+        self.load: Final = load  # %: airtime of one broadcast of every event
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.mode, self.distance, self.breaks, self.stalls, self.load)
 
 
 @final

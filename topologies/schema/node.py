@@ -26,8 +26,9 @@ def _field(key: Key) -> tuple[Any, Any]:
 
 class _PresetSection(Section):
     def model_post_init(self, context: Any, /) -> None:
-        """Apply the preset. Its keys stay out of `model_fields_set`, which tells the warnings what the user gave."""
-        for name, value in config.preset_defaults(vars(self)).items():
+        """Apply implied defaults. They stay out of `model_fields_set`, which tells the warnings what the user gave."""
+        given = {name: getattr(self, name) for name in self.model_fields_set}
+        for name, value in config.implied_defaults(given).items():
             if name not in self.model_fields_set:
                 vars(self)[name] = value
 

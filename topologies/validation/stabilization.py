@@ -79,6 +79,7 @@ def corruptible_state(node: Mapping[str, Any]) -> list[str]:
 def why_unmeasurable(node: Mapping[str, Any]) -> str | None:
     """Return the reason why the analysis cannot measure the time to heal, or None."""
     if node["strategy"] not in (
+        "adaptive",
         "subscription",
         "hierarchical",
         "leased",

@@ -62,11 +62,12 @@
     return { leader, repairing };
   }
 
-  function hostsUpAt(t) {
-    const up = new Array(hosts).fill(false);
-    for (let k = 0; k < data.uptime.length && data.uptime[k + 1] <= t; k += 3)
-      if (data.uptime[k + 2] > t) up[data.uptime[k]] = true;
-    return up;
+  // Return for each host whether one of its intervals contains t. `intervals` lists host, start and end.
+  function hostsAt(intervals, t) {
+    const inside = new Array(hosts).fill(false);
+    for (let k = 0; k < intervals.length && intervals[k + 1] <= t; k += 3)
+      if (intervals[k + 2] > t) inside[intervals[k]] = true;
+    return inside;
   }
 
   // Color each fragment by the leader that most of its members name, or else by its lowest id.
@@ -99,7 +100,8 @@
     const x0 = (width - zoom * (right - left)) / 2;
     const y0 = (height - footer - zoom * (top - bottom)) / 2;
     const t = player.now;
-    const up = hostsUpAt(t);
+    const up = hostsAt(data.uptime, t);
+    const broadcasting = hostsAt(data.broadcasting, t);
     const pixels = data.waypoints.map((_, h) => {
       const p = positionAt(h, t);
       return p && [x0 + zoom * (p[0] - left), height - footer - y0 - zoom * (p[1] - bottom)];
@@ -160,7 +162,8 @@
       if (!p) return;
       const leads = up[h] && leader[h] === h && color.has(fragment[h]);
       ctx.beginPath();
-      ctx.arc(...p, leads ? size + 2 : size, 0, 2 * Math.PI);
+      if (broadcasting[h]) ctx.rect(p[0] - size, p[1] - size, 2 * size, 2 * size);
+      else ctx.arc(...p, leads ? size + 2 : size, 0, 2 * Math.PI);
       if (!up[h]) {
         ctx.strokeStyle = theme.alone;
         ctx.lineWidth = 1;
@@ -168,7 +171,7 @@
         ctx.stroke();
         ctx.setLineDash([]);
       } else {
-        ctx.fillStyle = color.get(fragment[h]) || theme.alone;
+        ctx.fillStyle = broadcasting[h] ? theme.ink : color.get(fragment[h]) || theme.alone;
         ctx.fill();
         ctx.strokeStyle = theme["host-edge"];
         ctx.lineWidth = 1.5;
@@ -205,7 +208,8 @@
     const running = [...up.keys()].filter((h) => up[h] && pixels[h]);
     $("count-hosts").textContent = running.length;
     $("count-partitions").textContent = data.radio.length ? new Set(running.map((h) => partition[h])).size : "–";
-    if (!data.treeless) $("count-fragments").textContent = new Set(running.map((h) => fragment[h])).size;
+    const onTree = running.filter((h) => !broadcasting[h]);
+    if (!data.treeless) $("count-fragments").textContent = new Set(onTree.map((h) => fragment[h])).size;
   }
 
   // Draw footprints and the graticule. `pixel` converts coordinates to a point on the canvas.

@@ -169,7 +169,7 @@ def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
         cells |= node["counters"] | {
             "time": f"{status.time or 0:.0f} s",
             "neighbors": ",".join(str(neighbor["node"]) for neighbor in node["neighbors"]) or "none",
-            "parent": "-" if node["parent"] is None else node["parent"],
+            "parent": "broadcast" if node["mode"] == "broadcast" else "-" if node["parent"] is None else node["parent"],
             "position": "yes" if node["position"] else "no",
         }
     return cells

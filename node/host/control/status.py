@@ -71,9 +71,10 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
 
 
 def _broker_topology(broker: Broker) -> dict[str, Any]:
-    tree = broker.tree_status()
+    tree = broker.tree.status()
     return {
         "role": "broker",
+        "mode": broker.routing.mode(),
         "neighbors": [_neighbor(broker, neighbor) for neighbor in sorted(broker.neighbors.two_way)],
         "leader": tree.leader,
         "depth": tree.depth,
@@ -86,6 +87,7 @@ def _broker_topology(broker: Broker) -> dict[str, Any]:
 def _device_topology(device: Device) -> dict[str, Any]:
     return {
         "role": "device",
+        "mode": None,
         "neighbors": [],
         "leader": None,
         "depth": None,

@@ -16,7 +16,7 @@ from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import Peer
 
-CONTROL_SHARE = 0.08  # of the airtime, for summaries and requests
+CONTROL_SHARE = 0.03  # of the airtime, for summaries and requests; more of them collide with the floods
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
 UNICAST_HOLD = 30.0  # s after an event that exceeds a datagram, for which unicasts need a current neighbor table
@@ -76,10 +76,13 @@ class Mpl(MeshStrategy):
             self._repair_overheard(event)
 
     def _deliver_received(self, event: Event, header: Header) -> None:
-        if not header.is_repair:
-            super()._deliver_received(event, header)
-        elif event.published_at > self._started_at + AGE_ERROR:  # or the previous incarnation may have delivered it
+        if event.published_at <= self._started_at + (AGE_ERROR if header.is_repair else 0.0):
+            # The previous incarnation may have delivered the event, so date it before all subscriptions.
+            self._deliver_locally(event.message, event.published_at - AGE_ERROR)
+        elif header.is_repair:
             self._deliver_locally(event.message, event.published_at)
+        else:
+            super()._deliver_received(event, header)
 
     def _broadcast(self, events: list[Event], is_repair: bool) -> None:
         self._broadcast_together(events, Header(is_repair))

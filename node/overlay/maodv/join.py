@@ -139,6 +139,11 @@ class Join:
         if self._timer is not None:
             self._timer.cancel()
 
+    def expire(self) -> None:
+        """Time out the pending join, if any."""
+        if self.pending is not None:
+            self._finish(self.pending, "timeout")
+
     def expire_early(self, hops: int) -> None:
         """Time out the pending join if it has already taken longer than a join over `hops` hops may."""
         if self.pending is not None and self._env.now() - self.pending.started_at > self._timeout(hops):
@@ -153,7 +158,9 @@ class Join:
         self._blocked = False
 
     def has_capacity(self, node: NodeId, parent: bool = False) -> bool:
-        """Return whether `max_links` allows a link to `node`. One extra link is reserved for a parent."""
+        """Return whether a link to `node` may open. Beyond `max_links`, one link is reserved for a parent."""
+        if self._tree.suspended:
+            return False
         links = self._tree.links
         return node in links or can_add_link(self._endpoint, len(links) - 1 if parent else len(links))
 

@@ -104,7 +104,7 @@ class Merge:
     def _check_neighbor(self, node: NodeId) -> None:
         other = self._statuses[node]
         tree = self._tree
-        if other.leader == tree.leader or other.seeking or not tree.has_leader or node in tree.links:
+        if tree.suspended or other.leader == tree.leader or other.seeking or not tree.has_leader or node in tree.links:
             return
         should_join = other.leader < tree.leader or other.depth >= DEPTH_LIMIT
         if should_join and tree.depth < DEPTH_LIMIT and node in self._neighbors.two_way:

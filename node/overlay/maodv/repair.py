@@ -172,6 +172,12 @@ class Repair:
             self._join.cancel()
             self._abandon("joined")
 
+    def stop(self) -> None:
+        """End the repair, if any, and become a leader."""
+        if self._phase is not Phase.IDLE:
+            self._join.cancel()
+            self._elect_self()
+
     def has_better_parent(self, parent: NodeId) -> bool:
         """Return whether the link to the parent is so lossy that a repair pays off.
 

@@ -36,6 +36,7 @@ class TreeNode(Protocol):
     """The interface of `tree.Maodv` for its subprotocols, which only read the attributes."""
 
     state: TreeState
+    suspended: bool
     has_leader: bool  # in state LEADER or MEMBER
     links: dict[NodeId, LinkId]  # by neighbor
     neighbor_statuses: dict[NodeId, wire.Hello]  # the latest of each neighbor, maintained by `Merge`

@@ -169,7 +169,7 @@ class RootedTree(Tree, ABC):
         self._lost_links.add_if_new(link)
         if notify:
             leave = wire.Leave(link.link_token)
-            if reason == "unanswered":  # the peer has probably left, and the MAC retries each attempt
+            if reason in ("unanswered", "suspended"):  # the peer may have left, and the MAC retries each attempt
                 self._relay.send(peer, leave, force=True, tries=1)
             else:
                 self._relay.send(peer, leave, force=True)
@@ -330,6 +330,18 @@ class Maodv(RootedTree):
         self.hop_handlers[wire.Rreq] = self.repair.on_broadcast_rreq
         self.link_handlers[wire.Turn] = reroot.on_turn
 
+    def suspend(self) -> None:
+        """Close all links, and neither seek nor accept new ones until `resume`."""
+        self.suspended = True
+        self.repair.stop()
+        self.join.expire()
+        for link in [*self.children(), *self.links.values()]:  # the parent last, or children would get a new root
+            self.close_link(link, "suspended", notify=True)
+
+    def resume(self) -> None:
+        """Take part in merges again, as the leader of a single node."""
+        self.suspended = False
+
     def neighbor_up(self, peer: Peer) -> None:
         self.repair.neighbor_up()
 
@@ -354,7 +366,10 @@ class Maodv(RootedTree):
         super().become_root(state)
 
     def _find_parent(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
-        self.repair.start(lost, old_path, old_depth)
+        if self.suspended:
+            self.become_root(TreeState.LEADER)
+        else:
+            self.repair.start(lost, old_path, old_depth)
 
     def _propagate(self) -> None:
         super()._propagate()

@@ -1,0 +1,121 @@
+"""Selects whether a node forwards events by the tree, by broadcast or both. Times are in seconds.
+
+Many small regions would cost more than either protocol alone. So all nodes within a few hops of a set trigger
+(trigger.py) broadcast. They learn their distance to the nearest one as in RIP (RFC 2453), with a small infinity.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from enum import IntEnum
+from typing import NamedTuple
+
+from roamcast.node import wire
+from roamcast.node.adaptive.conditions import REPORT_LEVEL, ConditionEstimator, Conditions
+from roamcast.node.adaptive.trigger import HOLD_TIME, Trigger
+from roamcast.node.interfaces import Broadcaster
+from roamcast.node.link.neighbors import MAX_NEIGHBORS
+from roamcast.node.types import NodeId, Peer
+from roamcast.node.util.containers import BoundedDict
+
+INFINITY = 5  # hops
+OVERLOAD_LEVEL = 1.3  # of the load, at which a node stops broadcasting. It starts only below 1.
+UPDATE_INTERVAL = 0.8  # at least
+OVERLAP_TIME = 5.0  # for which a node goes on broadcasting while its tree forms
+LEVEL_UNIT = 0.01  # in MODE
+
+
+class Mode(IntEnum):
+    """The values are those of the message MODE."""
+
+    TREE = 0
+    DUAL = 1  # on the tree, and also broadcasting: beside a broadcasting node, or just after being one
+    BROADCAST = 2  # the tree is suspended
+
+
+class _Report(NamedTuple):
+    mode: int
+    distance: int
+    conditions: Conditions
+    received_at: float
+
+
+class ModeSelector:
+    """Keeps `mode` and the `distance` to a set trigger, and calls `on_change` with the previous mode."""
+
+    def __init__(self, node: Broadcaster, estimator: ConditionEstimator, on_change: Callable[[Mode], None]) -> None:
+        self._node = node
+        self._env = node.env
+        self._estimator = estimator
+        self._on_change = on_change
+        self._trigger = Trigger()
+        self._reports: BoundedDict[NodeId, _Report] = BoundedDict(MAX_NEIGHBORS)  # oldest first
+        self._was_reporting = False
+        self._held_until = -math.inf  # in broadcast or dual mode
+        self.mode = Mode.TREE
+        self.distance = INFINITY
+
+    def takes_broadcasts(self, neighbor: NodeId) -> bool:
+        """Return whether a neighbor has said that it receives and repairs broadcast events."""
+        report = self._reports.get(neighbor)
+        return report is not None and report.mode != Mode.TREE
+
+    def report_received(self, sender: Peer, message: wire.Mode) -> None:
+        conditions = Conditions(message.breaks * LEVEL_UNIT, message.stalls * LEVEL_UNIT, message.load * LEVEL_UNIT)
+        self._reports.put(sender.node, _Report(message.mode, message.distance, conditions, self._env.now()))
+        if message.mode == Mode.BROADCAST and self.mode is not Mode.BROADCAST:
+            self._select()
+
+    def for_beacon(self) -> tuple[wire.Message, ...]:
+        """Update the mode if that is due, and return the report for the next beacon, if any."""
+        now = self._env.now()
+        if now - self._estimator.updated_at < UPDATE_INTERVAL:
+            return ()
+        self._update(now)
+        was_reporting = self._was_reporting
+        self._was_reporting = self.mode is not Mode.TREE or max(self._estimator.estimate) >= REPORT_LEVEL
+        return (self._report(),) if was_reporting or self._was_reporting else ()
+
+    def _report(self) -> wire.Mode:
+        breaks, stalls, load = [min(round(level / LEVEL_UNIT), 0xFF) for level in self._estimator.estimate]
+        return wire.Mode(self.mode.value, self.distance, breaks, stalls, load)
+
+    def _update(self, now: float) -> None:
+        reports = self._reports
+        while reports and now - next(iter(reports.values())).received_at > self._estimator.max_silence:
+            reports.popitem(last=False)
+        self._estimator.update([report.conditions for report in reports.values()], self._broadcasting_neighbors())
+        self._trigger.update(self._estimator.levels, self.mode is Mode.BROADCAST, now)
+        self._select()
+
+    def _broadcasting_neighbors(self) -> dict[NodeId, int]:
+        """Return their distances."""
+        return {node: report.distance for node, report in self._reports.items() if report.mode == Mode.BROADCAST}
+
+    def _select(self) -> None:
+        now = self._env.now()
+        neighbors = self._broadcasting_neighbors()
+        load = self._estimator.levels.load
+        self.distance = 0 if self._trigger.cause else min(1 + min(neighbors.values(), default=INFINITY), INFINITY)
+        if self.mode is Mode.BROADCAST:
+            if load >= OVERLOAD_LEVEL or (self.distance == INFINITY and now >= self._held_until):
+                self._held_until = now + OVERLAP_TIME
+                self._estimator.tree_started_at = now
+                self._change(Mode.DUAL, "load" if load >= OVERLOAD_LEVEL else "stable")
+        elif self.distance < INFINITY and load < 1 and now >= self._held_until:
+            self._held_until = now + HOLD_TIME
+            self._estimator.tree_started_at = math.inf
+            self._change(Mode.BROADCAST, self._trigger.cause or "neighbor")
+        elif self.mode is Mode.TREE and neighbors:
+            self._change(Mode.DUAL, "neighbor")
+        elif self.mode is Mode.DUAL and not neighbors and now >= self._held_until:
+            self._change(Mode.TREE, "stable")
+
+    def _change(self, mode: Mode, cause: str) -> None:
+        previous = self.mode
+        self.mode = mode
+        self._env.record("mode_changed", mode=mode.name.lower(), cause=cause)
+        if mode is Mode.BROADCAST:  # at once, so that the neighbors follow instead of repairing the tree
+            self._node.broadcast(self._report())
+        self._on_change(previous)

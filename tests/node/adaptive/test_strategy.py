@@ -1,0 +1,212 @@
+"""Changes of mode and borders between the modes, on whole brokers whose triggers the tests set."""
+
+from __future__ import annotations
+
+import random
+from itertools import combinations
+
+import pytest
+
+from roamcast.node.adaptive import mode
+from tests.node.support.radio_world import RadioWorld
+from tests.node.support.roaming_world import World
+
+SIGNED = {"secret": "emulated", "signatures": True}
+KINDS = range(2)
+
+
+def set_trigger(broker, cause="stalls"):
+    """Make a broker's region broadcast: for a minute after stalls, and for ten seconds after breaks."""
+    broker.routing.modes._trigger._set(cause, broker.env.now())
+
+
+class Chain(RadioWorld):
+    def __init__(self, hosts, **config):
+        self.events = []  # time, publisher and kind; the index is the event's number
+        self.delivered = {host: [] for host in range(hosts)}  # numbers
+        self.subscribed_at = {}  # by host and kind
+        self.booted_at = {}
+        super().__init__(hosts, **config)
+        self.link(*range(hosts))
+        self.run(6)
+
+    def boot(self, node):
+        latest = {}
+
+        def recovered(event):
+            assert event.attributes["kind"] in self.subscribed_at[node], "unsubscribed"
+            assert event.attributes["n"] not in self.delivered[node], "twice"
+            self.delivered[node].append(event.attributes["n"])
+
+        def in_order(event):
+            assert event.sequence > latest.get((event.source, event.epoch), -1), "out of order"
+            latest[event.source, event.epoch] = event.sequence
+            recovered(event)
+
+        broker = super().boot(node)
+        broker.attach("app", in_order, recovered)
+        self.booted_at[node] = self.time
+        self.subscribed_at[node] = {}
+        self.toggle_subscription(node, 0)
+        return broker
+
+    def toggle_subscription(self, host, kind):
+        if self.subscribed_at[host].pop(kind, None) is None:
+            self.subscribed_at[host][kind] = self.time
+            self.brokers[host].subscribe("app", f"kind = {kind}")
+        else:
+            self.brokers[host].unsubscribe("app", f"kind = {kind}")
+
+    def publish(self, host, kind=0, size=0):
+        self.events.append((self.time, host, kind))
+        self.brokers[host].publish("app", {"n": len(self.events) - 1, "kind": kind}, bytes(size))
+
+    def modes(self):
+        """Return the first letter of each host's mode."""
+        return "".join(broker.routing.mode()[0] for broker in self.brokers.values())
+
+    def missing(self):
+        """Return the lost pairs of host and event, among the publishers and subscriptions that have lasted."""
+        return [
+            (host, number)
+            for number, (at, source, kind) in enumerate(self.events)
+            for host, subscribed_at in self.subscribed_at.items()
+            if at > max(subscribed_at.get(kind, at) + 2, self.booted_at[source]) and number not in self.delivered[host]
+        ]
+
+
+def test_a_stable_network_runs_exactly_like_the_tree_alone():
+    networks = [Chain(4), Chain(4, strategy="subscription")]
+    for network in networks:
+        network.publish(0)
+        network.run(5)
+    assert networks[0].config.strategy == "adaptive"
+    assert networks[0].records == networks[1].records
+
+
+@pytest.mark.parametrize(("config", "size"), [({}, 0), (SIGNED, 3000), ({}, 20_000)])
+def test_events_cross_the_border_in_both_directions(config, size):
+    network = Chain(8, **config)
+    set_trigger(network.brokers[0])
+    network.run(5)
+    assert network.modes() == "bbbbbdtt"
+    assert [len(links) for links in network.tree_links().values()] == [0, 0, 0, 0, 0, 1, 2, 1]
+    network.toggle_subscription(0, 1)  # which no node of the tree knows
+    network.run(2.5)
+    network.publish(0, size=size)
+    network.publish(7, kind=1, size=size)
+    network.run(4)
+    assert not network.missing()
+    assert sorted(network.delivered[0]) == [0, 1]
+
+
+def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
+    network = Chain(3)
+    network.unlink(1, 2)
+    network.publish(0)
+    for host in (0, 2):
+        set_trigger(network.brokers[host])
+    network.run(3)
+    assert network.missing()
+    network.link(1, 2)
+    network.run(5)
+    assert network.modes() == "bbb"
+    assert not network.missing()
+
+
+def test_the_tree_returns_and_backfills_the_events_that_were_broadcast():
+    network = Chain(4)
+    network.unlink(2, 3)
+    set_trigger(network.brokers[0], "breaks")
+    network.run(3)
+    network.publish(0)
+    network.run(0.5)
+    network.crash(0)
+    network.run(40)
+    network.records.clear()
+    network.link(2, 3)
+    network.run(5)
+    assert network.modes() == "ttt"
+    assert network.delivered[3] == [0]
+    network.publish(3, kind=1)  # without subscribers
+    network.run(1)
+    assert not network.of_kind("event_sent")
+    assert not network.of_kind("forwarded", 3)
+
+
+def test_a_load_that_is_too_high_for_broadcasts_brings_the_tree_back():
+    network = Chain(3, base_rate=2e5)
+    set_trigger(network.brokers[0])
+    network.run(2)
+    assert network.modes() == "bbb"
+    for _ in range(120):
+        network.publish(0, size=1000)
+        network.run(0.15)
+    assert network.modes() == "ttt"
+    assert {record["cause"] for record in network.of_kind("mode_changed") if record["mode"] == "dual"} == {"load"}
+    network.run(2)
+    assert not network.missing()
+
+
+@pytest.mark.parametrize(("old", "new"), [(1, 7), (7, 1)])
+def test_a_roaming_client_fetches_its_buffer_across_the_border(old, new):
+    world = World(8)
+    [device] = world.devices
+    world.subscribe(device, "n exists")
+    world.run(8)
+    set_trigger(world.sim.brokers[0])
+    world.hear(device, [old])
+    world.run(8)
+    world.hear(device, [])
+    world.run(2)
+    published = [world.publish(host, n=1) for host in (0, 6)]
+    world.run(2)
+    world.hear(device, [new])
+    world.run(12)
+    assert [world.sim.brokers[host].routing.mode() for host in (1, 7)] == ["broadcast", "tree"]
+    assert sorted(event for _, event in world.delivered[device]) == published
+
+
+def check_history(seed, monkeypatch):
+    """Run random changes of modes, links, subscriptions and incarnations. The clients check each delivery."""
+    rng = random.Random(seed)
+    monkeypatch.setattr(mode, "INFINITY", rng.choice([1, 2, 5]))  # small regions have more borders
+    hosts = range(5)
+    network = Chain(len(hosts), seed=seed, loss=rng.choice([0, 0.2]))
+    weights = {"publish": 12, "link": 2, "unlink": 4, "crash": 0.5, "stop": 0.5, "trigger": 1, "subscribe": 2}
+    actions = [*rng.choices(list(weights), list(weights.values()), k=50), "trigger"]
+    rng.shuffle(actions)
+    for action in actions:
+        host, other = rng.sample(hosts, 2)
+        if action == "publish":
+            network.publish(host, rng.choice(KINDS), rng.choice([0, 0, 900, 2000]))
+        elif action == "subscribe":
+            network.toggle_subscription(host, rng.choice(KINDS))
+        elif action == "trigger":
+            set_trigger(network.brokers[host], "breaks")
+        elif action in ("crash", "stop"):
+            getattr(network, action)(host)
+            network.run(0.2)
+            network.boot(host)
+        else:
+            getattr(network, action)(host, other)
+        network.run(rng.choice([0, 0.003, 0.03, 2.5]))
+    network.loss = 0.0
+    for pair in combinations(hosts, 2):
+        network.link(*pair)
+    network.run(3)
+    for broker in network.brokers.values():  # unlike backfill, the summaries find every event that a store holds
+        set_trigger(broker)
+    for _ in range(8):
+        network.run(5)
+        if not network.missing():
+            return
+    pytest.fail(f"seed {seed} lost {network.missing()}")
+
+
+@pytest.mark.parametrize(
+    "histories", [3, pytest.param(100, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.slow)]
+)
+def test_random_histories_deliver_each_event_once_and_only_to_subscribers(histories, monkeypatch):
+    for seed in range(histories):
+        check_history(seed, monkeypatch)
