@@ -71,6 +71,7 @@ nav:
       - concepts/mobility.md
       - concepts/protocols.md
       - concepts/mpl.md
+      - concepts/adaptive.md
       - concepts/mesh.md
       - concepts/congestion.md
       - concepts/recovery.md

@@ -169,7 +169,7 @@ class BaseStrategy(Strategy):
 
 
 class SubscriptionStrategy(BaseStrategy, SubscriptionForwarding):
-    """The default strategy, subscription forwarding over the tree, as a base for variants.
+    """Subscription forwarding over the tree, as a base for variants.
 
     Override `next_hops(event, in_link)`, which returns the lists of tree links and local clients that get an event.
     The event has `source`, `attributes`, `payload` and `hop_count`. `link.other_end(self.node)` is a link's neighbor.
