@@ -217,6 +217,7 @@ class Broker:
         self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)
         if self.signatures is not None:
             self._require_signatures(self.signatures)
+        self.hop_handlers = self.settings_check.wrap_hop_handlers(self.hop_handlers, self._unhandled)
 
     def _require_signatures(self, signatures: Signatures) -> None:
         """Verify events on all three paths: flooded, source-routed and over tree links."""

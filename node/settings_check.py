@@ -10,12 +10,14 @@ Nodes with different trees or roots form no link. Their beacons and unhandled me
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.config import NodeConfig
-from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, TreeView
+from roamcast.node.interfaces import Channels, HopHandlers, LinkHandlers, LocalNode, TreeView
 from roamcast.node.schema.config import as_text, defaults
-from roamcast.node.types import LinkId, NodeId
+from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import SeenSet
 
 MAX_TRACKED = 256  # links, and reported differences
@@ -109,11 +111,26 @@ class SettingsCheck(Component):
 
         return {**handlers, wire.TaggedEvent: tagged}
 
+    def wrap_hop_handlers(self, handlers: HopHandlers, unhandled: Callable[[Peer, wire.Message], None]) -> HopHandlers:
+        """Return the handlers with a check for the events of flooding, which lack the header of `adaptive`."""
+        if self._endpoint.config.strategy != "adaptive":
+            return handlers
+        handler = handlers[wire.StrategyEvent]
+
+        def flooded(sender: Peer, message: wire.StrategyEvent) -> None:
+            if message.header:
+                handler(sender, message)
+            else:
+                self._endpoint.dropped("misplaced")
+                unhandled(sender, message)
+
+        return {**handlers, wire.StrategyEvent: flooded}
+
     def unhandled_message(self, neighbor: NodeId, message: wire.Message) -> None:
         """Infer a two-way neighbor's settings from a hop message that has no handler here."""
         if theirs := _TREE_BY_MESSAGE.get(type(message)):
             self._compare(neighbor, "tree", self._endpoint.config.tree, theirs)
-        elif type(message) is wire.Mode:
+        elif type(message) is wire.Mode and self._endpoint.config.tree == "maodv":
             self._compare(neighbor, "strategy", self._endpoint.config.strategy, "adaptive")
         elif type(message) is wire.Once:
             self._compare(neighbor, "retransmission", "true", "false")

@@ -45,10 +45,10 @@ def _without_preset_defaults(tables: Tables) -> Tables:
         return tables
     defaults = config.defaults() | config.preset_defaults(node)
     implied = {name for preset in config.presets().values() for name in preset if node.get(name) == defaults[name]}
-    if all(node.get(name) == defaults[name] for name in ("strategy", *config.TREE_PROTOCOL_KEYS)):
-        implied.update(config.TREE_PROTOCOL_KEYS)
-    else:
-        implied.discard("strategy")
+    protocols = ("strategy", *config.TREE_PROTOCOL_KEYS)
+    unchosen = config.defaults() | config.implied_defaults({"preset": node.get("preset")})
+    if all(node.get(name) == unchosen[name] for name in protocols):
+        implied.update(protocols)
     return tables | {"node": {name: value for name, value in node.items() if name not in implied}}
 
 

@@ -27,7 +27,7 @@ from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.schema.radio import LogDistanceRadio
 
 COVERED = {  # by the model; covering and merging route events as identity does
-    "strategy": ("subscription", "hierarchical", "leased"),
+    "strategy": ("adaptive", "subscription", "hierarchical", "leased"),
     "forwarding": ("identity", "covering", "merging"),
     "advertisements": ("off",),
 }

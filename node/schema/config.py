@@ -249,8 +249,10 @@ def preset_defaults(values: Mapping[str, Any]) -> dict[str, Any]:
 
 def implied_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
     """Return the defaults that the keys of a user's [node] table change: by a preset, or by a protocol of the tree."""
-    strategy = {} if given.keys().isdisjoint(TREE_PROTOCOL_KEYS) else {"strategy": "subscription"}
-    return strategy | preset_defaults(given)
+    changed = preset_defaults(given)
+    if changed or not given.keys().isdisjoint(TREE_PROTOCOL_KEYS):
+        changed["strategy"] = "subscription"
+    return changed
 
 
 def includes_defaults(given: Collection[str]) -> bool:

@@ -126,10 +126,14 @@ def is_compatible(
     exchanges = others.get("make_before_break") == "on" or others.get("optimize", "none") != "none"
     return (
         (tree == "none") == (strategy in TREELESS)
+        and (strategy != "adaptive" or tree == "maodv")
         and (tree == "colored") == (strategy == "colored")
         and (strategy != "colored" or bool(others.get("diameter")))
-        and (tables or reconcile not in ("notified", "informed", "path"))
-        and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased", "wrapped", "colored"))
+        and (tables or strategy == "adaptive" or reconcile not in ("notified", "informed", "path"))
+        and (
+            forwarding == "identity"
+            or strategy in ("adaptive", "subscription", "hierarchical", "leased", "wrapped", "colored")
+        )
         and (forwarding != "flooding" or strategy == "leased")
         and (forwarding in ("identity", "covering") or (recovery == "none" and reconcile in ("strawman", "timed")))
         and (tables or recovery == "none")
@@ -158,7 +162,9 @@ def test_both_files_and_the_node_validate_every_pair_alike(one, other, tmp_path)
         table = dict(zip((one, other), pair))
         problems, problem = verdicts(table, tmp_path)
         tree = DEFAULT_TREES.get(table.get("strategy"), "maodv")
-        assert bool(problems) != is_compatible(**config.defaults() | {"tree": tree} | table), table
+        assert bool(problems) != is_compatible(
+            **config.defaults() | {"tree": tree, "strategy": "subscription"} | table
+        ), table
         assert problem == (problems[0] if problems else "")
         if problems:
             with pytest.raises(ValueError, match=re.escape(problems[0].removeprefix("node."))):

@@ -37,7 +37,8 @@ def calls(core):
 @pytest.mark.parametrize(
     ("config", "routing", "reconciler"),
     [
-        ({}, "SubscriptionForwarding", "Timed"),
+        ({}, "AdaptiveForwarding", "Timed"),
+        ({"reconcile": "timed"}, "SubscriptionForwarding", "Timed"),
         ({"advertisements": "on"}, "AdvertisedForwarding", "Timed"),
         ({"location_tables": True}, "LocationForwarding", "Timed"),
         ({"strategy": "flood"}, "Flooding", "Strawman"),
@@ -53,7 +54,7 @@ def test_the_settings_select_the_strategy_and_the_reconciler(config, routing, re
 )
 def test_subscriptions_leave_at_once_where_a_protocol_depends_on_it(config, may_wait, monkeypatch):
     create = Mock(wraps=SubscriptionForwarding)
-    monkeypatch.setattr("roamcast.node.core.STRATEGIES", {"subscription": create})
+    monkeypatch.setattr("roamcast.node.core.STRATEGIES", {"adaptive": create, "subscription": create})
     ClientWorld(1, **config)
     assert create.call_args.args[0].announcements_may_wait == may_wait
 

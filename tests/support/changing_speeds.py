@@ -6,7 +6,12 @@ import math
 import random
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
+
+from roamcast import topologies
+from roamcast.analysis.metrics.streaming import MetricsCollector
+from roamcast.emulation.observe import observe
+from roamcast.emulation.studies.backends import tables_of
 
 WALKING = (0.5, 2.0)  # m/s
 DRIVING = (10.0, 30.0)
@@ -70,3 +75,30 @@ def still_beside_fast(folder: Path, seed: int) -> dict[str, Any]:
     places = [(SIDE + 110 * (column - 1), y) for column in range(STILL_COLUMNS) for y in (260, 340)]
     hosts += [[(0, *place), (duration, *place)] for place in places]
     return scenario(folder / f"still-beside-fast-{seed}.movements", hosts, duration, seed)
+
+
+class ModeChange(NamedTuple):
+    t: float
+    node: int
+    mode: str
+
+
+def simulate(keys: dict[str, Any]) -> tuple[dict[str, float], list[ModeChange]]:
+    """Return a scenario's metrics and its changes of mode."""
+    built = topologies.build(tables_of(keys))
+    collector = MetricsCollector(built)
+    changes = []
+
+    def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
+        collector.record(t, node, kind, fields)
+        if kind == "mode_changed":
+            changes.append(ModeChange(t, node, fields["mode"]))
+
+    observe(built, record)
+    return collector.metrics(), changes
+
+
+def return_time(changes: list[ModeChange]) -> float:
+    """Return the seconds from DRIVE_END until all hosts use only the tree, or infinity."""
+    final_modes = {change.node: change.mode for change in changes}
+    return changes[-1].t - DRIVE_END if set(final_modes.values()) == {"tree"} else math.inf

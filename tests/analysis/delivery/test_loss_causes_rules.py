@@ -300,3 +300,18 @@ def test_without_a_tree_the_publisher_is_blamed_only_if_no_other_host_got_the_ev
 )
 def test_without_a_tree_the_first_failed_transmission_towards_the_subscriber_is_the_cause(sent, facts, expected):
     assert expected in cause(**TREELESS, **facts, event_sent=sent)
+
+
+def test_between_broadcasting_hosts_a_loss_is_not_blamed_on_the_tree():
+    sent = {"event_received": [(10, 1)], "event_sent": [(10, 0, None), (10, 1, None)]}
+    assert "separate_trees" in cause(forest=forest(), **sent)
+    for tree in (forest(), forest(A, B)):
+        assert "radio: broadcast in range" in cause(forest=tree, broadcasting=range(3), **sent)
+
+
+def test_beyond_a_border_the_event_is_followed_through_the_tree():
+    border = {"forest": forest(None, B), "broadcasting": (0, 1), "event_sent": [(10, 0, None)]}
+    assert "radio: broadcast in range of a host on the way" in cause(**border)
+    assert "stale_route: a host on the way had no matching subscription (1, 2)" in cause(
+        **border, event_received=[(10, 1)]
+    )

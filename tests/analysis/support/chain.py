@@ -20,6 +20,7 @@ from roamcast.analysis.delivery.matching import FilterIndex
 from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.network.forest import Forest, TreeStates
+from roamcast.analysis.network.modes import BroadcastTimes
 from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.roaming import AssociationIndex
 
@@ -70,6 +71,7 @@ def chain(
     subscribed=((2, 0, END),),
     requested=None,
     repairing=(),
+    broadcasting=(),
     at=10.0,
     size=0,
     lifetime=None,
@@ -94,6 +96,7 @@ def chain(
     evidence = Evidence(
         forest=forest(A, B),
         tree_states=TreeStates(columns("t line node repairing", [(0, 0, host, True) for host in repairing])),
+        broadcast_times=BroadcastTimes(columns("node up down", [(host, 0, END) for host in broadcasting])),
         opened={A: 0, B: 0},
         closed={},
         withheld={},

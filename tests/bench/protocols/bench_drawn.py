@@ -1,8 +1,8 @@
-"""The default node, `mpl` and counter-based flooding on ordinary scenarios that are drawn at random.
+"""The default node and counter-based flooding on ordinary scenarios that are drawn at random.
 
 Run by name: python -m tests.bench.protocols.bench_drawn [--write] [--keep FOLDER] [--draws FIRST LAST]
 Tune on draws 1 to 40, and report on others. --write puts the tables into docs/results/drawn-scenarios.md. A draw takes
-about a processor minute; with --keep, a second start does only the missing runs.
+about half a processor minute; with --keep, a second start does only the missing runs.
 """
 
 from __future__ import annotations
@@ -19,7 +19,8 @@ from tests.support.drawn_scenarios import draw
 PAGE = measured.ROOT / "docs/results/drawn-scenarios.md"
 COMMAND = "tests/bench/protocols/bench_drawn.py --write"
 BASELINE = "`counter_flood`"
-SETTINGS = {"default": {}, "`mpl`": {"node.strategy": "mpl"}, BASELINE: {"node.strategy": "counter_flood"}}
+SETTINGS = {"default": {}, BASELINE: {"node.strategy": "counter_flood"}}
+KEYED_DRAWS = 10
 MARGIN = 0.02  # of the bound
 
 Results = dict[str, list[Metrics]]  # by setting, in the order of the draws
@@ -30,6 +31,10 @@ def table(head: list[str], rows: list[list[object]]) -> str:
     return "".join(f"| {' | '.join(map(str, cells))} |\n" for cells in lines)
 
 
+def percent(share: float) -> str:
+    return f"{100 * share:.1f} %"
+
+
 def summarize(runs: list[Metrics], baselines: list[Metrics]) -> dict[str, object]:
     """Return one setting's column of the summary, by row label."""
     pairs = list(zip(runs, baselines, strict=True))
@@ -38,8 +43,8 @@ def summarize(runs: list[Metrics], baselines: list[Metrics]) -> dict[str, object
     cost = median(run["bytes_per_delivery"] / baseline["bytes_per_delivery"] for run, baseline in pairs)
     violations = sum(run[key] for run in runs for key in ("twice", "unpublished", "unsubscribed"))
     return {
-        "mean share of the bound": f"{100 * mean(ratios):.1f} %",
-        "lowest share": f"{100 * min(ratios):.1f} %",
+        "mean share of the bound": percent(mean(ratios)),
+        "lowest share": percent(min(ratios)),
         f"draws more than {100 * MARGIN:.0f} points below {BASELINE}": behind,
         "median of the 95th percentiles of latency": f"{1000 * median(run['latency_p95'] for run in runs):,.0f} ms",
         f"median of bytes per delivery, relative to {BASELINE}": f"{cost:.2f}",
@@ -58,24 +63,45 @@ def draw_table(numbers: range, results: Results) -> str:
         return f"{100 * run['ratio_to_bound']:.1f} / {1000 * run['latency_p95']:.0f} / {run['bytes_per_delivery']:.0f}"
 
     by_draw = zip(numbers, *results.values(), strict=True)
-    rows = [[number, draw(number).summary, *map(cell, runs)] for number, *runs in by_draw]
-    return table(["draw", "scenario", *results], rows)
+    rows = [
+        [number, draw(number).summary, percent(runs[0]["broadcast_share"]), *map(cell, runs)]
+        for number, *runs in by_draw
+    ]
+    return table(["draw", "scenario", "broadcasting", *results], rows)
+
+
+def key_summary(keyed: list[Metrics], plain: list[Metrics]) -> str:
+    losses = [100 * (base["ratio_to_bound"] - run["ratio_to_bound"]) for run, base in zip(keyed, plain, strict=False)]
+    return (
+        f"On the first {len(keyed)} draws, a group key costs the default node {mean(losses):.1f} points on average, "
+        f"and at most {max(losses):.1f}.\n"
+    )
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--write", action="store_true")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the results here, and reuse them")
-    parser.add_argument("--draws", type=int, nargs=2, default=(1, 40), metavar=("FIRST", "LAST"))
+    parser.add_argument("--draws", type=int, nargs=2, default=(101, 140), metavar=("FIRST", "LAST"))
     args = parser.parse_args()
     numbers = range(args.draws[0], args.draws[1] + 1)
     stamp = measured.stamp(load=False)
     runs = [draw(number).keys | setting for number in numbers for setting in SETTINGS.values()]
+    keyed_runs = [draw(number).keys | {"node.secret": "emulated"} for number in numbers[:KEYED_DRAWS]]
     with tempfile.TemporaryDirectory() as scratch:
         metrics = measure_all(runs, args.keep or Path(scratch))
+        keyed = measure_all(keyed_runs, args.keep or Path(scratch))
     results = {name: metrics[index :: len(SETTINGS)] for index, name in enumerate(SETTINGS)}
     legend = "Each cell gives the percent of the bound, the 95th percentile of latency in ms, and bytes per delivery.\n"
-    text = "\n".join([stamp, summary_table(numbers, results), legend, draw_table(numbers, results)])
+    text = "\n".join(
+        [
+            stamp,
+            summary_table(numbers, results),
+            key_summary(keyed, results["default"]),
+            legend,
+            draw_table(numbers, results),
+        ]
+    )
     print(text)
     if args.write:
         measured.write(PAGE, COMMAND, text)

@@ -79,6 +79,31 @@ def test_overrides_act_on_a_repeated_run_as_on_its_scenario(tmp_path, first, ove
         assert not list(unused.check(scenario))
 
 
+@pytest.mark.parametrize(
+    ("first", "changes", "strategy"),
+    [
+        ({}, {}, "adaptive"),
+        ({}, {"replay_window": 60.0}, "adaptive"),
+        ({}, PRESET, "subscription"),
+        (PRESET, {"preset": "none"}, "adaptive"),
+        ({}, {"reconcile": "timed"}, "subscription"),
+        ({"reconcile": "timed"}, {}, "subscription"),
+        ({}, {"recovery": "push"}, "subscription"),
+        ({}, {"order": "fifo"}, "subscription"),
+        ({}, {"optimize": "mst"}, "subscription"),
+        ({"strategy": "adaptive", "forwarding": "covering"}, {}, "adaptive"),
+    ],
+)
+def test_choosing_a_protocol_never_brings_switching(tmp_path, first, changes, strategy):
+    original = write_scenario(tmp_path, first)
+    saved = tmp_path / "scenario.toml"
+    saved.write_text(topologies.load(original).to_toml())
+    overrides = {f"node.{name}": value for name, value in changes.items()}
+    nodes = [topologies.load(path, overrides).node for path in (original, saved)]
+    nodes.append(settings.parse(tmp_path / "node.toml", {"node": first | changes}).config)
+    assert [node.strategy for node in nodes] == [strategy] * 3
+
+
 def test_a_sweep_varies_the_preset_and_keeps_the_keys_of_its_base(tmp_path):
     text = STUDY.partition("node")[0] + 'node.preset = ["none", "published"]'
     study = write_study(tmp_path, text, BASE + "[node]\ndigest = true")

@@ -45,6 +45,7 @@ MAX_GROWTH = 32e6  # bytes of memory growth allowed per round, over all hosts
 TIMERS = {"lease": 4.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": BROKERS, "optimize_interval": 2.0}
 TIMERS["flood_probability"] = TIMERS["link_fraction"] = 1.0  # every event must arrive
 TIMERS["tree"] = "maodv"  # so that any other tree appears in the reported settings
+DEFAULTS = config.defaults() | config.implied_defaults(TIMERS)
 # Settings that make another one valid.
 COMPANIONS = ({}, {"strategy": "colored"}, {"strategy": "flood"}, {"strategy": "leased"}, {"tree": "none"})
 FILTERS = [parse(text) for text in ("*", "x = 1", "x < 2", "x >= 0", 'x = "a"', "x in [2, 3]", "x != 2 and y > 1e300")]
@@ -82,7 +83,7 @@ def random_settings(seed: int, keyed: bool) -> dict[str, Any]:
             if not chosen.keys() & more.keys() and not any(NodeConfig(**TIMERS | chosen | more).conflicts()):
                 chosen |= more
                 break
-    return {name: value for name, value in chosen.items() if value != config.keys()[name].default}
+    return {name: value for name, value in chosen.items() if value != DEFAULTS[name]}
 
 
 def ring(seed: int, settings: dict[str, Any], roam_until: float) -> Network:

@@ -6,11 +6,10 @@ import pytest
 
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.schema import config
 from tests.node.security import fuzzer
 from tests.node.security.network import ATTACKER_ADDRESS, SECRET
 
-NON_DEFAULT = [(name, value) for name, value in fuzzer.setting_choices() if value != config.keys()[name].default]
+NON_DEFAULT = [(name, value) for name, value in fuzzer.setting_choices() if value != fuzzer.DEFAULTS[name]]
 
 
 @pytest.mark.parametrize("seed", [1, 5])
@@ -66,6 +65,13 @@ def test_round_with_devices_and_without_a_tree(strategy, monkeypatch):
     monkeypatch.setitem(fuzzer.TIMERS, "tree", "none")
     monkeypatch.setattr(fuzzer, "random_settings", lambda seed, keyed: {"strategy": strategy})
     assert not fuzzer.run_round(1, "no key", 4000, 10.0).violations
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("seed", [1, 2])
+def test_round_with_devices_and_forged_changes_of_mode(seed, monkeypatch):
+    monkeypatch.setattr(fuzzer, "random_settings", lambda seed, keyed: {"strategy": "adaptive"})
+    assert not fuzzer.run_round(seed, "no key", 4000, 10.0).violations
 
 
 def valid_pairs():

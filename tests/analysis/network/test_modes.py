@@ -1,0 +1,29 @@
+"""The times during which nodes broadcast, and their effect on the tree's statistics."""
+
+import pandas as pd
+
+from roamcast.analysis.metrics.facts import Modes
+from roamcast.analysis.network import modes, outages, tree
+
+UPTIME = pd.DataFrame([(0, 0.0, 10.0), (1, 0.0, 4.0), (1, 5.0, 10.0)], columns=["node", "up", "down"])
+CHANGES = [(1.0, 1, 0, "broadcast"), (6.0, 2, 0, "dual"), (8.0, 3, 0, "tree"), (3.0, 1, 1, "broadcast")]
+TABLES = {"mode_changed": pd.DataFrame(CHANGES, columns=["t", "line", "node", "mode"])}
+
+
+def test_a_mode_lasts_until_the_next_change_or_a_crash():
+    assert modes.mode_facts(TABLES, UPTIME, (2.0, 10.0)) == Modes(broadcast=5, dual=2, uptime=15, suspensions=2)
+
+
+def test_an_outage_is_censored_when_an_end_leaves_the_tree():
+    rows = [(0, 1, 0.5, 7.0, "joined"), (0, 1, 9.0, 0.2, "joined")]
+    found = pd.DataFrame(rows, columns=["i", "j", "lost", "seconds", "outcome"])
+    censored = outages.censor_at_suspensions(found, modes.suspensions(TABLES, UPTIME))
+    assert censored[["seconds", "outcome"]].to_numpy().tolist() == [[0.5, "suspended"], [0.2, "joined"]]
+
+
+def test_a_broadcasting_host_is_no_fragment():
+    contacts = pd.DataFrame([(0, 1, 0.0, 4.0)], columns=["i", "j", "up", "down"])
+    shape = tree.sample_shape(UPTIME, contacts, contacts[:0], 4.0, 2, modes.suspensions(TABLES, UPTIME))
+    assert shape["fragments"].tolist() == [2, 1, 1, 0]
+    assert shape["radio_pairs"].tolist() == [1, 0, 0, 0]
+    assert shape["partitions"].tolist() == [1] * 4

@@ -1,0 +1,36 @@
+"""The default node chooses between the tree and broadcasts by itself, in simulated scenarios."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from roamcast.emulation.studies.backends import measure_keys
+from tests.support import changing_speeds
+from tests.support.drawn_scenarios import draw
+
+pytestmark = pytest.mark.extended
+
+
+def test_hosts_broadcast_while_they_drive_and_then_return_to_the_tree(tmp_path):
+    metrics, changes = changing_speeds.simulate(changing_speeds.walk_drive_walk(tmp_path, seed=2))
+    assert metrics["ratio_to_bound"] >= 0.97
+    assert metrics["twice"] + metrics["unsubscribed"] == 0
+    assert changing_speeds.DRIVE_START < changes[0].t < changing_speeds.DRIVE_START + 10
+    assert changing_speeds.return_time(changes) < 30
+    suspensions = Counter(change.node for change in changes if change.mode == "broadcast")
+    assert list(suspensions.values()) == [1] * changing_speeds.MOVING_HOSTS
+
+
+def test_still_hosts_keep_their_tree_away_from_the_fast_ones(tmp_path):
+    metrics, changes = changing_speeds.simulate(changing_speeds.still_beside_fast(tmp_path, seed=1))
+    assert metrics["ratio_to_bound"] >= 0.97
+    modes = {change.node: change.mode for change in changes}
+    assert modes[0] == "broadcast"
+    assert changing_speeds.MOVING_HOSTS + 2 * changing_speeds.STILL_COLUMNS - 1 not in modes
+
+
+@pytest.mark.parametrize("number", [2, 17], ids=["poor links", "a slow and crowded channel"])
+def test_the_default_node_delivers_where_the_tree_stalls(number):
+    assert measure_keys(draw(number).keys)["numbers"]["ratio_to_bound"] >= 0.97
