@@ -12,6 +12,7 @@ from roamcast.node.adaptive.conditions import Conditions
 
 SUPPORT_LEVEL = 0.85  # replaces the threshold of 1 at a node that already broadcasts
 RELEASE_LEVEL = 0.75
+STALL_WEIGHT = 0.5  # beside the breaks: fewer breaks are too many if their repairs are slow
 HOLD_TIME = 10.0
 RETRY_TIME = 60.0  # the first hold time after stalls
 MAX_RETRY_TIME = 960.0
@@ -28,10 +29,11 @@ class Trigger:
 
     def update(self, levels: Conditions, is_broadcasting: bool, now: float) -> None:
         """Set the trigger if a level is too high twice in a row, or release it."""
-        level = max(levels.breaks, levels.stalls)
-        is_above = level >= (SUPPORT_LEVEL if is_broadcasting else 1.0)
+        level = max(levels.breaks + STALL_WEIGHT * levels.stalls, levels.stalls)
+        threshold = SUPPORT_LEVEL if is_broadcasting else 1.0
+        is_above = level >= threshold
         if self.cause is None and is_above and self._was_above:
-            self._set("breaks" if levels.breaks >= levels.stalls else "stalls", now)
+            self._set("breaks" if levels.breaks >= max(levels.stalls, threshold) else "stalls", now)
         elif self.cause == "stalls" and levels.breaks >= max(levels.stalls, 1.0):
             self._set("breaks", now)
         elif level < RELEASE_LEVEL and now >= self._held_until:

@@ -54,8 +54,8 @@ def test_the_settings_select_the_strategy_and_the_reconciler(config, routing, re
 )
 def test_subscriptions_leave_at_once_where_a_protocol_depends_on_it(config, may_wait, monkeypatch):
     create = Mock(wraps=SubscriptionForwarding)
-    monkeypatch.setattr("roamcast.node.core.STRATEGIES", {"adaptive": create, "subscription": create})
-    ClientWorld(1, **config)
+    monkeypatch.setattr("roamcast.node.core.STRATEGIES", {"subscription": create})
+    ClientWorld(1, strategy="subscription", **config)
     assert create.call_args.args[0].announcements_may_wait == may_wait
 
 

@@ -35,6 +35,10 @@ def test_a_level_between_the_thresholds_changes_nothing():
     assert timeline.run(1, breaks=0.6) == 0
 
 
+def test_slow_repairs_lower_the_tolerated_rate_of_breaks():
+    assert Timeline().run(3, breaks=0.8, stalls=0.5) == 2
+
+
 def test_a_broadcasting_node_supports_its_region_at_a_lower_level():
     assert Timeline().run(3, breaks=0.9, is_broadcasting=True) == 2
 

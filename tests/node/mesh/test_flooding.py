@@ -121,7 +121,7 @@ def test_beacons_are_sent_where_they_are_needed(reason):
     ],
 )
 def test_transmission_counts_in_a_single_cell(strategy, settings, per_event):
-    delivered, sent = run(strategy, ROOM, **settings)
+    delivered, sent = run(strategy, ROOM, flow={"payload": 0}, **settings)  # a longer frame cancels fewer copies
     assert delivered == [EVENTS] * 8
     assert sent["STRATEGY_EVENT"].total() / EVENTS == pytest.approx(per_event, abs=0.45)
 

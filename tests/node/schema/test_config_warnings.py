@@ -105,7 +105,7 @@ def test_a_scenario_and_a_field_node_have_the_same_warnings(park, values, messag
 
 
 def test_an_unused_rate_gets_a_warning():
-    assert "data_rate" in dict(NodeConfig(data_rate=1e7, multicast=False).warnings())
+    assert "data_rate" in dict(NodeConfig(data_rate=1e7, strategy="subscription", multicast=False).warnings())
     assert not list(NodeConfig(data_rate=1e7).warnings())
 
 

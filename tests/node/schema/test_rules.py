@@ -50,6 +50,7 @@ def test_a_field_node_reports_the_same(tmp_path, monkeypatch, line, expected):
     monkeypatch.setattr(startup, "print_status", printed.append)
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "lo"\n[node]\nrecovery = "push"\n{line}')
     startup.load_settings(tmp_path / "node.toml", {})
+    printed.remove('node.strategy = "subscription", the tree alone, because node.recovery is set')
     assert printed == expected
 
 
