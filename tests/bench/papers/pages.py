@@ -191,26 +191,25 @@ PAGES = {
         points={"dispatchers": (50, 100), "subscribers": (1.0,), "publish": (1.0,)},
         series={"24b": ()},
     ),
-    "epidemic": Page(
+    "epidemic": Page(tables=_tables("delivery", 1, "buffer", "patterns")),
+    "epidemic-small": Page(
         (),
-        _tables("delivery", 1, "large", "loss", "interval", "buffer", "gossip", "patterns", "subscribers")
+        _tables("delivery", 1, "large", "loss", "interval", "gossip", "subscribers")
         | _tables("bits", 0, "large", "interval", "gossip")
         | _tables("delivery", 1, "radio", "once")
         | _tables("bytes", 0, "radio", "once"),
+        evaluation="epidemic",
+        only=("large", "loss", "interval", "gossip", "subscribers", "radio", "once"),
         points={
             "loss": (0.1,),
             "rate": (0.67, 12.0),
-            "cache_bytes": (8192, 131072),
             "gossip_interval": (0.05, 0.4),
-            "available": (70, 280),
             "subscribers": (0.25, 1.0),
             "radio.loss": (0.1,),
         },
         series={
             "interval": ("none", "push", "combined", "push, adaptive"),
-            "buffer": ("none", "push"),
             "gossip": ("none", "push"),
-            "patterns": ("none", "push", "publisher_pull"),
             "subscribers": ("none", "push", "subscriber_pull"),
             "radio": ("none", "push", "combined", "bound"),
             "once": ("none", "push", "combined", "bound"),
