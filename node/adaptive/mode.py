@@ -22,7 +22,7 @@ from roamcast.node.util.containers import BoundedDict
 INFINITY = 5  # hops
 OVERLOAD_LEVEL = 1.3  # of the load, at which a node stops broadcasting. It starts only below 1.
 UPDATE_INTERVAL = 0.8  # at least
-OVERLAP_TIME = 5.0  # for which a node goes on broadcasting while its tree forms
+OVERLAP_TIME = 3.0  # for which a node goes on broadcasting while its tree forms
 LEVEL_UNIT = 0.01  # in MODE
 
 
@@ -76,6 +76,13 @@ class ModeSelector:
         was_reporting = self._was_reporting
         self._was_reporting = self.mode is not Mode.TREE or max(self._estimator.estimate) >= REPORT_LEVEL
         return (self._report(),) if was_reporting or self._was_reporting else ()
+
+    def triggered_update(self) -> tuple[wire.Message, ...]:
+        """Return a report if the distance has grown, so that counting to infinity need not wait for the beacons."""
+        previous = self.distance
+        if self.mode is Mode.BROADCAST and previous:
+            self._select()
+        return (self._report(),) if self.distance > previous else ()
 
     def _report(self) -> wire.Mode:
         breaks, stalls, load = [min(round(level / LEVEL_UNIT), 0xFF) for level in self._estimator.estimate]

@@ -54,7 +54,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     # ---- neighbors
     def beacon_messages(self) -> tuple[wire.Message, ...]:
-        return () if self._mpl is None else self._mpl.beacon_messages()
+        return () if self._mpl is None else self._mpl.beacon_messages() + self.modes.triggered_update()
 
     def beacon_status(self) -> tuple[wire.Message, ...]:
         return self.modes.for_beacon()
@@ -86,7 +86,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
         elif mode is Mode.TREE:
             self.remove_entry(BROADCAST_HOP, WILDCARD.hash)
             # Neighbors rely on their broadcasts until they learn of the change.
-            self._mpl_timer = self._env.call_later(2 * self._estimator.max_silence, self._stop_mpl)
+            self._mpl_timer = self._env.call_later(self._estimator.max_silence, self._stop_mpl)
         self.flush()
 
     def _start_mpl(self) -> None:

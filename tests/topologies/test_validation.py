@@ -277,17 +277,17 @@ ONE_PROBLEM = [
     (
         {"node": 'tree = "maodv"\nstrategy = "flood"'},
         'node.strategy: found "flood" with node.tree = "maodv", which keeps links that nothing would use; '
-        'use node.tree = "none", or node.strategy = "subscription"',
+        'use node.tree = "none", or node.strategy = "adaptive", "subscription"',
     ),
     (
         {"node": 'strategy = "event"\nreconcile = "informed"'},
         'node.reconcile: found "informed" with node.strategy = "event", which has nothing to reconcile; '
-        'use node.strategy = "subscription", or node.reconcile = "strawman"',
+        'use node.strategy = "adaptive" or "subscription", or node.reconcile = "strawman"',
     ),
     (
         {"node": 'strategy = "event"\nforwarding = "covering"'},
         'node.forwarding: found "covering" with node.strategy = "event", which does not forward subscriptions; '
-        'use node.strategy = "subscription", "hierarchical", "leased" or "wrapped", or '
+        'use node.strategy = "adaptive", "subscription", "hierarchical", "leased" or "wrapped", or '
         'node.forwarding = "identity"',
     ),
     (

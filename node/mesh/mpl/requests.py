@@ -7,16 +7,17 @@ asks all neighbors. An overheard request postpones this node's own, as in SRM (F
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Broadcaster
 from roamcast.node.link.airtime import AirtimeBudget
-from roamcast.node.mesh.mpl.history import MAX_ENTRIES, Tag
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, Tag
 from roamcast.node.types import NodeId
 
+REQUEST_SHARE = 0.01  # of the airtime
 JITTER = 0.04
 RETRY_TIMEOUT = 0.15  # doubles with each attempt
 MAX_ATTEMPTS = 5
@@ -36,12 +37,12 @@ class _Missing:
 
 
 class Requests:
-    """Sends requests within `budget`. `busy_for()` returns the time for which no further repairs are wanted."""
+    """Sends requests within a budget. `busy_for()` returns the time for which no further repairs are wanted."""
 
-    def __init__(self, node: Broadcaster, budget: AirtimeBudget, busy_for: Callable[[], float]) -> None:
+    def __init__(self, node: Broadcaster, busy_for: Callable[[], float]) -> None:
         self._node = node
         self._env = node.env
-        self._budget = budget
+        self._budget = AirtimeBudget(node, REQUEST_SHARE)
         self._busy_for = busy_for
         self._missing: dict[Tag, _Missing] = {}
         self._timer: Timer | None = None
@@ -61,8 +62,9 @@ class Requests:
         """Stop requesting an event, because it has arrived."""
         self._missing.pop(tag, None)
 
-    def overheard(self, tags: Iterable[Tag]) -> None:
+    def overheard(self, tags: list[Tag]) -> None:
         """Postpone the requests for events that a neighbor has just requested."""
+        self._budget.overheard(TAG_BYTES * len(tags))
         for tag in tags:
             if missing := self._missing.get(tag):
                 missing.due = max(missing.due, self._env.now() + RETRY_TIMEOUT)

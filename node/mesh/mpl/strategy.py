@@ -6,7 +6,6 @@ import math
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.base import MeshStrategy
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import History, split_tags, tag_of
@@ -16,7 +15,6 @@ from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import Peer
 
-CONTROL_SHARE = 0.03  # of the airtime, for summaries and requests; more of them collide with the floods
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
 UNICAST_HOLD = 30.0  # s after an event that exceeds a datagram, for which unicasts need a current neighbor table
@@ -40,10 +38,9 @@ class Mpl(MeshStrategy):
         self._started_at = self.now()
         self._unicasts_until = -math.inf
         self._history = History()
-        self._control_budget = AirtimeBudget(ctx.endpoint, CONTROL_SHARE)
         self._transmitter = Transmitter(ctx.endpoint, self._broadcast)
-        self._summaries = Summaries(ctx.endpoint, self._history, ctx.store, self._control_budget)
-        self._requests = Requests(ctx.endpoint, self._control_budget, self._busy_for)
+        self._summaries = Summaries(ctx.endpoint, self._history, ctx.store)
+        self._requests = Requests(ctx.endpoint, self._busy_for)
         self.hop_handlers[wire.MplSummary] = self._summary_received
         self.hop_handlers[wire.MplRequest] = self._request_received
 
@@ -98,7 +95,6 @@ class Mpl(MeshStrategy):
         return self._summaries.for_beacon()
 
     def _summary_received(self, sender: Peer, summary: wire.MplSummary) -> None:
-        self._control_budget.overheard(len(summary.tags) + len(summary.ages))
         tags = split_tags(summary.tags)
         self._summaries.received(summary.span / 1000, tags)
         uptime = self.now() - self._started_at  # no client here was subscribed to older events
@@ -108,7 +104,6 @@ class Mpl(MeshStrategy):
         self._requests.add(sender.node, missing, SETTLING_TIME if summary.span else 0.0)
 
     def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:
-        self._control_budget.overheard(len(request.tags))
         tags = split_tags(request.tags)
         self._requests.overheard(tags)
         is_asked = request.recipient in (self.node, None)

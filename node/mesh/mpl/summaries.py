@@ -13,11 +13,14 @@ from itertools import islice
 from roamcast.node import wire
 from roamcast.node.interfaces import Broadcaster
 from roamcast.node.link.airtime import AirtimeBudget
-from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
+from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, TAG_BYTES, Entry, History, Tag
 from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
 from roamcast.node.wire.events import age_of
 
+# Of the airtime. Larger shares collide with the floods, and a common one would let long summaries starve the offers.
+SUMMARY_SHARE = 0.02
+OFFER_SHARE = 0.01
 MIN_WINDOW = 10.0  # repair is part of the protocol, so turning the tree's backfill off must not stop it
 SPAN = 4.0  # that a beacon's summary covers, times Trickle's interval: rare summaries can be longer
 OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outage
@@ -33,12 +36,13 @@ MIN_OUTAGE = SPAN / 2  # the age of a missing event from which older ones are pr
 class Summaries:
     """Sends this node's summaries and offers, and compares the neighbors' with the history."""
 
-    def __init__(self, node: Broadcaster, history: History, store: EventStore, budget: AirtimeBudget) -> None:
+    def __init__(self, node: Broadcaster, history: History, store: EventStore) -> None:
         self._node = node
         self._env = node.env
         self._history = history
         self._store = store
-        self._budget = budget
+        self._summary_budget = AirtimeBudget(node, SUMMARY_SHARE)
+        self._offer_budget = AirtimeBudget(node, OFFER_SHARE)
         self.started_at = node.env.now()
         self._offers: dict[Tag, Entry] = {}
         self._outage_start = math.inf  # of the events to add to the next offer
@@ -49,7 +53,7 @@ class Summaries:
     def for_beacon(self) -> tuple[wire.Message, ...]:
         """Return the summary for the next beacon, or nothing if Trickle or the budget suppresses the summary."""
         span = SPAN * self.trickle.interval
-        if not self.trickle.tick() or self._budget.delay():
+        if not self.trickle.tick() or self._summary_budget.delay():
             return ()
         now = self._env.now()
         entries = list(self._history.received_since(now - self.window))
@@ -63,6 +67,7 @@ class Summaries:
         """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer."""
         now = self._env.now()
         by_tag = self._history.by_tag
+        self._budget(span).overheard((TAG_BYTES + 1) * len(tags))
         if not span:
             for tag in tags:
                 if entry := by_tag.get(tag):
@@ -99,20 +104,25 @@ class Summaries:
             self._outage_start = min(self._outage_start, entry.published_at - age)
             self._schedule()
 
+    def _budget(self, span: float) -> AirtimeBudget:
+        return self._summary_budget if span else self._offer_budget
+
     def _is_stored(self, entry: Entry) -> bool:
         return self._store.get(entry.id) is not None
 
     def _schedule(self) -> None:
         if not self._scheduled:
             self._scheduled = True
-            self._env.call_later(self._budget.delay() + OFFER_JITTER * self._env.random.random(), self._send_offer)
+            self._env.call_later(
+                self._offer_budget.delay() + OFFER_JITTER * self._env.random.random(), self._send_offer
+            )
 
     def _send_offer(self) -> None:
         now = self._env.now()
         during_outage = self._history.received_since(self._outage_start)
         self.offer(entry for entry in during_outage if entry.offered_at < now - OFFER_INTERVAL)
         self._outage_start = math.inf
-        if self._offers and not self._budget.delay():
+        if self._offers and not self._offer_budget.delay():
             entries = list(islice(self._offers.values(), MAX_TAGS))
             for entry in entries:
                 entry.offered_at = now
@@ -126,5 +136,5 @@ class Summaries:
         tags = b"".join(entry.tag for entry in entries)
         now = self._env.now()
         ages = bytes(min(math.ceil(now - entry.published_at), 0xFF) for entry in entries)
-        self._budget.sent(len(tags) + len(ages))
+        self._budget(span_ms).sent(len(tags) + len(ages))
         return wire.MplSummary(span_ms, tags, ages)

@@ -13,6 +13,7 @@ def device(node: int, neighbors: list[int], parent: int | None = None, north: fl
         "leader": 0,
         "parent": parent,
         "children": [],
+        "mode": "tree",
         "repairing": False,
         "counters": {"published": 0, "delivered": 0},
     }
