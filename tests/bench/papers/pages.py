@@ -73,6 +73,8 @@ def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> 
         if name in page.figures:
             parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
     verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
+    if page.only:  # the other figures' claims belong to another block
+        verdicts = [verdict for verdict in verdicts if verdict.verdict != "unmeasured"]
     sources = [source for source, _, _ in evaluation.claims]
     verdicts.sort(key=lambda verdict: sources.index(verdict.figure))
     counts = Counter(verdict.verdict for verdict in verdicts)
