@@ -11,6 +11,7 @@ from typing import Any
 import pyarrow as pa
 
 from roamcast.analysis import stages
+from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io import ingest, splits, warehouse
 from roamcast.analysis.io.filesystem import PathLike, write_atomic
@@ -44,7 +45,8 @@ def analyse_run(
         summaries = [ingest.parse_splits(files, tables, part, max_gap) for part, files in enumerate(partitions)]
         network = stages.build_network(run, ingest.merge_partitions(partitions, summaries, tables, max_gap), tables)
 
-        bucket_count, event_files = stages.plan_buckets(network.ingest, tables)
+        bucket_count = stages.count_buckets(network.ingest)
+        event_files = [(kind, path) for kind in EVENT_FIELDS for path in tables.files(kind)]
         buckets = defaultdict(list)
         for kind, path in event_files:
             for bucket, records in stages.bucket_records(kind, path, bucket_count):
@@ -121,11 +123,13 @@ def _runs_row(run: Run, setting: str, summary: Mapping[str, Any]) -> pa.Table:
         "world": [run.world],
         "setting": [setting],
         "seed": [run.seed],
+        "hosts": [len(run.hosts)],
         "correct": [summary["correct"]],
         "valid": [not run.invalid_because],
     }
     metrics = {key: pa.array([value], pa.float64()) for key, value in summary["numbers"].items()}
-    return pa.table(fixed | dict(_scenario_columns(run.scenario)) | metrics)
+    window = {"run_window": [list(run.window)]}  # shorter than the scenario's if the run was cut short
+    return pa.table(fixed | dict(_scenario_columns(run.scenario)) | window | metrics)
 
 
 def _scenario_columns(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, pa.Array]]:

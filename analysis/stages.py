@@ -1,7 +1,7 @@
 """The stages of one run's analysis, after its records have been parsed (io/ingest.py).
 
 1. `build_network` derives the intervals of hosts, links and subscriptions.
-2. `bucket_records` assigns the records that name an event to buckets, by a hash of the event.
+2. `bucket_records` assigns the records that name an event to buckets, by a hash of the event. On Spark, a shuffle does.
 3. `evaluate_bucket` finds the outcomes of one bucket's events.
 4. `build_result` combines the buckets and adds the per-run measurements.
 
@@ -96,13 +96,9 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     )
 
 
-def plan_buckets(
-    ingest: RecordSummary, tables: RunTables, bucket_records: int = BUCKET_RECORDS
-) -> tuple[int, list[tuple[str, AnyPath]]]:
-    """Return the number of buckets, and the kind and path of each file whose records name events."""
-    counts = {kind: ingest.counts[kind] for kind in EVENT_FIELDS if kind in ingest.counts}
-    files = [(kind, path) for kind in counts for path in tables.files(kind)]
-    return max(1, math.ceil(sum(counts.values()) / bucket_records)), files
+def count_buckets(ingest: RecordSummary, bucket_records: int = BUCKET_RECORDS) -> int:
+    """Return the number of buckets for the records that name an event."""
+    return max(1, math.ceil(sum(ingest.counts.get(kind, 0) for kind in EVENT_FIELDS) / bucket_records))
 
 
 def bucket_records(kind: str, path: AnyPath, buckets: int) -> Iterator[tuple[int, pa.Table]]:

@@ -48,6 +48,7 @@ TABLES = {
             Column("world", "string", "", "the world that it ran in"),
             Column("setting", "string", "", "the label of a study's setting; empty outside studies"),
             Column("seed", "int64", "", "the run's seed"),
+            Column("hosts", "int64", "", "the number of hosts"),
             Column("correct", "bool", "", "no safety property was violated"),
             Column("valid", "bool", "", "the machine kept up with real time, as far as the world needs that"),
         ),

@@ -24,7 +24,7 @@ def write(file: Path) -> None:
         rows = spark.range(0, 1, numPartitions=1).mapInArrow(lambda batches: batches, "id long")
         rows.collect()
         rows.createTempView("sample")
-        spark.sql("SELECT id, avg(id) FROM sample GROUP BY id").toArrow()
+        spark.sql("SELECT id, avg(id) FROM sample GROUP BY id").toPandas()
     assert spark.sparkContext._gateway is not None
     jvm = spark.sparkContext._gateway.proc
     spark.stop()

@@ -1,10 +1,12 @@
-"""The DataFrame plan for a run that is too large for one task. It has two queries, each with one row as its result:
+"""The DataFrame plan for a run that is too large for one task. It has four jobs:
 
-    file splits --mapInArrow: parse--> summaries --applyInArrow: build the network
-    event files --mapInArrow: bucket--> batches --applyInArrow by bucket: evaluate--> totals --applyInArrow: commit
+    1. parse the file splits into the tables of records
+    2. build the network, in one task
+    3. scan the records that name an event, shuffle them by event, and evaluate each partition
+    4. combine the totals and commit, in one task
 
-A row carries whole Arrow tables in a binary column, because shuffling single records costs more than analysing them.
-The network reaches the second query through a file in the warehouse, so that the driver never holds it.
+Only the third job shuffles, and its columns are typed. The network and each task's summary are Python objects, which
+reach later jobs through the run's staging folder, so that the driver never holds them.
 """
 
 from __future__ import annotations
@@ -12,26 +14,25 @@ from __future__ import annotations
 import hashlib
 import pickle
 from collections.abc import Callable, Iterable, Iterator
-from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from functools import lru_cache, reduce
+from typing import Any
 
 import pyarrow as pa
+import pyarrow.compute as pc
+from pyspark import TaskContext
 from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql.types import Row
 
+from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import splits, warehouse
-from roamcast.analysis.io.filesystem import AnyPath, write_atomic
+from roamcast.analysis.io.filesystem import write_atomic
 from roamcast.analysis.io.run import Run
-from roamcast.analysis.spark.session import parallelism
+from roamcast.analysis.io.schema import arrow_schema
+from roamcast.analysis.spark.parquet import read_parquet
 from roamcast.util.stages import PROGRESS, stage
 
-if TYPE_CHECKING:
-    from roamcast.analysis.stages import Network
-
-# Rows are grouped by `key`. A shuffle loses their order, which `position` restores.
-_ROW = "key long, position long, value binary"
-# Spark assigns keys to partitions by hash. With spare partitions, few buckets have to share a task.
-_PARTITIONS_PER_BUCKET = 3
+_FILE_ORDER = [(column, "ascending") for column in ("node", "block", "row")]
 
 
 def analyse_large_run(
@@ -51,100 +52,97 @@ def analyse_large_run(
     """
     inputs = warehouse.begin_analysis(run, tables)
     partitions = splits.partition_files(run.logs, partition_bytes)
-    network_file = tables.staging / "network.pickle"
 
-    def parse(part: int) -> Iterator[tuple[int, Any]]:
+    def parse(part: int) -> dict[str, Any]:
         from roamcast.analysis.io.ingest import parse_splits
         from roamcast.analysis.network import uptime
 
-        yield 0, parse_splits(partitions[part], tables, part, uptime.max_report_gap(run))
+        return {"digest": _save(tables, parse_splits(partitions[part], tables, part, uptime.max_report_gap(run)))}
 
-    def build_network(_: int, summaries: list[Any]) -> Any:
+    def build_network(_: int) -> dict[str, Any]:
         from roamcast.analysis import stages
         from roamcast.analysis.io.ingest import merge_partitions
         from roamcast.analysis.network import uptime
 
+        summaries = [_load(tables, row.digest) for row in parsed]
         ingest = merge_partitions(partitions, summaries, tables, uptime.max_report_gap(run))
-        digest = _save_network(network_file, stages.build_network(run, ingest, tables))
-        return digest, *stages.plan_buckets(ingest, tables, bucket_records or stages.BUCKET_RECORDS)
+        return {
+            "digest": _save(tables, stages.build_network(run, ingest, tables)),
+            "buckets": stages.count_buckets(ingest, bucket_records or stages.BUCKET_RECORDS),
+        }
 
     progress(f"{run.path.name}: reading the records (step 1 of 2)")
     with stage("read the records"):
-        parsed = _map_indices(spark, len(partitions), parse, tasks=len(partitions))
-        digest, bucket_count, event_files = _collect(_apply_to_groups(parsed, build_network, tasks=1))
+        parsed = _run_tasks(spark, len(partitions), parse, "digest string")
+        [network] = _run_tasks(spark, 1, build_network, "digest string, buckets long")
 
-    def assign_buckets(index: int) -> Iterator[tuple[int, Any]]:
+    def evaluate(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         from roamcast.analysis import stages
 
-        kind, path = event_files[index]
-        for bucket, records in stages.bucket_records(kind, path, bucket_count):
-            yield bucket, (kind, records)
+        task = TaskContext.get()
+        assert task is not None
+        records = _split_by_kind(list(batches))
+        result = stages.evaluate_bucket(_load(tables, network.digest), task.partitionId(), records, tables)
+        yield pa.record_batch({"digest": [_save(tables, result)]})
 
-    def evaluate(bucket: int, records: list[Any]) -> Any:
-        from roamcast.analysis import stages
-
-        return stages.evaluate_bucket(_load_network(network_file, digest), bucket, records, tables)
-
-    def commit(_: int, buckets: list[Any]) -> str:
+    def commit(_: int) -> dict[str, Any]:
         from roamcast.analysis import driver, stages
 
-        result = stages.build_result(_load_network(network_file, digest), buckets, tables)
+        result = stages.build_result(
+            _load(tables, network.digest), [_load(tables, row.digest) for row in evaluated], tables
+        )
         driver.commit_result(result, inputs, report=report)
-        return tables.run_id
+        return {"run_id": tables.run_id}
 
     progress(f"{run.path.name}: evaluating the events (step 2 of 2)")
     with stage("evaluate the events"):
-        batches = _map_indices(spark, len(event_files), assign_buckets, tasks=4 * parallelism(spark))
-        totals = _apply_to_groups(batches, evaluate, tasks=_PARTITIONS_PER_BUCKET * bucket_count)
-        if not _apply_to_groups(totals, commit, tasks=1).collect():  # a run without events has no group
-            _map_indices(spark, 1, lambda _: [(0, commit(0, []))], tasks=1).collect()
+        buckets = event_records(spark, tables).repartition(network.buckets, "event")
+        evaluated = buckets.mapInArrow(evaluate, "digest string").collect()
+        _run_tasks(spark, 1, commit, "run_id string")
 
 
-def _map_indices(
-    spark: SparkSession, count: int, function: Callable[[int], Iterable[tuple[int, Any]]], tasks: int
-) -> DataFrame:
-    """Return the keys and values that `function` yields for each index below `count`."""
+def event_records(spark: SparkSession, tables: warehouse.RunTables) -> DataFrame:
+    """Return the records that name an event: `kind`, `event`, the line's `block` and `row`, and all EVENT_FIELDS."""
+
+    def scan(kind: str) -> DataFrame:
+        names = ["event", *EVENT_FIELDS[kind]]
+        records = read_parquet(spark, [tables], kind, pa.schema(map(arrow_schema(kind).field, ["line", *names])))
+        return records.selectExpr(f"'{kind}' AS kind", "line.*", *(f"`{name}`" for name in names))
+
+    kinds = [kind for kind in EVENT_FIELDS if kind == "published" or tables.files(kind)]
+    return reduce(lambda left, right: left.unionByName(right, allowMissingColumns=True), map(scan, kinds))
+
+
+def _split_by_kind(batches: list[pa.RecordBatch]) -> Iterator[tuple[str, pa.Table]]:
+    """Yield the rows of `event_records` by kind, in the order of their files, which a shuffle loses."""
+    if batches:
+        records = pa.Table.from_batches(batches).sort_by(_FILE_ORDER)
+        for kind in pc.unique(records["kind"]).to_pylist():
+            yield kind, event_columns(records, kind).filter(pc.equal(records["kind"], kind))
+
+
+def _run_tasks(spark: SparkSession, count: int, function: Callable[[int], dict[str, Any]], schema: str) -> list[Row]:
+    """Call `function` with each index below `count`, in a task of its own. Return the rows in that order."""
 
     def apply(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         for index in (index for batch in batches for index in batch["id"].to_pylist()):
-            for position, (key, value) in enumerate(function(index), start=index << 32):
-                yield _row(key, position, value)
+            yield pa.RecordBatch.from_pylist([function(index)])
 
-    return spark.range(0, count, numPartitions=max(1, min(tasks, count))).mapInArrow(apply, _ROW)
-
-
-def _apply_to_groups(rows: DataFrame, function: Callable[[int, list[Any]], Any], tasks: int) -> DataFrame:
-    """Call `function` with each key and its values. Return the results under the key 0, in the order of their keys."""
-
-    def apply(group: pa.Table) -> pa.Table:
-        key = group["key"][0].as_py()
-        order = group["position"].to_numpy().argsort()
-        values = [pickle.loads(group["value"][row].as_buffer()) for row in order]
-        return pa.Table.from_batches([_row(0, key, function(key, values))])
-
-    # Without an explicit number, adaptive execution would merge these partitions, which are small but costly.
-    return rows.repartition(tasks, "key").groupBy("key").applyInArrow(apply, _ROW)
+    return spark.range(0, count, numPartitions=count).mapInArrow(apply, schema).collect()
 
 
-def _row(key: int, position: int, value: object) -> pa.RecordBatch:
-    return pa.record_batch({"key": [key], "position": [position], "value": [pickle.dumps(value, protocol=5)]})
+def _save(tables: warehouse.RunTables, value: object) -> str:
+    """Write an object into the staging folder, and return its digest."""
+    content = pickle.dumps(value, protocol=5)
+    digest = hashlib.sha256(content).hexdigest()
+    write_atomic(tables.staging / digest, content)
+    return digest
 
 
-def _collect(rows: DataFrame) -> Any:
-    [row] = rows.collect()
-    return pickle.loads(row["value"])
-
-
-def _save_network(path: AnyPath, network: Network) -> str:
-    content = pickle.dumps(network, protocol=5)
-    write_atomic(path, content)
-    return hashlib.sha256(content).hexdigest()
-
-
-@lru_cache(maxsize=1)  # a worker evaluates many buckets of the same run
-def _load_network(path: AnyPath, digest: str) -> Network:
+@lru_cache(maxsize=1)  # a worker evaluates many buckets against the same network
+def _load(tables: warehouse.RunTables, digest: str) -> Any:
+    path = tables.staging / digest
     content = path.read_bytes()
     if hashlib.sha256(content).hexdigest() != digest:  # unpickling can run code, and others may write to a warehouse
         raise AnalysisError(f"{path}: changed during the analysis; analyse a run with one command at a time")
-    network: Network = pickle.loads(content)
-    return network
+    return pickle.loads(content)

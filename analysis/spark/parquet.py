@@ -10,7 +10,16 @@ from pyspark.sql.pandas.types import from_arrow_schema
 
 from roamcast.analysis.io.filesystem import RemotePath, to_spark
 from roamcast.analysis.io.warehouse import RunTables, read_batches
+from roamcast.analysis.spark import versions
 from roamcast.analysis.spark.session import parallelism
+
+
+def from_arrow(spark: SparkSession, table: pa.Table) -> DataFrame:
+    """Return a small table as a DataFrame."""
+    if versions.is_spark_4():
+        return spark.createDataFrame(table)
+    frame = spark.createDataFrame(table.to_pylist(), from_arrow_schema(table.schema))
+    return frame if len(table) else frame.limit(0)  # tells the optimizer that there is nothing to scan
 
 
 def read_parquet(spark: SparkSession, partitions: Iterable[RunTables], table: str, columns: pa.Schema) -> DataFrame:
@@ -18,7 +27,7 @@ def read_parquet(spark: SparkSession, partitions: Iterable[RunTables], table: st
     schema = columns.insert(0, pa.field("run_id", pa.string()))
     files = [(tables.run_id, path) for tables in partitions for path in tables.files(table)]
     if not files:
-        return spark.createDataFrame(schema.empty_table())
+        return from_arrow(spark, schema.empty_table())
     if not any(isinstance(path, RemotePath) for _, path in files):
         # The files hold run_id themselves. This option turns off partition discovery, which needs a single root.
         reader = spark.read.schema(from_arrow_schema(schema)).option("recursiveFileLookup", True)

@@ -17,7 +17,6 @@ from uuid import uuid4
 
 import pyarrow as pa
 from pyspark.sql import DataFrame, SparkSession
-from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.pandas.types import from_arrow_schema, to_arrow_schema
 from pyspark.sql.types import StructType
 
@@ -26,6 +25,13 @@ from roamcast.analysis.captures.airtime import DefaultRates
 from roamcast.analysis.captures.datagrams import Secrets
 from roamcast.analysis.captures.files import Capture, capture_name, list_captures
 from roamcast.analysis.io.filesystem import as_path
+from roamcast.analysis.spark import versions
+
+try:
+    from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
+except ImportError:
+    versions.require("reading captures")
+    raise
 
 MIN_PARTITION_BYTES = 4 << 20
 _registered: weakref.WeakSet[SparkSession] = weakref.WeakSet()

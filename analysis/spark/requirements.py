@@ -1,4 +1,4 @@
-"""Checks that a Spark deployment is usable. They need no PySpark, so commands make them before a long simulation."""
+"""Checks that a Spark deployment is usable. They start no Spark, so commands make them before a long simulation."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import re
 import socket
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.spark import versions
 
 CONNECT_PORT = 15002  # Spark Connect's default
 CONNECT_TIMEOUT = 5.0  # s; Spark itself would retry silently for minutes
@@ -21,6 +22,7 @@ def check(master: str | None = None, remote: str | None = None) -> None:
     if master is not None and remote is not None:
         raise AnalysisError("give `master=` or `remote=`, not both")
     if remote is not None:
+        versions.require("Spark Connect")
         if not (url := _REMOTE.fullmatch(remote)):
             address = remote.partition(";")[0]  # the parameters may hold a token
             raise AnalysisError(f"{address!r} is not a Spark Connect URL; give sc://HOST or sc://HOST:PORT")
@@ -31,6 +33,8 @@ def check(master: str | None = None, remote: str | None = None) -> None:
             f"{master!r} is not a Spark master; give spark://HOST:PORT, local[N], yarn or k8s://HOST:PORT, "
             "or use `remote=` for sc://HOST"
         )
+    versions.require()
+    versions.check_spark_home()
     _check_localhost()
     if master is not None and master.startswith("spark://"):
         _check_listening("Spark master", "`master=`", master.removeprefix("spark://").split(","))

@@ -20,11 +20,10 @@ from typing import Any, cast
 from py4j.protocol import Py4JError, Py4JJavaError
 from pyspark import SparkContext
 from pyspark.errors import AnalysisException, PySparkException
-from pyspark.logger import PySparkLogger
 from pyspark.sql import SparkSession
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import launch, requirements
+from roamcast.analysis.spark import launch, requirements, versions
 from roamcast.util.stages import PROGRESS
 
 CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the number of cores
@@ -48,14 +47,14 @@ def get_session(
     all). Raises AnalysisError if the server is unreachable, Spark cannot start, or it already runs on another master.
     """
     if spark is not None:
-        return spark
+        return _supported(spark)
     with _lock:
         if remote is None and (spark := _current_session()) is not None:
             current = "Spark Connect" if is_connect(spark) else spark.sparkContext.master
             if master not in (None, current):
                 requirements.check(master)
                 raise AnalysisError(f"this process already uses {current}; stop that session to use {master}")
-            return spark
+            return _supported(spark)
         if master is None:
             remote = remote or os.environ.get("SPARK_REMOTE")
         requirements.check(master, remote)
@@ -77,6 +76,12 @@ def parallelism(spark: SparkSession) -> int:
     if is_connect(spark):
         return int(spark.conf.get("spark.default.parallelism", None) or CONNECT_PARALLELISM)
     return spark.sparkContext.defaultParallelism
+
+
+def _supported(spark: SparkSession) -> SparkSession:
+    if is_connect(spark):
+        versions.require("Spark Connect")
+    return spark
 
 
 def _current_session() -> SparkSession | None:
@@ -108,9 +113,10 @@ def _connect(url: str) -> SparkSession:
         spark = SparkSession.builder.remote(url).create()
         spark.client.set_retry_policies([DefaultPolicy(max_retries=CONNECT_RETRIES)])
         try:
+            versions.require("Spark Connect", server=spark.version)
             for key, value in launch.SQL_SETTINGS.items():
                 spark.conf.set(key, value)
-        except PySparkException:  # later calls must not find this session
+        except (PySparkException, AnalysisError):  # later calls must not find this session
             spark.client.set_retry_policies([])
             spark.stop()
             if not _connections:
@@ -203,8 +209,11 @@ def translate_errors() -> Iterator[None]:
     def drop(record: logging.LogRecord) -> bool:
         return False
 
-    # PySpark logs a failed query with its Java stack trace, besides raising the error.
-    loggers = [PySparkLogger.getLogger(f"{kind}QueryContextLogger") for kind in ("SQL", "DataFrame")]
+    loggers = []
+    if versions.is_spark_4():  # which logs a failed query with its Java stack trace, besides raising the error
+        from pyspark.logger import PySparkLogger
+
+        loggers = [PySparkLogger.getLogger(f"{kind}QueryContextLogger") for kind in ("SQL", "DataFrame")]
     for logger in loggers:
         logger.addFilter(drop)
     try:

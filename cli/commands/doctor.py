@@ -111,6 +111,8 @@ def _check_analysis() -> list[str]:
         requirements.check()
     except AnalysisError as error:
         problems.append(str(error))
+    except ModuleNotFoundError:
+        problems.append("PySpark is not installed; in the checkout, run pip install '.[lab]'")
     return problems
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from roamcast import analysis, topologies
+from roamcast.analysis.spark import versions
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.topologies import ScenarioError, inheritance, loader
@@ -107,6 +108,7 @@ def run(
         RoamcastError: The scenario is invalid, `out` cannot be used, the world cannot start, or the analysis failed.
     """
     resolved = _resolve(scenario)
+    versions.require()
     if seeds is None:
         if resolved.run.world == "sim" and spark is None:
             start_spark(master, remote)
@@ -195,6 +197,7 @@ def sweep(
     """
     from roamcast.emulation.studies import study as sweeps
 
+    versions.require()
     if not isinstance(study, studies.Study):
         given = {"grid": grid, "settings": settings, "seeds": None if seeds is None else _seeds_text(seeds)}
         tables = _plain({key: value for key, value in given.items() if value is not None})
