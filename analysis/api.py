@@ -19,6 +19,7 @@ from roamcast.analysis.metrics.registry import BY_KEY, require_metric
 from roamcast.analysis.report import line_styles
 from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.analysis.report.text import Summary, format_estimate
+from roamcast.analysis.spark import versions
 from roamcast.analysis.stats import compare, groups
 from roamcast.analysis.stats.confidence import estimate
 from roamcast.diagnostics import Diagnostic
@@ -213,9 +214,12 @@ class Results:
         """Return a table, a view or the records of one kind as a Spark DataFrame, with the column `run_id`."""
         return self._query(lambda views: views.table(name))
 
-    def sql(self, query: str) -> DataFrame:
-        """Return the result of a Spark SQL query over the tables and views. Use `.toPandas()` or `.show()` on it."""
-        return self._query(lambda views: views.sql(query))
+    def sql(self, query: str, views: Mapping[str, str] = {}) -> DataFrame:
+        """Return the result of a Spark SQL query over the tables and views. Use `.toPandas()` or `.show()` on it.
+
+        `views` adds or replaces views for this query, as SQL by name. Views that build on a replaced one follow it.
+        """
+        return self._query(lambda shipped: (shipped.replace(views) if views else shipped).sql(query))
 
     def delivery(self, by: Keys = (), metrics: Keys = ("ratio", "ratio_all")) -> pd.DataFrame:
         """Return the delivery ratios, with a row for each combination of the keys `by` (default: each setting).
@@ -383,10 +387,10 @@ class Results:
         return groups.group_runs(self.runs, groups.factors(self.runs))
 
     def _query(self, action: Callable[[Views], T]) -> T:
+        spark = self.spark  # checks PySpark's version before the imports
         from roamcast.analysis.spark.session import running_jobs
         from roamcast.analysis.sql.views import Views
 
-        spark = self.spark
         if self._views is None or self._views.spark is not spark:
             self._views = Views(spark, self.runs)
         with running_jobs(spark):
@@ -408,6 +412,7 @@ def _distinct_runs(sources: Mapping[AnyPath, Sequence[RunSummary]]) -> list[RunS
 
 
 def _session(spark: SparkSession | None, master: str | None, remote: str | None) -> SparkSession:
+    versions.require()
     from roamcast.analysis.spark.session import get_session
 
     return get_session(spark, master, remote)

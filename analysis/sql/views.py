@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 
 import pyarrow as pa
@@ -13,9 +13,9 @@ from pyspark.sql import DataFrame, SparkSession
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, records
 from roamcast.analysis.io.schema import TABLES, arrow_schema
-from roamcast.analysis.spark.parquet import read_parquet
+from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
-from roamcast.analysis.sql import VIEWS
+from roamcast.analysis.sql import VIEWS, functions
 
 CAPTURE_VIEWS = ("frames", "airtime")
 NAMES = (*TABLES, *VIEWS, "bins", *CAPTURE_VIEWS)  # besides the kinds of records
@@ -25,10 +25,15 @@ _COMMENT_OR_STRING = re.compile(r"--[^\n]*|/\*.*?\*/|'[^']*'", re.DOTALL)
 class Views:
     """Builds each DataFrame when it is first needed, because that lists the files of every run."""
 
-    def __init__(self, spark: SparkSession, runs: Sequence[catalog.RunSummary]) -> None:
+    def __init__(self, spark: SparkSession, runs: Sequence[catalog.RunSummary], custom: Mapping[str, str] = {}) -> None:
         self.spark = spark
         self._runs = runs
         self._frames: dict[str, DataFrame] = {}
+        self._custom = {name.lower(): query for name, query in custom.items()}
+
+    def replace(self, custom: Mapping[str, str]) -> Views:
+        """Return these views with the user's own, as SQL by name. In a definition, its own name means the original."""
+        return Views(self.spark, self._runs, custom)
 
     def table(self, name: str) -> DataFrame:
         """Return a table, a view or the records of one kind. Raises AnalysisError."""
@@ -39,15 +44,19 @@ class Views:
     def sql(self, query: str) -> DataFrame:
         """Return the result of a query, which stays bound to these runs. Raises AnalysisError or Spark's errors."""
         query = query.strip().rstrip(";")
-        known = [*NAMES, *records.schemas()]
+        known = list(dict.fromkeys([*NAMES, *records.schemas(), *self._custom]))
         code = _COMMENT_OR_STRING.sub(" ", query).replace("`", "").lower().strip()
         if code.split() == ["show", "tables"]:
-            return self.spark.createDataFrame(pa.table({"name": known}))
+            return from_arrow(self.spark, pa.table({"name": known}))
         names = re.findall(r"\b(?:from|join|desc|describe|table)(?=[\s(]+(\w+))", code)
-        frames = {name: self.table(name) for name in names if name in known}
-        for name in re.findall(r",\s*(\w+)", code.partition("from")[2]):  # a joined table, or merely a column
+        subqueries = re.findall(r"(\w+)\s+as\s*\(", code)  # of a WITH clause; they may hide a table, or read it
+        listed = re.findall(r",\s*(\w+)", code.partition("from")[2])  # joined tables, or merely columns
+        frames = {name: self.table(name) for name in names if name in known and name not in subqueries}
+        for name in subqueries + listed:
             with suppress(AnalysisError):
                 frames[name] = self.table(name)
+        if "filter_matches" in code:
+            functions.register(self.spark)
         if not is_connect(self.spark) or not frames or code.startswith(("desc", "explain")):
             try:
                 with ExitStack() as stack:
@@ -56,7 +65,7 @@ class Views:
                         stack.callback(self.spark.catalog.dropTempView, name)
                     return self.spark.sql(query)
             except AnalysisException as error:
-                if error.getCondition() != "TEMP_TABLE_OR_VIEW_ALREADY_EXISTS":
+                if "[TEMP_TABLE_OR_VIEW_ALREADY_EXISTS]" not in str(error):
                     raise
         # Either the caller has a view of the same name, or Spark Connect would look up the views again at each action.
         # A WITH clause avoids both problems, but shifts the positions in error messages.
@@ -67,15 +76,18 @@ class Views:
         return result
 
     def _build(self, name: str) -> DataFrame:
+        if name in self._custom:
+            others = {other: query for other, query in self._custom.items() if other != name}
+            return self.replace(others).sql(self._custom[name])
         if name in VIEWS:
             return self.sql(VIEWS[name])
         if name == "runs":
-            return self.spark.createDataFrame(catalog.runs_table(self._runs))
+            return from_arrow(self.spark, catalog.runs_table(self._runs))
         if name == "bins":
             from roamcast.analysis.sql.bins import bins_table
 
             edges = [edge for run in self._runs for edge in run.keys["run.window"]]
-            return self.spark.createDataFrame(bins_table(min(edges), max(edges)))
+            return from_arrow(self.spark, bins_table(min(edges), max(edges)))
         if name in CAPTURE_VIEWS:
             from roamcast.analysis.captures import tables
 

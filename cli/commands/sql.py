@@ -8,9 +8,11 @@ import json
 import sys
 from collections.abc import Sequence
 from numbers import Number
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.console import has_reader, info, print_lines, warn
+from roamcast.cli.errors import UserError
 from roamcast.cli.results import SelectionArguments, add_selection, load
 
 if TYPE_CHECKING:
@@ -23,6 +25,7 @@ MAX_ROWS = 1000  # in the format `table`
 class Arguments(SelectionArguments):
     query: str
     format: str
+    view: list[Path]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -33,15 +36,27 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         default="table",
         help=f"an aligned table of at most {MAX_ROWS} rows (default), or all rows as CSV or JSON Lines",
     )
+    parser.add_argument(
+        "--view",
+        type=Path,
+        action="append",
+        default=[],
+        metavar="NAME.sql",
+        help="add the query in this file as the view NAME, or replace the shipped one; may be repeated",
+    )
     add_selection(parser)
     parser.add_argument("query", metavar="QUERY", help="a query in Spark SQL, or - to read it from standard input")
 
 
 def run(args: Arguments) -> int:
+    from roamcast.analysis.spark import versions
+
+    versions.require()
     from roamcast.analysis.spark.session import running_jobs
 
+    views = {path.stem: _read_view(path) for path in args.view}
     results = load(args, args.paths)
-    frame = results.sql(sys.stdin.read() if args.query == "-" else args.query)
+    frame = results.sql(sys.stdin.read() if args.query == "-" else args.query, views)
     with running_jobs(results.spark):
         if args.format == "table":
             _print_table(frame.columns, frame.take(MAX_ROWS + 1))
@@ -52,6 +67,15 @@ def run(args: Arguments) -> int:
     for warning in results.warnings:
         warn(warning)
     return 0
+
+
+def _read_view(path: Path) -> str:
+    if not path.stem.isidentifier():
+        raise UserError(f"{path}: the file's name becomes the view's; use only letters, digits and underscores")
+    try:
+        return path.read_text(encoding="utf-8-sig", errors="replace")
+    except OSError as error:
+        raise UserError(f"{path}: {error.strerror}; give a file with one SQL query") from None
 
 
 def _print_table(names: Sequence[str], rows: Sequence[Sequence[object]]) -> None:

@@ -119,6 +119,8 @@ def test_a_standalone_cluster_with_spark_submit_and_with_master(expected, tmp_pa
 
 def test_the_api_over_spark_connect(expected, remote, tmp_path):
     progress = """
+assert results.table("delivery_ratio").first().expected == results.runs[0].metrics["expected"]
+
 import logging, time
 from roamcast.analysis.spark.session import PROGRESS, running_jobs
 

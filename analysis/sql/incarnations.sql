@@ -1,0 +1,19 @@
+-- From the records: when each node was `up` and went `down` (s). The end is infinite if none was recorded.
+WITH world AS (
+    SELECT run_id, host, line, epoch, t AS up, NULL AS down FROM host_up
+    UNION ALL SELECT run_id, host, line, NULL, NULL, t FROM host_down
+),
+changes AS (  -- only the world knows of crashes, and a field run has no world
+    SELECT run_id, host AS node, last(epoch) IGNORE NULLS OVER (PARTITION BY run_id, host ORDER BY line) AS epoch, up, down
+    FROM world
+    UNION ALL SELECT run_id, node, epoch, t, NULL FROM node_started
+    UNION ALL SELECT run_id, node, epoch, NULL, t FROM node_stopped
+),
+recorded AS (
+    SELECT run_id, node, epoch, min(up) AS up, max(down) AS down FROM changes GROUP BY ALL
+)
+SELECT
+    run_id, node, epoch, up,
+    least(down, lead(up) OVER (PARTITION BY run_id, node ORDER BY up, epoch), double('inf')) AS down
+FROM recorded
+WHERE up IS NOT NULL
