@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import sys
+from itertools import islice
 
 import pytest
 import trio
@@ -181,7 +182,7 @@ def test_retained_values_wait_for_a_slow_reader_and_a_full_store_names_its_drops
             topics = [reader.receive(WAIT).retain]
             writer.publish({"topic": "live"})
             writer.publish({"topic": "109"}, b"newer", retain=True)
-            events = [reader.receive(WAIT) for _ in range(110 - len(dropped))]
+            events = list(islice(iter(lambda: reader.receive(WAIT), None), 110 - len(dropped)))
             topics += [event.attributes["topic"] for event in events]
             assert dropped + topics == [*map(str, range(110)), "live"]
             assert events[-2].payload == b"newer"
