@@ -146,6 +146,9 @@ class _Direct:
     ) -> None:
         self._world.send_directly(self._node, to, message)
 
+    def is_busy(self) -> bool:
+        return False
+
     def was_quiet(self) -> bool:
         return True
 

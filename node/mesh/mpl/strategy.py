@@ -6,11 +6,11 @@ import math
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.mesh.base import MeshStrategy
+from roamcast.node.mesh.base import LATE_AFTER, MeshStrategy
 from roamcast.node.mesh.event import Event
 from roamcast.node.mesh.mpl.history import History, split_tags, tag_of
 from roamcast.node.mesh.mpl.requests import Requests
-from roamcast.node.mesh.mpl.summaries import AGE_ERROR, SETTLING_TIME, Summaries
+from roamcast.node.mesh.mpl.summaries import SETTLING_TIME, Summaries
 from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import Peer
@@ -18,6 +18,7 @@ from roamcast.node.types import Peer
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
 UNICAST_HOLD = 30.0  # s after an event that exceeds a datagram, for which unicasts need a current neighbor table
+RESTART_MARGIN = 1.0  # s by which an age can be too low, since it leaves out queues and retransmissions
 REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
 
@@ -73,13 +74,12 @@ class Mpl(MeshStrategy):
             self._repair_overheard(event)
 
     def _deliver_received(self, event: Event, header: Header) -> None:
-        if event.published_at <= self._started_at + (AGE_ERROR if header.is_repair else 0.0):
+        is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
+        if event.published_at <= self._started_at + (RESTART_MARGIN if is_late else 0.0):
             # The previous incarnation may have delivered the event, so date it before all subscriptions.
-            self._deliver_locally(event.message, event.published_at - AGE_ERROR)
-        elif header.is_repair:
-            self._deliver_locally(event.message, event.published_at)
+            self._deliver_locally(event.message, event.published_at - RESTART_MARGIN)
         else:
-            super()._deliver_received(event, header)
+            self._deliver_locally(event.message, event.published_at if is_late else None)
 
     def _broadcast(self, events: list[Event], is_repair: bool) -> None:
         self._broadcast_together(events, Header(is_repair))

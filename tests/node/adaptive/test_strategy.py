@@ -204,6 +204,10 @@ def check_history(seed, monkeypatch):
     pytest.fail(f"seed {seed} lost {network.missing()}")
 
 
+def test_a_repair_that_was_long_retransmitted_is_not_delivered_again_after_a_restart(monkeypatch):
+    check_history(632, monkeypatch)
+
+
 @pytest.mark.parametrize(
     "histories", [3, pytest.param(100, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.slow)]
 )
