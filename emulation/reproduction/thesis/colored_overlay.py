@@ -85,9 +85,6 @@ class Broker(OverlayEndpoint):
     def heard_at(self, node: NodeId) -> float:
         return self.now()
 
-    def is_fading(self, node: NodeId) -> bool:
-        return False
-
     def etx(self, node: NodeId) -> float:
         return 1.0
 
@@ -145,6 +142,9 @@ class _Direct:
         tries: int = 1,
     ) -> None:
         self._world.send_directly(self._node, to, message)
+
+    def is_busy(self) -> bool:
+        return False
 
     def is_busy(self) -> bool:
         return False
