@@ -146,9 +146,6 @@ class _Direct:
     def is_busy(self) -> bool:
         return False
 
-    def is_busy(self) -> bool:
-        return False
-
     def was_quiet(self) -> bool:
         return True
 
