@@ -92,7 +92,22 @@ def check(study: Study, keep: str = "tables") -> list[str]:
         matches = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
         hint = f'did you mean "{matches[0]}"?' if matches else "docs/reference/metrics.md lists them by their keys"
         raise ScenarioError.at(study.path, "stop.metric", f"{show(study.stop.metric)}, which is not a metric", hint)
-    return list(_setting_warnings(study, keep))
+    return [*_setting_warnings(study, keep), *_strategy_warnings(study)]
+
+
+def _strategy_warnings(study: Study) -> Iterator[str]:
+    """Yield a warning if a protocol of the tree changes the default strategy in only some settings."""
+    nodes = {setting.label: setting.scenario.node for setting in study.settings}
+    implied = {
+        node.strategy: label
+        for label, node in nodes.items()
+        if node.model_fields_set.isdisjoint({"strategy", "preset"})
+    }
+    if len(implied) > 1:
+        yield (
+            f"node.strategy: the setting {show(implied['subscription'])} uses the tree alone, while "
+            f'{show(implied["adaptive"])} also broadcasts; to compare only trees, set node.strategy = "subscription"'
+        )
 
 
 def _setting_warnings(study: Study, keep: str) -> Iterator[str]:

@@ -374,7 +374,8 @@ def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> It
             for name, default in preset.items()
         )
         yield f"node.preset = {quote(values['preset'])}: {', '.join(settings)}"
-    elif "strategy" not in given and (chosen := [name for name in TREE_PROTOCOL_KEYS if name in given]):
+    chosen = ["preset"] if preset else [name for name in TREE_PROTOCOL_KEYS if name in given]
+    if chosen and "strategy" not in given:
         yield f'node.strategy = "subscription", the tree alone, because node.{chosen[0]} is set'
 
 

@@ -9,6 +9,7 @@ import pytest
 import tomli_w
 
 from roamcast import topologies
+from roamcast.emulation.studies.study import check
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.schema import config
@@ -101,6 +102,13 @@ def test_choosing_a_protocol_never_brings_switching(tmp_path, first, changes, st
     nodes = [topologies.load(path, overrides).node for path in (original, saved)]
     nodes.append(settings.parse(tmp_path / "node.toml", {"node": first | changes}).config)
     assert [node.strategy for node in nodes] == [strategy] * 3
+
+
+@pytest.mark.parametrize(("baseline", "warnings"), [("", 1), ('node.strategy = "subscription"', 0)])
+def test_a_sweep_warns_if_only_its_baseline_would_switch(tmp_path, baseline, warnings):
+    tables = f'[[settings]]\nlabel = "a"\n{baseline}\n[[settings]]\nlabel = "b"\nnode.reconcile = "informed"'
+    study = write_study(tmp_path, STUDY.partition("[grid]")[0] + tables, BASE)
+    assert sum("also broadcasts" in warning for warning in check(study, "tables")) == warnings
 
 
 def test_a_sweep_varies_the_preset_and_keeps_the_keys_of_its_base(tmp_path):
