@@ -151,7 +151,7 @@ def build_result(network: Network, buckets: Sequence[BucketResult], tables: RunT
         run=run,
         tables=tables,
         ingest=ingest,
-        breakdown=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window),
+        breakdown=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window, run.grace),
         violations=totals.safety.violations(),
         order=order,
         sent=sent,

@@ -90,7 +90,10 @@ def test_a_sweep_keeps_tables_and_on_request_records_and_captures(calm, tmp_path
     moved = roamcast.load((tmp_path / "out").rename(tmp_path / "moved"))
     assert moved.summary()["bytes"] == results.summary()["bytes"]
     assert len(moved.to_pandas("published")) > 0
-    assert moved.sql("SELECT airtime FROM airtime JOIN runs USING (run_id) WHERE type = 'HELLO'").first()[0] > 0
+    assert (
+        moved.sql("SELECT first_attempt_airtime FROM airtime JOIN runs USING (run_id) WHERE type = 'HELLO'").first()[0]
+        > 0
+    )
 
 
 def test_a_bare_number_of_seeds_is_ambiguous(calm):

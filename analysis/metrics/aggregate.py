@@ -69,13 +69,13 @@ def partial_counts(outcomes: pa.Table, window: tuple[float, float]) -> dict[str,
     return groups | {"flows": flows.samples(outcomes)}
 
 
-def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, float]) -> Breakdown:
-    """Combine one or more results of `partial_counts`. `window` is the measurement window (s)."""
+def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, float], grace: float = 0.0) -> Breakdown:
+    """Combine one or more results of `partial_counts`, given the run's measurement `window` and `grace` (s)."""
     frames = {name: _merge(name, [part[name] for part in parts]) for name in _GROUP_KEYS}
     for name in ("reasons", "hops"):
         frames[name] = frames[name].dropna(subset=_GROUP_KEYS[name])
     samples = pa.concat_tables(part["flows"] for part in parts)
-    return Breakdown(**frames, flows=flows.flow_facts(samples, window), bin_width=bin_width(window))
+    return Breakdown(**frames, flows=flows.flow_facts(samples, window, grace), bin_width=bin_width(window))
 
 
 def by_class(outcomes: pa.Table, window: tuple[float, float]) -> pd.DataFrame:

@@ -20,8 +20,11 @@ def samples(outcomes: pa.Table) -> pa.Table:
     return columns.filter(pc.and_not(outcomes["in_time"], outcomes["local"]))
 
 
-def flow_facts(deliveries: pa.Table, window: tuple[float, float]) -> Flows:
-    """Measure the `samples` of a whole run, in any order. `window` is the measurement window (s)."""
+def flow_facts(deliveries: pa.Table, window: tuple[float, float], grace: float) -> Flows:
+    """Measure the `samples` of a whole run, in any order.
+
+    `window` is the measurement window (s). No delivery counts before the first subscriptions are `grace` s old.
+    """
     start, end = window
     rows = deliveries.to_pandas(strings_to_categorical=True).sort_values(["published", "latency"])
     counted = rows[~rows["node_down"]]
@@ -34,5 +37,5 @@ def flow_facts(deliveries: pa.Table, window: tuple[float, float]) -> Flows:
         stretch=float((direct["hops"] / direct["distance"]).mean()),
         # With both edges of the window, a periodic source would exceed its own rate.
         payload=int(rows.loc[rows["published"] < end, "payload"].sum()),
-        seconds=end - start,
+        seconds=max(end - max(start, grace), 0.0),
     )

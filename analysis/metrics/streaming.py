@@ -143,7 +143,7 @@ class MetricsCollector:
         facts: list[object] = [
             aggregate.delivery_facts(aggregate.class_totals(classes, "counted"), radio_known=True),
             aggregate.all_pairs(classes),
-            flows.flow_facts(flows.samples(outcomes), self._window),
+            flows.flow_facts(flows.samples(outcomes), self._window, self._run.grace),
             measure_churn(self._intervals.uptime, self._intervals.contacts, len(self._scenario.names), self._window),
             Safety(**{name: totals.safety.counts[name] for name in PROPERTIES}),
             sent,

@@ -77,6 +77,8 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
 
     Also returns warnings about settings without a partner, and about confounding keys. Raises AnalysisError.
     """
+    if not by and all(run.has_label for run in runs) and len({run.value("label") for run in runs}) > 1:
+        by = ["label"] if factors(runs, ["label"]) else []  # a study's settings, at each point of its grid
     keys = by or factors(runs)
     if not keys:
         if len(runs) == 2:

@@ -47,6 +47,12 @@ def test_the_messages_of_the_one_are_delivered(tmp_path):
     assert codes(topologies.load(directory / "scenario.toml")) == ["oversized-event"]
 
 
+def test_goodput_leaves_out_the_grace_of_the_first_subscriptions():
+    assert measure("flow.toml", {"run.warm_up": 0, "run.grace": 15})["numbers"]["goodput"] == pytest.approx(
+        4 * 512 * 8, rel=0.02
+    )
+
+
 def test_a_constant_bit_rate_flow_has_the_usual_metrics():
     numbers = measure("flow.toml")["numbers"]
     assert numbers["goodput"] == 4 * 512 * 8
