@@ -55,8 +55,9 @@ def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reaso
 
 
 def set_up(node: int, **values) -> list[dict]:
+    config = NodeConfig(**{"strategy": "subscription"} | values)
     incarnation = node_records(node, 1 - node, until=15)
-    recorded = [{"key": key, "value": value} for key, value in shared_settings(asdict(NodeConfig(**values))).items()]
+    recorded = [{"key": key, "value": value} for key, value in shared_settings(asdict(config)).items()]
     return [incarnation[0], record(0, node, "settings", shared=recorded), *incarnation[1:]]
 
 
