@@ -48,6 +48,7 @@ from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.outages import Outages
+from roamcast.node.routing.overhearing import Overhearing
 from roamcast.node.routing.propagation import MERGE_WINDOW, PropagatingStrategy
 from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
@@ -135,6 +136,7 @@ class Broker:
         self.sessions = Sessions(
             endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.signatures
         )
+        self.overhearing = self._create_overhearing(core.seen)
 
         self._injector: Injector | None = None
         core.add(self.settings_check, self.sessions, self.outages, self.optimizer, self.make_before_break)
@@ -192,6 +194,13 @@ class Broker:
         assert isinstance(tree, Maodv), "required by config.toml"
         assert exchange is not None, "required by config.toml"
         return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
+
+    def _create_overhearing(self, seen: SeenEvents) -> Overhearing | None:
+        if not self.config.is_active("overhearing"):
+            return None
+        overhearing = Overhearing(self.endpoint, seen, self._deliver_overheard)
+        self.links.on_overheard = partial(self._overheard, overhearing)
+        return overhearing
 
     def _register_handlers(self) -> None:
         """Merge the handlers of the messages that radio neighbors send outside the channels."""
@@ -429,8 +438,27 @@ class Broker:
         if subscribed_by is not None and not self.clients.was_subscribed(client, event.attributes, subscribed_by):
             self.clients.report_tombstone(client, event)
             return False
+        if self.overhearing and self.overhearing.was_delivered(event, published_at) and not options_of(event).key:
+            return False
         self.clients.deliver(client, untagged(event), recovered=published_at is not None)
         return True
+
+    def _overheard(self, overhearing: Overhearing, sender: NodeId, message: wire.Message) -> None:
+        now = self.endpoint.env.now()
+        event, age = (message.event, message.age) if type(message) is wire.Late else (message, 0)
+        if type(event) is not wire.Event or not self.clients.has_subscriber(event.attributes, now):
+            return
+        if options_of(event).key:  # carrying brings retained events to every node
+            return
+        if overhearing.is_new(event) and (self.signatures is None or self.signatures.verify(message, sender)):
+            overhearing.hold(event, now - age / 1000)
+
+    def _deliver_overheard(self, event: wire.Event, published_at: float) -> None:
+        if self.signatures is not None:
+            published_at = self.signatures.clamp_publication_time(published_at)
+        for client in self.clients.subscribers(event.attributes, published_at):
+            if self._is_due(client, event, published_at):
+                self.clients.deliver(client, event, recovered=True)
 
     # ---- lifetimes, carried events and retained values -------------------------------------------------------------
     def _observe(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:

@@ -48,6 +48,7 @@ REASSEMBLY_BYTES = 12 << 20  # of incomplete messages on all links, above which 
 SEGMENT_OVERHEAD = 200  # bytes that each queued segment adds to that total
 
 # Events. The setting `cache_bytes` limits the event store.
+OVERHEARD_BYTES = 256 << 10  # overheard events that wait for the tree's copy
 SEEN_SOURCES = 4096  # publishers in the duplicate filter
 SEEN_EVENTS = 1 << 23  # two bytes each, for all publishers together
 

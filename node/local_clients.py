@@ -240,6 +240,13 @@ class LocalClients:
                 return self.locator.is_addressed(attributes, published_at)
         return False
 
+    def has_subscriber(self, attributes: Attributes, published_at: float) -> bool:
+        """Return whether `subscribers` would find a client."""
+        for client in self._callbacks:
+            if self.was_subscribed(client, attributes, published_at):
+                return True
+        return False
+
     def subscribers(self, attributes: Attributes, published_at: float) -> list[str]:
         """Return the clients with a matching subscription that existed at `published_at` (s)."""
         return [client for client in self._callbacks if self.was_subscribed(client, attributes, published_at)]

@@ -84,7 +84,7 @@ def run(args: Arguments) -> int:
 
 def _load(path: Path, keep: str) -> Study:
     """Load and validate a study, and print its warnings. Raises RoamcastError."""
-    from roamcast.emulation.studies.study import check
+    from roamcast.emulation.studies.study import check, side_effects
     from roamcast.topologies import study
 
     loaded = study.load(path)
@@ -92,6 +92,8 @@ def _load(path: Path, keep: str) -> Study:
         info(escape(summary))
     for warning in check(loaded, keep):
         warn(warning)
+    for note in side_effects(loaded):
+        info(note)
     return loaded
 
 

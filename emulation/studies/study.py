@@ -122,6 +122,19 @@ def _setting_warnings(study: Study, keep: str) -> Iterator[str]:
         yield warning if len(others) + 1 == len(study.settings) else f"{warning} (in the setting {show(first)}{more})"
 
 
+def side_effects(study: Study) -> Iterator[str]:
+    """Yield a note for each key that is switched off in some settings with a tree, and works in others."""
+    nodes = [setting.scenario.node.model_dump() for setting in study.settings if setting.scenario.node.tree != "none"]
+    switched_off = list(map(config.switched_off, nodes))
+    for name in config.rules():
+        causes = [keys[name] for keys in switched_off if name in keys]
+        if causes and any(config.is_active(name, node) for node in nodes):
+            yield (
+                f"node.{name} varies too: it is off in {len(causes)} of {len(study.settings)} settings, as with "
+                f"{causes[0]}; to compare without it, set node.{name} = false in all"
+            )
+
+
 def sweep(
     study: Study,
     out: Path,

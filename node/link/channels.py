@@ -87,6 +87,7 @@ class ChannelManager(Component):
         self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_RECENT_RESETS)
         self._monitor = monitor
         self._bundler = Bundler(endpoint, self._links.values(), self._monitor, self._set_retransmit_timer)
+        self.on_overheard: Callable[[NodeId, wire.Message], None] | None = None  # gets the sender and others' DATA
         self.on_timeout: Callable[[NodeId], None] = lambda node: None  # gets the destination of a lost unicast
         self._pacer = Pacer(monitor)
         self._paced: dict[Channel, None] = {}  # waiting for the pacer's timer
@@ -437,6 +438,8 @@ class ChannelManager(Component):
                     self._reordering.submit(self._deliver_buffered(channel), channel)
             self._schedule_ack(channel)
             return
+        if self.on_overheard is not None and type(message) is wire.Data:
+            self.on_overheard(sender.node, message.message)
 
     def _on_once(self, sender: Peer, message: wire.Once) -> None:
         for node, link_token in message.recipients:

@@ -366,8 +366,20 @@ def is_active(mechanism: str, values: Mapping[str, Any]) -> bool:
     return bool(values.get(mechanism, True)) and not rules()[mechanism].unmet(values)
 
 
+def switched_off(values: Mapping[str, Any]) -> dict[str, str]:
+    """Return the keys that are true but switched off by a rule, each with the settings that cause this."""
+    return {
+        name: " and ".join(f"node.{key} = {quote(values[key])}" for key in unmet)
+        for name, rule in rules().items()
+        if values.get(name) and (unmet := rule.unmet(values))
+    }
+
+
 def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> Iterator[str]:
-    """Yield a note on the defaults that the preset or the keys in `given` have changed."""
+    """Yield a note on the preset, and one for each key that is on by default but switched off.
+
+    The keys in `given` get a warning instead.
+    """
     if preset := preset_defaults(values):
         settings = (
             f"{name} = {as_text(values[name])}" + ("" if values[name] == default else " (overridden)")
@@ -377,6 +389,11 @@ def overridden_defaults(values: Mapping[str, Any], given: Collection[str]) -> It
     chosen = ["preset"] if preset else [name for name in TREE_PROTOCOL_KEYS if name in given]
     if chosen and "strategy" not in given:
         yield f'node.strategy = "subscription", the tree alone, because node.{chosen[0]} is set'
+    if values["tree"] == "none":  # nobody expects the mechanisms of a tree here
+        return
+    for name, cause in switched_off(values).items():
+        if defaults()[name] and (name not in given or includes_defaults(given)):
+            yield f"node.{name} is off because of {cause}"
 
 
 def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
@@ -397,9 +414,9 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
         yield ("digest", "reconcile") if no_digest else ("reconcile",), 'node.strategy = "subscription"'
     if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'
-    for name, rule in rules().items():
-        if values.get(name) and (unmet := rule.unmet(values)):
-            yield (name,), " and ".join(f"node.{key} = {alternatives(choices)}" for key, choices in unmet.items())
+    for name in switched_off(values):
+        unmet = rules()[name].unmet(values).items()
+        yield (name,), " and ".join(f"node.{key} = {alternatives(choices)}" for key, choices in unmet)
     if not is_active("location_tables", values):
         yield ("location_margin",), "location tables" if values["location_tables"] else "node.location_tables = true"
     if values["hello_up"] == 1:  # the beacon that has just arrived is enough

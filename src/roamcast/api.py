@@ -207,6 +207,8 @@ def sweep(
             base = study if isinstance(study, Scenario) else Scenario(study)
             study = studies.build(base._path, tables | {"base": base._path.name}, base._layers)
         sweeps.check(study, keep)
+        for note in sweeps.side_effects(study):
+            print(note, file=sys.stderr)
     folder = Path("studies", study.name) if out is None else Path(out).expanduser()
     outcome = sweeps.sweep(study, folder, progress or _print_progress, jobs, master, remote, spark, keep)
     return sweeps.SweepResults(folder, outcome, spark, master, remote)

@@ -241,7 +241,7 @@ def test_plugins_run_in_namespaces(folder):
 def test_a_field_node_checks_and_loads_plugins(folder):
     (folder / "node.toml").write_text(
         f'id = 1\naddress = "127.0.0.1"\nbroadcast = "127.255.255.255"\nport = {own_port()}\n'
-        'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\n'
+        'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\noverhearing = false\n'
     )
     message = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
     assert 'node.strategy: found "near"; expected "subscription"' in message

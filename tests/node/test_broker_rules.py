@@ -62,6 +62,30 @@ def test_a_late_event_must_be_unexpired_and_retained_or_newer_than_the_subscript
     assert [record["recovered"] for record in world.of_kind("delivered")] == [published_at is not None] * delivered
 
 
+@pytest.mark.parametrize(
+    ("message", "config", "delivered"),
+    [
+        (event(1), {}, True),
+        (wire.Late(1000, event(1)), {}, True),
+        (wire.Late(4000, event(1)), {}, False),
+        (wire.Leave(7), {}, False),
+        (with_options(retain="a"), {}, False),
+        (with_options(lifetime=1), {}, True),
+        (with_options(lifetime=0.9), {}, False),
+        (event(1), {"overhearing": False}, False),
+        (event(1), {"recovery": "push"}, False),
+        (event(1), SIGNED, False),
+    ],
+)
+def test_an_overheard_event_is_delivered_in_place_of_the_trees_copy(message, config, delivered):
+    world, broker = subscriber(**config)
+    broker.hop_handlers[wire.Data](PEER, wire.Data(((9, 7, 0),), message))
+    world.run(1)
+    assert len(world.numbers(0)) == delivered
+    if delivered:
+        assert not broker.deliver("c", event(1))
+
+
 def test_a_client_gets_a_retained_value_again_after_attaching_again():
     world, broker = subscriber()
     world.publish(0, 1, retain="a")

@@ -176,10 +176,12 @@ def test_bystanders_turn_a_broadcast_into_unicasts(bystanders, destinations):
     assert [destination for _, destination, _ in host.sent] == destinations
 
 
-def test_data_for_other_nodes_is_ignored():
+def test_data_for_other_nodes_is_only_overheard():
     host = opened()
+    overheard = []
+    host.links.on_overheard = lambda *arguments: overheard.append(arguments)
     host.receive(2, data(5, node=3), data(0), wire.Fragment(((3, 7, 6),), True, b""))
-    assert host.received == {LINK: [event(0)]}
+    assert (overheard, host.received) == ([(2, event(5))], {LINK: [event(0)]})
 
 
 @pytest.mark.parametrize(

@@ -102,7 +102,7 @@ class History:
     def probe(self) -> int:
         """Publish at every host, check the deliveries and return their number."""
         numbers = [self.publish(host) for host in self.hosts for _ in range(2)]
-        self.world.run(0.8)
+        self.world.run(0.8)  # less than it takes to deliver an overheard event
         expected = {(number, host) for number in numbers for host in self.hosts if self.wants(host, number)}
         assert {pair for pair in self.delivered if pair[0] in numbers} == expected, f"seed {self.world.seed}"
         return len(expected)

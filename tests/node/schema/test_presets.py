@@ -22,6 +22,7 @@ from tests.support.study import BASE, STUDY, write_study
 PRESET = {"preset": "published"}
 PUBLISHED = {
     "replay_window": 0,
+    "overhearing": False,
     "parent_selection": "nearest",
     "multicast": False,
     "digest": False,

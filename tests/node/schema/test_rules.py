@@ -4,27 +4,30 @@ from __future__ import annotations
 
 import pytest
 
+from roamcast.emulation.studies.study import side_effects
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import startup
 from roamcast.node.schema import config
 from tests.support.command import here
-from tests.support.study import BASE
+from tests.support.study import BASE, STUDY, write_study
 
-NOTE = 'node.strategy = "subscription", the tree alone, because node.recovery is set'
-WARNING = 'node.location_tables: has no effect without node.recovery = "none"'
-REPORTS = [("", [NOTE]), ('strategy = "subscription"\nlocation_tables = true', [WARNING])]
+NOTE = 'node.overhearing is off because of node.recovery = "push"'
+WARNING = 'node.overhearing: has no effect without node.recovery = "none"'
+REPORTS = [("", [NOTE]), ("overhearing = true", [WARNING]), ("overhearing = false", [])]
 
 
 @pytest.mark.parametrize(
     ("chosen", "inactive"),
     [
         ({}, set()),
-        ({"recovery": "push"}, {"location_tables"}),
+        ({"overhearing": False}, {"overhearing"}),
+        ({"order": "fifo"}, {"overhearing"}),
+        ({"recovery": "push"}, {"overhearing", "location_tables"}),
         ({"advertisements": "on"}, {"location_tables"}),
         ({"reconcile": "informed"}, {"location_tables"}),
         ({"reconcile": "path"}, {"location_tables", "announcement_delay"}),
         ({"make_before_break": "on"}, {"location_tables", "announcement_delay"}),
-        ({"strategy": "hierarchical"}, {"location_tables", "announcement_delay"}),
+        ({"strategy": "hierarchical"}, {"overhearing", "location_tables", "announcement_delay"}),
     ],
 )
 def test_choices_switch_mechanisms_off(chosen, inactive):
@@ -47,4 +50,19 @@ def test_a_field_node_reports_the_same(tmp_path, monkeypatch, line, expected):
     monkeypatch.setattr(startup, "print_status", printed.append)
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "lo"\n[node]\nrecovery = "push"\n{line}')
     startup.load_settings(tmp_path / "node.toml", {})
+    printed.remove('node.strategy = "subscription", the tree alone, because node.recovery is set')
     assert printed == expected
+
+
+@pytest.mark.parametrize(
+    ("grid", "varies"),
+    [
+        ('node.recovery = ["none", "push"]', True),
+        ('node.recovery = ["none", "push"]\nnode.overhearing = [false]', False),
+        ('node.recovery = ["combined", "push"]', False),
+        ('node.strategy = ["subscription", "flood"]', False),
+    ],
+)
+def test_a_sweep_reports_overhearing_only_if_it_varies(tmp_path, grid, varies):
+    notes = side_effects(write_study(tmp_path, STUDY.partition("node")[0] + grid))
+    assert [note.partition(":")[0] for note in notes] == ["node.overhearing varies too"] * varies

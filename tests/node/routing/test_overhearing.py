@@ -1,0 +1,43 @@
+"""Overheard events, which are addressed to other nodes."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.routing.overhearing import HOLD_TIME
+from tests.node.support.radio_world import send_on_link, tree_of
+
+EVENT = wire.Event(9, 1, 1, 0.5, 1, {"kind": "a"}, b"")
+
+
+def overheard(**config):
+    """Let broker 1 of a chain overhear EVENT twice. It and broker 2 have subscribed."""
+    world = tree_of((0, 1), (1, 2), **config)
+    for node in (1, 2):
+        world.brokers[node].attach("s", lambda event: None)
+        world.brokers[node].subscribe("s", 'kind = "a"')
+    world.run(1.0)
+    for _ in range(2):
+        world.brokers[0].endpoint.broadcast(wire.Data(((77, 7, 0),), EVENT))
+    return world
+
+
+@pytest.mark.parametrize(("tree_delay", "late"), [(HOLD_TIME / 2, False), (2 * HOLD_TIME, True)])
+def test_one_copy_is_delivered_and_the_tree_still_forwards_its_own(tree_delay, late):
+    world = overheard()
+    world.run(tree_delay)
+    send_on_link(world, 0, 1, EVENT)
+    world.run(3.0)
+    assert [(r["node"], r["recovered"]) for r in world.of_kind("delivered")] == [(1, late), (2, False)]
+
+
+@pytest.mark.parametrize(
+    "config",
+    [{"overhearing": False}, {"order": "fifo"}, {"recovery": "push"}, {"signatures": True, "secret": "emulated"}],
+    ids=["off", "ordered", "recovery", "unsigned"],
+)
+def test_some_settings_disable_delivery_of_overheard_events(config):
+    world = overheard(**config)
+    world.run(3.0)
+    assert not world.of_kind("delivered")
