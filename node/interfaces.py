@@ -89,6 +89,9 @@ class Neighborhood(Protocol):
     def etx(self, node: NodeId) -> float:
         """Return the expected number of transmissions per datagram to the node, at least 1."""
 
+    def is_fading(self, node: NodeId) -> bool:
+        """Return whether many of the node's latest beacons are missing. The ETX can take longer to show this."""
+
 
 class HopRelay(Protocol):
     def send(

@@ -16,7 +16,7 @@ from roamcast.analysis.spark.session import parallelism
 
 def from_arrow(spark: SparkSession, table: pa.Table) -> DataFrame:
     """Return a small table as a DataFrame."""
-    if versions.is_spark_4():
+    if versions.is_spark_4() and len(table):  # Spark Connect ignores an empty table's schema
         return spark.createDataFrame(table)
     frame = spark.createDataFrame(table.to_pylist(), from_arrow_schema(table.schema))
     return frame if len(table) else frame.limit(0)  # tells the optimizer that there is nothing to scan

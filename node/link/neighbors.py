@@ -37,6 +37,8 @@ MAX_NEIGHBORS: Final = 256  # table entries, not counting attached devices
 TRIGGERED_BEACONS: Final = Rate(burst=2, per_second=0.05)
 TRIGGER_DELAY: Final = 0.1  # beacon intervals
 MAX_ETX: Final = 16.0
+FADING_LOSSES: Final = 4
+FADING_WINDOW: Final = 10  # beacons
 MOVEMENT_TIME: Final = 5.0  # s after a neighbor's departure for which hosts are assumed to move
 BEACON_DECAY: Final = 0.8  # the weight of a beacon relative to the next one, while hosts move
 ENTRY_LIFETIME: Final = 600.0  # s of silence
@@ -153,6 +155,12 @@ class Neighbors(Component):
         recent = entry.beacons.bit_count() / max(entry.beacons.bit_length(), 1)
         delivery = max(recent, (recent + 1 - entry.loss) / 2)  # a good history offsets a burst of losses
         return 1 / max(delivery**2, 1 / MAX_ETX)
+
+    def is_fading(self, node: NodeId) -> bool:
+        """Return whether FADING_LOSSES of the node's last FADING_WINDOW beacons are missing."""
+        received = self._history(node)
+        missing = ~received & ((1 << received.bit_length()) - 1) & ((1 << FADING_WINDOW) - 1)
+        return missing.bit_count() >= FADING_LOSSES
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Return whether each of a neighbor's recent beacons arrived, oldest first, including overdue ones."""

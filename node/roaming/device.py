@@ -96,6 +96,9 @@ class NoNeighbors:
     def heard_at(self, node: NodeId) -> float:
         return -math.inf
 
+    def is_fading(self, node: NodeId) -> bool:
+        return False
+
     def etx(self, node: NodeId) -> float:
         return 1.0
 

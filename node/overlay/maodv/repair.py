@@ -54,6 +54,7 @@ RECENT_INTERVALS = 1.25  # of beacons; a neighbor that has been silent for longe
 HOPS_PER_ETX = 4  # the cost of one more expected transmission: a lossy link is also likely to break
 MAX_LIKELY_COST = 8  # hops
 POOR_COST = 6  # hops; a link that costs this much is given up for a better one
+LOADED_POOR_COST = 9  # likewise while other traffic can destroy two beacons in a row
 SWITCH_GAIN = 3  # the factor by which that link must be cheaper
 SPARE_REPLIES = 2  # forwarded per request even if they are no improvement
 BUSY_BACKOFF = 0.05  # s, after a refusal by a root that is being repaired itself
@@ -188,9 +189,14 @@ class Repair:
         if not self._by_etx or exchanges_links or not tree.has_leader:
             return False
         cost = link_cost(self._neighbors.etx(parent))
-        if cost < POOR_COST or self._relay.is_busy():
+        is_quiet = self._relay.was_quiet()
+        if cost >= (POOR_COST if is_quiet else LOADED_POOR_COST) and not self._relay.is_busy():
+            max_cost = cost / SWITCH_GAIN
+        elif is_quiet and self._neighbors.is_fading(parent):
+            max_cost = 1.0  # if all links lose beacons, small differences are random
+        else:
             return False
-        return bool(self._likely_parents(tree.depth, tree.root_path, cost / SWITCH_GAIN))
+        return bool(self._likely_parents(tree.depth, tree.root_path, max_cost))
 
     def neighbor_up(self) -> None:
         """Repeat an unanswered request for the new neighbor."""

@@ -96,7 +96,7 @@ def test_bins_follow_the_movement_the_radio_and_the_tree(results, bins, dimensio
 def test_charts_over_bins_have_intervals_over_seeds(results):
     point = results.chart(over="speed").points.set_index("x").loc["0.5 to 1.5"]
     half_width = stats.t.ppf(0.975, 2) * stats.sem([1, 0, 0])
-    assert (point["mean"], point["high"], point["runs"]) == pytest.approx((1 / 3, 1 / 3 + half_width, 3))
+    assert (point["mean"], point["high"], point["runs"]) == pytest.approx((1 / 3, min(1 / 3 + half_width, 1), 3))
     with pytest.raises(AnalysisError, match="bytes: not available over speed; give one of expected"):
         results.chart("bytes", over="speed")
 

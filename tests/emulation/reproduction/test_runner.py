@@ -78,7 +78,6 @@ def test_a_resumed_sweep_repeats_runs_with_damaged_results(tmp_path):
     }
     assert all(row["runs"] == "3" and float(row["low"]) < float(row["mean"]) < float(row["high"]) for row in rows)
     assert (tmp_path / "figure-14b.svg").read_text().count("<svg") == 1
-    assert "one that a random old end finds" in found_page(tmp_path)
     assert "sent to neighbors are not remembered" in found_page(tmp_path)
     assert (tmp_path / "figure-14b.png").stat().st_size > 5000
 

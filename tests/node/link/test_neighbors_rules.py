@@ -40,6 +40,15 @@ def test_etx_is_the_inverse_square_of_the_delivery_ratio(host, beacons, etx):
     assert host.neighbors.etx(2) == pytest.approx(etx)
 
 
+@pytest.mark.parametrize(
+    ("beacons", "fading"),
+    [((), False), ((1, 5), False), ((1, 6), True), ((1, *range(6, 12)), True), ((1, *range(6, 13)), False)],
+)
+def test_four_of_ten_missing_beacons_mean_fading(host, beacons, fading):
+    host.hello(2, *beacons)
+    assert host.neighbors.is_fading(2) == fading
+
+
 @pytest.mark.parametrize(("silence", "moving"), [(6, True), (12, False)])
 def test_the_latest_beacons_dominate_the_etx_only_while_neighbors_depart(host, silence, moving):
     host.hello(9, 1, 2, 3)

@@ -72,6 +72,9 @@ class Core:
     def heard_at(self, node):
         return self.heard[node][2] if node in self.heard else float("-inf")
 
+    def is_fading(self, node):
+        return False
+
     def etx(self, node):
         return 1.0
 
