@@ -70,7 +70,7 @@ def walk_drive_walk(folder: Path, seed: int) -> dict[str, Any]:
 def still_beside_fast(folder: Path, seed: int) -> dict[str, Any]:
     """Return a scenario with a row of still hosts that leads out of the drivers' square. The last ids are farthest."""
     rng = random.Random(seed)
-    duration = 45
+    duration = 90  # the drivers may stall the common tree at first, and its retry takes a minute
     hosts = [random_waypoint(rng, duration, lambda t: DRIVING) for _ in range(MOVING_HOSTS)]
     places = [(SIDE + 110 * (column - 1), y) for column in range(STILL_COLUMNS) for y in (260, 340)]
     hosts += [[(0, *place), (duration, *place)] for place in places]

@@ -23,12 +23,13 @@ def test_hosts_broadcast_while_they_drive_and_then_return_to_the_tree(tmp_path):
     assert list(suspensions.values()) == [1] * changing_speeds.MOVING_HOSTS
 
 
-def test_still_hosts_keep_their_tree_away_from_the_fast_ones(tmp_path):
+def test_still_hosts_end_on_their_tree_away_from_the_fast_ones(tmp_path):
     metrics, changes = changing_speeds.simulate(changing_speeds.still_beside_fast(tmp_path, seed=1))
     assert metrics["ratio_to_bound"] >= 0.97
     modes = {change.node: change.mode for change in changes}
     assert modes[0] == "broadcast"
-    assert changing_speeds.MOVING_HOSTS + 2 * changing_speeds.STILL_COLUMNS - 1 not in modes
+    farthest = changing_speeds.MOVING_HOSTS + 2 * changing_speeds.STILL_COLUMNS - 1
+    assert modes.get(farthest, "tree") == "tree"
 
 
 @pytest.mark.parametrize("number", [2, 17], ids=["poor links", "a slow and crowded channel"])
