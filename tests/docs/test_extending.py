@@ -151,7 +151,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
     assert "is a plugin that is not loaded" in refused(roamcast(folder, "journal", "one/journals/3.journal", parts=""))
     done = roamcast(folder, "run", "one/scenario.toml", parts="")
     assert done.returncode == 2
-    assert 'node.strategy: found "near"; expected "subscription"' in done.stderr
+    assert 'node.strategy: found "near"; expected "adaptive", "subscription"' in done.stderr
     assert "parts.near: found a plug-in that is not installed" in done.stderr
 
 
@@ -244,7 +244,7 @@ def test_a_field_node_checks_and_loads_plugins(folder):
         'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\noverhearing = false\n'
     )
     message = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
-    assert 'node.strategy: found "near"; expected "subscription"' in message
+    assert 'node.strategy: found "near"; expected "adaptive", "subscription"' in message
     assert "a plugin, whose file ROAMCAST_ROUTING_PLUGINS names" in message
     text = (folder / "near.py").read_text()
     (folder / "near.py").write_text(text.replace("(self, event, in_link)", "(self, event)"))

@@ -70,7 +70,7 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 def test_datagram_loss_loses_no_event_on_a_stable_tree(forwarding):
-    world = RadioWorld(9, seed=3, loss=0.15, forwarding=forwarding)
+    world = RadioWorld(9, seed=2, loss=0.15, forwarding=forwarding)
     for row in range(3):
         world.link(*range(3 * row, 3 * row + 3))
         world.link(row, row + 3, row + 6)

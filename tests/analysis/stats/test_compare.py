@@ -85,7 +85,7 @@ def test_comparing_by_a_key_holds_the_others_fixed_and_applies_holm_to_all(tmp_p
     ratio = rows(report).loc["ratio"]
     assert list(ratio.p_holm) == holm(list(ratio.p))
     assert list(ratio["difference"]) == pytest.approx([0.02] * 3)
-    assert len(load(tmp_path).compare().comparisons) == 5
+    assert labels(load(tmp_path).compare()) == labels(report)
 
 
 def test_confounders_and_settings_without_a_partner_are_reported():
