@@ -85,6 +85,9 @@ class Broker(OverlayEndpoint):
     def heard_at(self, node: NodeId) -> float:
         return self.now()
 
+    def is_fading(self, node: NodeId) -> bool:
+        return False
+
     def etx(self, node: NodeId) -> float:
         return 1.0
 
