@@ -189,10 +189,12 @@ class Repair:
         if not self._by_etx or exchanges_links or not tree.has_leader:
             return False
         cost = link_cost(self._neighbors.etx(parent))
+        if cost < POOR_COST and not self._neighbors.is_fading(parent):
+            return False
         is_quiet = self._relay.was_quiet()
         if cost >= (POOR_COST if is_quiet else LOADED_POOR_COST) and not self._relay.is_busy():
             max_cost = cost / SWITCH_GAIN
-        elif is_quiet and self._neighbors.is_fading(parent):
+        elif is_quiet:
             max_cost = 1.0  # if all links lose beacons, small differences are random
         else:
             return False
