@@ -100,6 +100,7 @@ def test_a_lossy_parent_is_replaced_unless_congestion_explains_the_loss(busy, pa
     world.connect([*FIGURE_3, (B, E)])
     world.nodes[B].etx = lambda node: 4.0 if node == A else 1.0
     world.nodes[B].relay.is_busy = lambda: busy
+    world.nodes[B].relay.was_quiet = lambda: not busy
     world.run(world.time + 8)
     assert world.nodes[B].tree.parent == parent
     assert world.faults() == []
