@@ -37,32 +37,35 @@ nav:
       - tutorials/field-test.md
       - tutorials/churn.md
       - tutorials/prophet.md
-  - How-to guides:
-      - how-to/scenarios.md
-      - how-to/traces.md
-      - how-to/workloads.md
-      - how-to/partitions.md
-      - how-to/location.md
-      - how-to/obstacles.md
-      - how-to/sweeps.md
-      - how-to/compile.md
-      - how-to/analysis.md
-      - how-to/clusters.md
-      - how-to/netns.md
-      - how-to/middleware.md
-      - how-to/mininet.md
-      - how-to/virtual-time.md
-      - how-to/real-radios.md
-      - how-to/gateway.md
-      - how-to/fixed-networks.md
-      - how-to/live-map.md
-      - how-to/replay-a-walk.md
-      - how-to/desk-replay.md
-      - how-to/status.md
-      - how-to/clients.md
-      - how-to/mqtt.md
-      - how-to/captures.md
-      - how-to/plugins.md
+  - Guides for simulation:
+      - how-to/simulate/scenarios.md
+      - how-to/simulate/traces.md
+      - how-to/simulate/workloads.md
+      - how-to/simulate/partitions.md
+      - how-to/simulate/location.md
+      - how-to/simulate/obstacles.md
+      - how-to/simulate/sweeps.md
+      - how-to/simulate/compile.md
+      - how-to/simulate/plugins.md
+  - Guides for emulation:
+      - how-to/emulate/mininet.md
+      - how-to/emulate/netns.md
+      - how-to/emulate/virtual-time.md
+      - how-to/emulate/middleware.md
+  - Guides for real hosts:
+      - how-to/deploy/real-radios.md
+      - how-to/deploy/clients.md
+      - how-to/deploy/mqtt.md
+      - how-to/deploy/status.md
+      - how-to/deploy/live-map.md
+      - how-to/deploy/replay-a-walk.md
+      - how-to/deploy/desk-replay.md
+      - how-to/deploy/gateway.md
+      - how-to/deploy/fixed-networks.md
+  - Guides for analysis:
+      - how-to/analyse/analysis.md
+      - how-to/analyse/captures.md
+      - how-to/analyse/clusters.md
   - Concepts:
       - concepts/delivery.md
       - concepts/pipeline.md

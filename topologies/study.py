@@ -115,7 +115,10 @@ def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Stu
     """Return the study of `tables`, as `load` does. If given, `base` replaces the files of the base scenario."""
     if not any(name in tables for name in TABLES):
         raise ScenarioError(
-            [f"{path}: found no seeds, no grid and no settings; give a study (docs/how-to/sweeps.md), not a scenario"]
+            [
+                f"{path}: found no seeds, no grid and no settings; "
+                "give a study (docs/how-to/simulate/sweeps.md), not a scenario"
+            ]
         )
     try:
         file = StudyFile.model_validate(tables)

@@ -158,7 +158,7 @@ def _check_network(summary: CaptureSummary) -> Iterator[Diagnostic]:
         if len(radios) > 1:
             yield problem("", f"node {node} sent from {len(radios)} MAC addresses", "give each device its own id")
     for column, difference, hint in (
-        ("cell", "their ad hoc cell", "see docs/how-to/real-radios.md"),
+        ("cell", "their ad hoc cell", "see docs/how-to/deploy/real-radios.md"),
         ("authenticated", "using a group key", "give all nodes the same key"),
         ("broadcast_address", "their broadcast address", "give all nodes the same `family` and subnet"),
     ):

@@ -75,7 +75,7 @@ COLUMNS = (
     Column("counter", _INT, "", "datagram counter; increases by one per datagram within an epoch"),
     Column("authenticated", _BOOL, "", "the datagram has an authentication tag; the tag is not verified"),
     Column("bytes", _INT, "B", "size of the datagram (UDP payload)"),
-    Column("messages", pa.list_(MESSAGE), "", "the datagram's [messages](../how-to/captures.md#query-frames)"),
+    Column("messages", pa.list_(MESSAGE), "", "the datagram's [messages](../how-to/analyse/captures.md#query-frames)"),
     Column("malformed", _STR, "", "the defect, as a keyword, a colon and details; null if there is none"),
 )
 SCHEMA = pa.schema([(column.name, column.type) for column in COLUMNS])

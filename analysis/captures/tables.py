@@ -1,6 +1,6 @@
 """DataFrames over the frames of many runs. Every table has the column `run_id`; no function here starts a job.
 
-docs/how-to/captures.md describes the results. Functions with a parameter `frames` take the output of `annotate`.
+docs/how-to/analyse/captures.md has the results. Functions with a parameter `frames` take the output of `annotate`.
 """
 
 from __future__ import annotations

@@ -483,7 +483,7 @@ STREAMING_METRICS = (
 
 
 def _plugin_metrics() -> list[Metric]:
-    """Return the metrics of plugins (docs/how-to/plugins.md). Raises PluginError."""
+    """Return the metrics of plugins (docs/how-to/simulate/plugins.md). Raises PluginError."""
     metrics: list[Metric] = []
     for plugin in plugins.discover(plugins.METRICS):
         for metric in plugin.value if isinstance(plugin.value, list | tuple) else [plugin.value]:

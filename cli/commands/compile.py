@@ -1,4 +1,4 @@
-"""`roamcast compile`: make or remove the compiled build (docs/how-to/compile.md)."""
+"""`roamcast compile`: make or remove the compiled build (docs/how-to/simulate/compile.md)."""
 
 from __future__ import annotations
 

@@ -60,7 +60,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--key", type=Path, metavar="FILE", help="the certificate's private key, if it is separate")
     parser.epilog = (
         "The bridge waits for a broker or node that is not running. Exit codes: 0 ended by Ctrl-C or SIGTERM; 2 the "
-        "broker or the node refuses it. See docs/how-to/mqtt.md."
+        "broker or the node refuses it. See docs/how-to/deploy/mqtt.md."
     )
 
 

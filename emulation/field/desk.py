@@ -1,4 +1,4 @@
-"""Desk replay: real nodes, all in range of each other, follow a scenario's movement (docs/how-to/desk-replay.md).
+"""Desk replay: real nodes in range of each other follow a scenario's movement (docs/how-to/deploy/desk-replay.md).
 
 `schedules` computes whom each node may hear. Afterwards, `evaluate` measures how well the nodes kept in step.
 """

@@ -1,4 +1,4 @@
-"""The interface between a run and another publish-subscribe system (docs/how-to/middleware.md)."""
+"""The interface between a run and another publish-subscribe system (docs/how-to/emulate/middleware.md)."""
 
 from __future__ import annotations
 

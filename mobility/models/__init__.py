@@ -1,4 +1,4 @@
-"""Mobility models (docs/how-to/traces.md). Each class defines a model's parameters and generates its movement.
+"""Mobility models (docs/how-to/simulate/traces.md). Each class defines a model's parameters and generates its movement.
 
 To add a model, subclass `Model` and list it in `MODELS`. Scenarios and `roamcast trace generate` both use that table.
 """

@@ -41,7 +41,7 @@ TREE_PROTOCOL_KEYS = (
     "carry",
 )
 MIN_BACKFILL = 1.0  # s of replay_window with advertisements
-PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/plugins.md)"
+PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/simulate/plugins.md)"
 
 
 class Rule(NamedTuple):
@@ -141,7 +141,7 @@ def _plugin_choice(plugin: Plugin, where: str, name: object, table: object) -> C
         )
         parameters = _parameters(f"{where} parameters", table.get("parameters", {}))
     except SchemaError as error:
-        raise PluginError(f"{error}; docs/how-to/plugins.md has an example") from None
+        raise PluginError(f"{error}; docs/how-to/simulate/plugins.md has an example") from None
     if hasattr(cls, "uses_tree") and {"links", "colors"}.isdisjoint(choice.needs + choice.excludes):
         if cls.uses_tree:
             choice = choice._replace(needs=(*choice.needs, "links"))

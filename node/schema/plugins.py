@@ -26,7 +26,9 @@ PluginKind = tuple[str, str, str]  # entry point group, environment variable, mo
 PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_ROUTING_PLUGINS", "PARTS")
 _loading: set[PluginKind] = set()
 _OWN_PACKAGES = ("roamcast", "node", "mobility", "topologies", "emulation", "analysis", "cli")
-_IMPORT_CYCLE = "imports a module that itself loads the plugins, such as the broker; see docs/how-to/plugins.md"
+_IMPORT_CYCLE = (
+    "imports a module that itself loads the plugins, such as the broker; see docs/how-to/simulate/plugins.md"
+)
 _LIBRARIES = tuple(
     Path(folder).resolve()
     for folder in (sysconfig.get_path("stdlib"), *site.getsitepackages(), site.getusersitepackages())
@@ -141,7 +143,7 @@ def _load_file(file: Path, variable: str, attribute: str) -> Plugin:
             f"{variable}: {file}: cannot be loaded ({describe_error(error, [file])}); correct it"
         ) from None
     if not hasattr(module, attribute):
-        raise PluginError(f"{variable}: {file}: found no {attribute} in it; see docs/how-to/plugins.md")
+        raise PluginError(f"{variable}: {file}: found no {attribute} in it; see docs/how-to/simulate/plugins.md")
     return Plugin(file.stem, getattr(module, attribute), file, file.name, digest)
 
 

@@ -1,4 +1,4 @@
-"""`roamcast.mininet`: runs a scenario in the stations of a user's Mininet-WiFi script (docs/how-to/mininet.md).
+"""`roamcast.mininet`: runs a scenario in the stations of a user's Mininet-WiFi script (docs/how-to/emulate/mininet.md).
 
 The script's Python need not have Roamcast's dependencies. It only serves its network, with the driver of the world
 `mininet`, to a `roamcast run` in another process.

@@ -14,7 +14,12 @@ from tests.support.checkout import ROOT
 
 FORMAT_PAGES = [f"reference/formats/{name}.md" for name in ("simulators", "gps", "contacts")]
 SAMPLES = dict(sample for page in FORMAT_PAGES for sample in pages.files(page))
-SCENARIO_PAGES = ("how-to/scenarios.md", "concepts/mobility.md", "concepts/stabilization.md", "concepts/recovery.md")
+SCENARIO_PAGES = (
+    "how-to/simulate/scenarios.md",
+    "concepts/mobility.md",
+    "concepts/stabilization.md",
+    "concepts/recovery.md",
+)
 
 
 def test_commands_and_their_options_exist():
@@ -30,7 +35,7 @@ def test_commands_and_their_options_exist():
         assert set(re.findall(r" (--[\w-]+)", rest.partition(" -- ")[0])) <= options[name], f"{name}{rest}"
 
 
-@pytest.mark.parametrize("page", [*SCENARIO_PAGES, "how-to/location.md"])
+@pytest.mark.parametrize("page", [*SCENARIO_PAGES, "how-to/simulate/location.md"])
 def test_scenario_fragments_load(page, tmp_path):
     (tmp_path / "park-30.toml").write_text((ROOT / "topologies/park-30.toml").read_text())
     assert (fragments := pages.blocks(page, "toml"))
@@ -61,7 +66,7 @@ def test_every_format_is_described():
     assert [name for name in mobility.FORMATS if f"`{name}`" not in text] == []
 
 
-@pytest.mark.parametrize("page", ["how-to/clients.md"])
+@pytest.mark.parametrize("page", ["how-to/deploy/clients.md"])
 def test_client_programs_import_only_public_names(page):
     imported = {
         (node.module, alias.name)

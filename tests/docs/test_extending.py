@@ -1,4 +1,4 @@
-"""The examples in docs/development/extending.md and docs/how-to/plugins.md work."""
+"""The examples in docs/development/extending.md and docs/how-to/simulate/plugins.md work."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def _insert_metric(path: Path, row: str) -> None:
 
 @pytest.fixture
 def folder(tmp_path):
-    for name, text in pages.files("how-to/plugins.md"):
+    for name, text in pages.files("how-to/simulate/plugins.md"):
         if name in ("near.py", "hasty.py", "near.toml"):
             (tmp_path / name).write_text(text)
     return tmp_path

@@ -1,4 +1,4 @@
-"""Plug-in mobility models and metrics, using the examples of docs/how-to/plugins.md."""
+"""Plug-in mobility models and metrics, using the examples of docs/how-to/simulate/plugins.md."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from roamcast.node.schema import plugins as plugin_loader
 from tests.support.scenarios import codes
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = (ROOT / "docs/how-to/plugins.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/how-to/simulate/plugins.md").read_text(encoding="utf-8")
 SHORT = {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "run.capture": False}
 
 

@@ -24,7 +24,7 @@ class PluginModel(Section):
 
     model: Literal["plugin"] = Field(
         "plugin",
-        description="a model from a [plug-in](../how-to/plugins.md)",
+        description="a model from a [plug-in](../how-to/simulate/plugins.md)",
     )
     name: str = Field(min_length=1, max_length=64, description="the model's name")
     parameters: dict[str, Any] = Field(default={}, description="the model's parameters")

@@ -50,7 +50,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     except ModuleNotFoundError:  # help must work before the set-up; `run` names the missing package
         for subparser in parsers.values():
             subparser.add_argument(
-                "arguments", nargs=argparse.REMAINDER, help="see docs/how-to/traces.md; listed here after set-up"
+                "arguments",
+                nargs=argparse.REMAINDER,
+                help="see docs/how-to/simulate/traces.md; listed here after set-up",
             )
         return
     _add_range(parsers["generate"])

@@ -103,7 +103,7 @@ def read_script(path: str) -> dict[str, Any]:
     """Run a topology script and return its globals. Raises Failed, and the script's exceptions."""
     script = runpy.run_path(path)
     if not callable(script.get("topology")):
-        raise Failed(f"{path}: found no function topology(net, stations); define one (docs/how-to/mininet.md)")
+        raise Failed(f"{path}: found no function topology(net, stations); define one (docs/how-to/emulate/mininet.md)")
     return script
 
 

@@ -9,6 +9,7 @@ Any two brokers can reach each other by routed unicast, and the changes are brok
     repair      local, global and root-specific repair
     merge       bootstrap from the seeds, and merging of trees
 
-Leader beacons and the loop-free join are those of the MAODV tree. docs/how-to/fixed-networks.md lists the differences
+Leader beacons and the loop-free join are those of the MAODV tree.
+docs/how-to/deploy/fixed-networks.md lists the differences
 from the paper.
 """

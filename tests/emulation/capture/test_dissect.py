@@ -21,7 +21,7 @@ from tests.analysis.support import captures
 from tests.node.support.mac import MAC_CONTEXT
 from tests.support.frames import frame
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/captures.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/analyse/captures.md"
 VERSION = schema.header().version
 ME = Peer(17, 3)
 EVENT = wire.Event(

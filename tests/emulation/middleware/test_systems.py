@@ -48,7 +48,9 @@ def run_example(tmp_path, monkeypatch):
     """Run the guide's adapter, with one more statement at its start."""
 
     def run(statement: str, more: str = "", **overrides):
-        source = re.search(r"```python\n(.*?)```", (runs.ROOT / "docs/how-to/middleware.md").read_text(), re.DOTALL)[1]
+        source = re.search(
+            r"```python\n(.*?)```", (runs.ROOT / "docs/how-to/emulate/middleware.md").read_text(), re.DOTALL
+        )[1]
         (tmp_path / "mine.py").write_text(source.replace("start(self):", f"start(self):\n        {statement}"))
         monkeypatch.setenv("ROAMCAST_MIDDLEWARE_PLUGINS", str(tmp_path / "mine.py"))
         scenario = runs.scenario_file(tmp_path, CHAIN + more)

@@ -16,7 +16,7 @@ from roamcast.topologies.schema.workload import Publish
 from tests.support.scenario_files import load_with_files
 from tests.support.workloads import client_calls, table
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/workloads.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/simulate/workloads.md"
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"
 
 

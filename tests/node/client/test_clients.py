@@ -147,7 +147,7 @@ def test_tasks_share_a_trio_client(node, restart):
     ("page", "name", "options", "output"),
     [
         ("reference/control-protocol.md", "echo.py", ["-I", "-S"], "{'air': {'temp': 31}} b'hi'\n"),
-        ("how-to/clients.md", "thermometer.py", [], "{'kind': 'temp', 'value': 31}\n"),
+        ("how-to/deploy/clients.md", "thermometer.py", [], "{'kind': 'temp', 'value': 31}\n"),
     ],
 )
 @pytest.mark.extended_after(1)
