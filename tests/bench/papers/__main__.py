@@ -56,7 +56,7 @@ def main() -> None:
     parser.add_argument("--write", action="store_true", help="replace the page's measured block and figures")
     args = parser.parse_args()
     page = PAGES[args.name]._replace(points={}, series={}) if args.all_points else PAGES[args.name]
-    evaluation = restrict(papers.load(page.evaluation or args.name), page)
+    evaluation = restrict(papers.load(args.name), page)
     out = args.keep or measured.ROOT / "reproduction" / args.name
     stamp = measured.stamp(load=False)
     seeds = add_seeds(evaluation, page._replace(seeds=args.seeds or page.seeds), out, 60 * args.minutes, args.reuse_old)

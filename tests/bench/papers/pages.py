@@ -28,16 +28,14 @@ class Page(NamedTuple):
     max_seeds: dict[Figure, int] = {}  # for figures that would otherwise use up the time
     extra_runs: Callable[[int], list[Params]] = lambda seed: []  # runs that no panel needs
     extra_tables: dict[str, Callable[[Path, int], str]] = {}  # by page; from the results folder and the seed count
-    evaluation: str = ""  # if a page has several blocks; by default the block's name
-    only: tuple[Figure, ...] = ()  # the block's figures; by default all
     points: dict[str, tuple[Swept, ...]] = {}  # by swept parameter: the values to run, unless --all-points is given
     series: dict[Figure, tuple[str, ...]] = {}  # by figure or panel: the curves to run, likewise
 
 
 def restrict(evaluation: Evaluation, page: Page) -> Evaluation:
-    """Return the evaluation with only the block's figures, curves and points."""
+    """Return the evaluation with only the page's curves and points."""
     panels = []
-    for panel in evaluation.panels_of(page.only) if page.only else evaluation.panels:
+    for panel in evaluation.panels:
         name, values = panel.sweep
         points = tuple(x for x in values if x in page.points.get(name, values))
         names = page.series.get(panel.name, page.series.get(panel.figure))
@@ -73,8 +71,6 @@ def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> 
         if name in page.figures:
             parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
     verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
-    if page.only:  # the other figures' claims belong to another block
-        verdicts = [verdict for verdict in verdicts if verdict.verdict != "unmeasured"]
     sources = [source for source, _, _ in evaluation.claims]
     verdicts.sort(key=lambda verdict: sources.index(verdict.figure))
     counts = Counter(verdict.verdict for verdict in verdicts)
@@ -183,35 +179,36 @@ def _tables(quantity: str, digits: int, *figures: str) -> dict[str, int]:
 PAGES = {
     "dynamic-topology": Page(
         ("12", "18a", "19a", "21a", "25a", "27a"),
-        max_seeds=dict.fromkeys((12, 18, 26), 5) | dict.fromkeys((21, 22, 23, 24, 25), 12),
+        max_seeds=dict.fromkeys((12, 18, 26), 2) | dict.fromkeys((19, 21, 22, 23, 24, 25), 4),
+        points={
+            "dispatchers": (50, 100, 200, 500),
+            "available": (25, 96, 300),
+            "subscribers": (0.05, 0.2, 1.0),
+            "rate": (1, 3, 5, 30, 100, 400),
+            "unsubscription_timer": (0.09, 0.11, 0.24, 0.26, 0.4),
+            "subscription_timer": (0.0, 0.04, 0.06),
+            "publish": (1.0, 6.4, 50.0),
+        },
+        series={"24b": (), "26b": ("event", "informed")},
     ),
-    "dynamic-topology-small": Page(
-        tables={"14b": 1, "17b": 1},
-        max_seeds={24: 12},
-        evaluation="dynamic-topology",
-        only=(14, 17, 24),
-        points={"dispatchers": (50, 100), "subscribers": (1.0,), "publish": (1.0,)},
-        series={"24b": ()},
-    ),
-    "epidemic": Page(tables=_tables("delivery", 1, "buffer", "patterns")),
-    "epidemic-small": Page(
-        (),
-        _tables("delivery", 1, "large", "loss", "interval", "gossip", "subscribers")
-        | _tables("bits", 0, "large", "interval", "gossip")
-        | _tables("delivery", 1, "radio", "once")
+    "epidemic": Page(
+        tables=_tables("delivery", 1, "large", "loss", "interval", "radio", "once")
+        | _tables("bits", 0, "interval")
         | _tables("bytes", 0, "radio", "once"),
-        evaluation="epidemic",
-        only=("large", "loss", "interval", "gossip", "subscribers", "radio", "once"),
         points={
             "loss": (0.1,),
             "rate": (0.67, 12.0),
+            "cache_bytes": (8192, 131072),
             "gossip_interval": (0.05, 0.4),
+            "available": (18, 280),
             "subscribers": (0.25, 1.0),
             "radio.loss": (0.1,),
         },
         series={
             "interval": ("none", "push", "combined", "push, adaptive"),
+            "buffer": ("none", "push"),
             "gossip": ("none", "push"),
+            "patterns": ("none", "push", "publisher_pull"),
             "subscribers": ("none", "push", "subscriber_pull"),
             "radio": ("none", "push", "combined", "bound"),
             "once": ("none", "push", "combined", "bound"),
@@ -229,16 +226,9 @@ PAGES = {
         | _tables("airtime", 2, "structureless", "semi_probabilistic")
     ),
     "mobile": Page(
-        ("hosts-delivery", "hosts-airtime", "rate-airtime"),
-        _tables("delivery", 1, "hosts")
-        | _tables("price", 0, "hosts", "rate", "interest")
-        | _tables("airtime", 2, "hosts", "rate", "interest"),
-    ),
-    "mobile-small": Page(
-        tables={"speed-delivery": 1, "speed-misrouted": 1, "speed-gain": 0, "filters-gain": 0, "filters-saved": 0},
-        evaluation="mobile",
-        only=("hosts", "speed", "filters"),
-        points={"hosts": (25,), "speed": (2, 10), "filters": (20, 400)},
+        ("hosts-airtime", "rate-airtime"),
+        {"speed-delivery": 1, "filters-gain": 0, "filters-saved": 0, "hosts-price": 0, "interest-airtime": 2},
+        points={"hosts": (25, 50, 100), "speed": (2, 10, 20), "filters": (20, 400), "wanted": (10, 50)},
     ),
     "planned": Page(
         ("4.14", "4.14-packed", "4.15", "4.16"),
