@@ -28,13 +28,13 @@ from roamcast.node.interfaces import (
     TreeListener,
     TreeStatus,
 )
-from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.link.fallback import GRAY_ZONE_BEACONS
 from roamcast.node.link.one_hop import OneHopTransport
 from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.link.relay import Relay
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.location.geometry import Position

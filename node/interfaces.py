@@ -122,7 +122,7 @@ class SourceRouting(Protocol):
 
 
 class Channels(Protocol):
-    """The reliable channels of tree links (link/channels.py)."""
+    """The reliable channels of tree links (link/reliable/channels.py)."""
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None: ...
     def sent_position(self, link: LinkId) -> int:

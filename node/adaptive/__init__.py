@@ -2,10 +2,10 @@
 
 Our addition; docs/concepts/adaptive.md describes it.
 
-    strategy    forwards events by the tree, by `mpl` or by both
-    handover    runs `mpl`, and floods the events that the tree may not have delivered
-    mode        selects the mode, and exchanges reports with the neighbors
-    trigger     decides that the tree cannot keep up here
-    conditions  the measurements behind that decision
-    sources     the latest sequence number of each publisher
+    strategy      forwards events by the tree, by `mpl` or by both
+    handover      runs `mpl`, and floods the events that the tree may not have delivered
+    mode          selects the mode, and exchanges reports with the neighbors
+    trigger       decides that the tree cannot keep up here
+    conditions    the measurements behind that decision
+    offered_load  the bytes that all hosts publish
 """

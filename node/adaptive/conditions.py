@@ -11,7 +11,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.adaptive.sources import Sources
+from roamcast.node.adaptive.offered_load import OfferedLoad
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import NodeId
 
@@ -57,7 +57,7 @@ class ConditionEstimator:
         max_silence: The time (s) after which a silent neighbor has probably left.
     """
 
-    def __init__(self, ctx: Context, sources: Sources) -> None:
+    def __init__(self, ctx: Context, offered_load: OfferedLoad) -> None:
         assert ctx.neighbors is not None, "the strategy needs a radio"
         self._now = ctx.endpoint.env.now
         self._base_rate = ctx.endpoint.config.base_rate
@@ -65,7 +65,7 @@ class ConditionEstimator:
         self._neighbors = ctx.neighbors
         self._tree = ctx.tree
         self._is_congested = ctx.is_congested
-        self._sources = sources
+        self._offered_load = offered_load
         self._leaders: dict[NodeId, NodeId] = {}  # of the two-way neighbors
         self._good_neighbors: set[NodeId] = set()  # a marginal link comes and goes without any movement
         self._breaks = 0
@@ -135,6 +135,6 @@ class ConditionEstimator:
         return min(len(apart) / max(len(self._leaders), MIN_DEGREE), MAX_SPLIT) / SPLIT_LIMIT
 
     def _airtime(self) -> float:
-        new_bytes = self._sources.published_bytes - self._counted_bytes
+        new_bytes = self._offered_load.published_bytes - self._counted_bytes
         self._counted_bytes += new_bytes
         return 8 * new_bytes / self._base_rate

@@ -15,7 +15,7 @@ from roamcast.node import wire
 from roamcast.node.adaptive.conditions import REPORT_LEVEL, ConditionEstimator, Conditions
 from roamcast.node.adaptive.trigger import HOLD_TIME, Trigger
 from roamcast.node.interfaces import Broadcaster
-from roamcast.node.link.neighbors import MAX_NEIGHBORS
+from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 

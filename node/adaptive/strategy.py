@@ -13,7 +13,7 @@ from roamcast.node import wire
 from roamcast.node.adaptive.conditions import ConditionEstimator
 from roamcast.node.adaptive.handover import MplWithHandover
 from roamcast.node.adaptive.mode import INFINITY, Mode, ModeSelector
-from roamcast.node.adaptive.sources import Sources
+from roamcast.node.adaptive.offered_load import OfferedLoad
 from roamcast.node.environment import Timer
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.routing.announcements.announced import WILDCARD
@@ -35,8 +35,8 @@ class AdaptiveForwarding(SubscriptionForwarding):
         assert isinstance(ctx.tree, Maodv), "required by config.toml"
         self._ctx = ctx
         self._tree = ctx.tree
-        self._sources = Sources()
-        self._estimator = ConditionEstimator(ctx, self._sources)
+        self._offered_load = OfferedLoad()
+        self._estimator = ConditionEstimator(ctx, self._offered_load)
         self.modes = ModeSelector(ctx.endpoint, self._estimator, self._mode_changed)
         self._mpl: MplWithHandover | None = None
         self._mpl_timer: Timer | None = None
@@ -128,6 +128,6 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     def _route_in_order(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None) -> None:
         """Treat an overtaken event as late, because clients expect the others in their publisher's order."""
-        if self._sources.add(event) and published_at is None:
+        if self._offered_load.add(event) and published_at is None:
             published_at = self._env.now()
         super()._route(event, in_link, published_at)

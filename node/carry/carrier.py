@@ -21,7 +21,7 @@ from roamcast.node.carry.retained import RetainedValues
 from roamcast.node.component import Component
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import Neighborhood, Radio, TreeView
-from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.store import EventStore, StoredEvent

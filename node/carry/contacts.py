@@ -17,7 +17,7 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Neighborhood, Radio
-from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.store import StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict

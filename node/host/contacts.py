@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
-from roamcast.node.link.neighbors import MAX_NEIGHBORS
+from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS
 from roamcast.node.types import NodeId
 
 if TYPE_CHECKING:

@@ -11,8 +11,8 @@ import math
 from typing import NamedTuple
 
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.link.channels import ChannelManager
-from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.discovery.neighbors import Neighbors
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 

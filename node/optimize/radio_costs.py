@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link import airtime
-from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.types import NodeId
 

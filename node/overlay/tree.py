@@ -7,8 +7,8 @@ from typing import ClassVar, Protocol
 from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.interfaces import TreeStatus
+from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.link.endpoint import Endpoint
-from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.overlay import Context
 from roamcast.node.types import LinkId, Peer, Route

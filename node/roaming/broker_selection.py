@@ -10,8 +10,8 @@ import math
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Radio
-from roamcast.node.link.binding import Binding
-from roamcast.node.link.neighbor import Neighbor, clamp_interval
+from roamcast.node.link.discovery.binding import Binding
+from roamcast.node.link.discovery.neighbor import Neighbor, clamp_interval
 from roamcast.node.types import NodeId, Peer
 
 MAX_CANDIDATES = 256

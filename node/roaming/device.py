@@ -19,9 +19,9 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import HopHandlers
-from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.broker_selection import BrokerSelector

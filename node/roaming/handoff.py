@@ -24,7 +24,7 @@ from typing import Protocol
 from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.interfaces import HopHandlers, LinkHandlers, Radio, RoutedHandlers, SessionRouter
-from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.session import Session

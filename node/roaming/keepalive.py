@@ -17,7 +17,7 @@ from enum import auto
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import Radio
-from roamcast.node.link.neighbor import FALSE_TIMEOUT_PROBABILITY, MAX_PROBES
+from roamcast.node.link.discovery.neighbor import FALSE_TIMEOUT_PROBABILITY, MAX_PROBES
 from roamcast.node.link.relay import ACK_TIMEOUTS
 from roamcast.node.roaming.broker_selection import BrokerSelector
 from roamcast.node.routing.table import FilterHash, digest_of

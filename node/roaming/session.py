@@ -11,7 +11,7 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
 from roamcast.node.roaming.keepalive import DigestCheck
 from roamcast.node.types import DEVICE_PREFIX, Epoch, LinkId, NodeId, Route

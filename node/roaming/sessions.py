@@ -19,8 +19,8 @@ from roamcast.node.interfaces import (
     SessionRouter,
     SourceRouting,
 )
-from roamcast.node.link.channels import ChannelManager
-from roamcast.node.link.neighbor import MAX_KEEPALIVE_INTERVALS
+from roamcast.node.link.discovery.neighbor import MAX_KEEPALIVE_INTERVALS
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.handoff import Handoffs, last_serial

@@ -12,7 +12,7 @@ from typing import Protocol
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import LocalNode
-from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.roaming.keepalive import state_digest
 from roamcast.node.routing.duplicates import SeenEvents

@@ -15,8 +15,8 @@ import pytest
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Constraint, Filter, parse
-from roamcast.node.link.channel import MAX_WINDOW
-from roamcast.node.link.segment import MAX_SEGMENT_BYTES
+from roamcast.node.link.reliable.channel import MAX_WINDOW
+from roamcast.node.link.reliable.segment import MAX_SEGMENT_BYTES
 from roamcast.node.routing.table import batches
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of

@@ -21,7 +21,7 @@ from roamcast.emulation.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import RoutingCore
-from roamcast.node.link.segment import DROPPABLE
+from roamcast.node.link.reliable.segment import DROPPABLE
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import LinkId, NodeId, Route

@@ -14,8 +14,8 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import RoutingCore
 from roamcast.node.environment import Environment, Timer
-from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.endpoint import Decode
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.types import LinkId, NodeId
 
 ROUTING_MESSAGES = (

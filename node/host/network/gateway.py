@@ -82,7 +82,7 @@ class GatewayTransport:
         self._sender = node = wire.claimed_sender(datagram)
         transport, first_source = self._first_source.get(node, (self._reading, source))
         if transport is not self._reading and self.keys() is None:
-            source = first_source  # without a key, a second address would look like a duplicate id (link/binding.py)
+            source = first_source  # without a key, a second address would look like a duplicate id (binding.py)
         accepted = broker.datagram_received(datagram, signal, source)
         self._sender = None
         if accepted:

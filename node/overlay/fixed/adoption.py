@@ -7,7 +7,7 @@ can take a child, so any two trees can merge without reversing parent pointers.
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.link.neighbor import JITTER_MARGIN, MAX_PROBES
+from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, MAX_PROBES
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.fixed.neighbors import RoutedNeighbors
 from roamcast.node.overlay.maodv.join import Join

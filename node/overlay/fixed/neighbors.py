@@ -9,9 +9,9 @@ from typing import Any
 
 from roamcast.node import wire
 from roamcast.node.interfaces import Radio
-from roamcast.node.link.hello import HeardList
-from roamcast.node.link.neighbor import JITTER_MARGIN, Neighbor
-from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.discovery.hello import HeardList
+from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, Neighbor
+from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.overlay.fixed.endpoint import RoutedEndpoint
 from roamcast.node.types import Address, NodeId, Peer
 

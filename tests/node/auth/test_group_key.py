@@ -167,7 +167,7 @@ def test_delayed_datagrams_expire():
 def test_a_departed_neighbor_cannot_be_kept_alive_for_35_s(monkeypatch):
     """An attacker relays node 3's broadcasts to node 2, except those that reveal that node 3 has left."""
     monkeypatch.setattr(
-        "roamcast.node.link.neighbors.MAX_KEEPALIVE_INTERVALS", 1000
+        "roamcast.node.link.discovery.neighbors.MAX_KEEPALIVE_INTERVALS", 1000
     )  # so that only the expiry of the verification matters
     world = KeyedWorld()
     world.run(7.0)  # just after a renewal

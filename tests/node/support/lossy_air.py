@@ -11,9 +11,9 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import TreeStatus
-from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.discovery.neighbors import Neighbors
+from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

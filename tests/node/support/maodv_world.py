@@ -1,8 +1,8 @@
 """A small world for the tree alone: real Maodv on a minimal core, deterministic, with loss and delays.
 
 Radio: adjacent hosts hear each other, with random loss, delay and reordering. Neighbors: beacons list the hosts heard,
-in a simplified form of node/link/neighbors.py. Channels: FIFO, reliable, give up after 3 s, RESET for a link that is
-not open at the far end, as in node/link/channels.py.
+in a simplified form of node/link/discovery. Channels: FIFO, reliable, give up after 3 s, RESET for a link that is
+not open at the far end, as in node/link/reliable/channels.py.
 
 At every `gained` the world checks that the links which both ends hold open have no cycle.
 """

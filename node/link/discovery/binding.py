@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from roamcast.node.interfaces import Radio
-from roamcast.node.link.neighbor import JITTER_MARGIN, Neighbor
+from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, Neighbor
 from roamcast.node.types import Epoch, NodeId
 
 CONFLICT_THRESHOLD = 4  # outdated datagrams that indicate a second node with the same id

@@ -15,7 +15,6 @@ from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import AckListener, ChannelOwner
-from roamcast.node.link.backlog import Backlog
 from roamcast.node.link.congestion import (
     MIN_WINDOW_BYTES,
     TARGET_ROUND_TRIP,
@@ -23,7 +22,8 @@ from roamcast.node.link.congestion import (
     CongestionWindow,
     clamp,
 )
-from roamcast.node.link.segment import UNICAST_HEADER_BYTES, AnyFragment, DataMessage, Segment
+from roamcast.node.link.reliable.backlog import Backlog
+from roamcast.node.link.reliable.segment import UNICAST_HEADER_BYTES, AnyFragment, DataMessage, Segment
 from roamcast.node.types import LinkId, NodeId
 
 MAX_WINDOW: Final = 64  # sequence numbers in flight: the width of an ACK's `sack`

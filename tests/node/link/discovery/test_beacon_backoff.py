@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.link.airtime import broadcast_cost
-from roamcast.node.link.beacon_backoff import BEACON_SHARE
+from roamcast.node.link.discovery.beacon_backoff import BEACON_SHARE
 from tests.node.support.lossy_air import Air, Host
 
 

@@ -16,11 +16,11 @@ from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import NeighborListener, Radio
-from roamcast.node.link.beacon_backoff import BeaconBackoff
-from roamcast.node.link.binding import Binding
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.hello import NO_CHECKSUM, BeaconEncoder, HeardList, is_partial
-from roamcast.node.link.neighbor import (
+from roamcast.node.link.discovery.beacon_backoff import BeaconBackoff
+from roamcast.node.link.discovery.binding import Binding
+from roamcast.node.link.discovery.hello import NO_CHECKSUM, BeaconEncoder, HeardList, is_partial
+from roamcast.node.link.discovery.neighbor import (
     BEACON_HISTORY,
     JITTER_MARGIN,
     MAX_INTERVAL_MS,

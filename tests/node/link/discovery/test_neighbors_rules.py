@@ -4,8 +4,8 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.interfaces import TreeStatus
-from roamcast.node.link.hello import checksum
-from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.discovery.hello import checksum
+from roamcast.node.link.discovery.neighbors import Neighbors
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.lossy_air import LoneHost
 
@@ -223,7 +223,7 @@ def test_a_full_table_evicts_the_longest_silent_node_but_no_device(host):
 
 
 def test_a_full_table_evicts_a_neighbor_only_after_three_missed_beacons(host, monkeypatch):
-    monkeypatch.setattr("roamcast.node.link.neighbors.MAX_NEIGHBORS", 1)
+    monkeypatch.setattr("roamcast.node.link.discovery.neighbors.MAX_NEIGHBORS", 1)
     host.hello(2, 1, 2, 3)
     host.wait(1.625)
     assert not host.neighbors.heard(Peer(3, 1), 1)

@@ -1,6 +1,6 @@
 """The `queueing` record."""
 
-from roamcast.node.link.queue_stats import QueueStats
+from roamcast.node.link.reliable.queue_stats import QueueStats
 from tests.node.support.lossy_air import LoneHost
 
 

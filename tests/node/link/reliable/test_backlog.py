@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.backlog import Backlog, DelayControl, Waiting
-from roamcast.node.link.segment import Segment
+from roamcast.node.link.reliable.backlog import Backlog, DelayControl, Waiting
+from roamcast.node.link.reliable.segment import Segment
 from tests.node.support.lossy_air import Air, Host, event, linked
 
 

@@ -9,9 +9,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.link.hello import SEQUENCE_MODULUS
-from roamcast.node.link.neighbor import MAX_MISSED_BEACONS, Neighbor, beacons_until_timeout, probe_schedule
-from roamcast.node.link.neighbors import ENTRY_LIFETIME, MAX_NEIGHBORS
+from roamcast.node.link.discovery.hello import SEQUENCE_MODULUS
+from roamcast.node.link.discovery.neighbor import MAX_MISSED_BEACONS, Neighbor, beacons_until_timeout, probe_schedule
+from roamcast.node.link.discovery.neighbors import ENTRY_LIFETIME, MAX_NEIGHBORS
 from roamcast.node.types import Peer
 from tests.node.support.intruder import Intruder
 from tests.node.support.lossy_air import Air, Host, event, linked

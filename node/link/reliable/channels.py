@@ -28,12 +28,12 @@ from roamcast.node import capacity, wire
 from roamcast.node.component import Component
 from roamcast.node.interfaces import AckListener, ChannelOwner, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
-from roamcast.node.link.backlog import BACKFILL, URGENT, Backlog, Waiting
-from roamcast.node.link.bundler import Bundler
-from roamcast.node.link.channel import MAX_WINDOW, SEQUENCE_SPACE, Channel, SentSegment
 from roamcast.node.link.congestion import CongestionMonitor, Pacer
-from roamcast.node.link.queue_stats import QueueStats
-from roamcast.node.link.segment import (
+from roamcast.node.link.reliable.backlog import BACKFILL, URGENT, Backlog, Waiting
+from roamcast.node.link.reliable.bundler import Bundler
+from roamcast.node.link.reliable.channel import MAX_WINDOW, SEQUENCE_SPACE, Channel, SentSegment
+from roamcast.node.link.reliable.queue_stats import QueueStats
+from roamcast.node.link.reliable.segment import (
     ACK_BYTES,
     DROPPABLE,
     MAX_BATCH_BYTES,

@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.link.hello import (
+from roamcast.node.link.discovery.hello import (
     FULL_HELLO_PERIOD,
     REMOVAL_REPEATS,
     SEQUENCE_MODULUS,
@@ -14,8 +14,8 @@ from roamcast.node.link.hello import (
     BeaconEncoder,
     checksum,
 )
-from roamcast.node.link.neighbor import BEACON_HISTORY, Neighbor
-from roamcast.node.link.neighbors import ENTRY_LIFETIME, MAX_MISSED
+from roamcast.node.link.discovery.neighbor import BEACON_HISTORY, Neighbor
+from roamcast.node.link.discovery.neighbors import ENTRY_LIFETIME, MAX_MISSED
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import Air, Host
 from tests.support.examples import examples

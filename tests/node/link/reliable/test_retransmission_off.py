@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.link.segment import DROPPABLE
+from roamcast.node.link.reliable.segment import DROPPABLE
 from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld
 

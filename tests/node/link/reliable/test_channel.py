@@ -8,8 +8,9 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.backlog import Backlog, Waiting
-from roamcast.node.link.channel import (
+from roamcast.node.link.congestion import CongestionMonitor
+from roamcast.node.link.reliable.backlog import Backlog, Waiting
+from roamcast.node.link.reliable.channel import (
     ACK_THRESHOLD,
     MAX_TRIES,
     MAX_WINDOW,
@@ -17,8 +18,7 @@ from roamcast.node.link.channel import (
     Channel,
     RttEstimator,
 )
-from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.segment import MAX_SEGMENT_BYTES, Segment
+from roamcast.node.link.reliable.segment import MAX_SEGMENT_BYTES, Segment
 from roamcast.node.types import LinkId
 from tests.node.support.lossy_air import event
 

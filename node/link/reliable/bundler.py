@@ -12,9 +12,9 @@ from collections.abc import Callable, Collection
 from roamcast.node import wire
 from roamcast.node.interfaces import Radio
 from roamcast.node.link.airtime import broadcast_cost
-from roamcast.node.link.channel import Channel
 from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.segment import (
+from roamcast.node.link.reliable.channel import Channel
+from roamcast.node.link.reliable.segment import (
     ACK_BYTES,
     MAX_BATCH_BYTES,
     MAX_RECIPIENTS,

@@ -2,8 +2,8 @@
 
 import pytest
 
-from roamcast.node.link.binding import Binding
-from roamcast.node.link.neighbor import Neighbor
+from roamcast.node.link.discovery.binding import Binding
+from roamcast.node.link.discovery.neighbor import Neighbor
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import LoneHost
 

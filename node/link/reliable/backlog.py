@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import Final
 
 from roamcast.node import wire
-from roamcast.node.link.segment import Segment
+from roamcast.node.link.reliable.segment import Segment
 
 URGENT: Final = frozenset(
     {wire.Leader, wire.Sub, wire.Unsub, wire.Owned, wire.Resync, wire.Snapshot, wire.Flush, wire.SubFlush}

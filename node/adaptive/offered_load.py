@@ -1,4 +1,4 @@
-"""The latest sequence number of each publisher, which reveals reordering and the load of the whole network."""
+"""The offered load of the whole network, estimated from each publisher's sequence numbers."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ MAX_GAP = 64  # a longer jump of the numbers is a restart, the end of a partitio
 HEADER_BYTES = 50  # of a typical event, with its attributes
 
 
-class Sources:
+class OfferedLoad:
     """Estimates the bytes that all hosts have published.
 
     The tree brings a node only some events, so each also stands for those that its publisher has numbered in between.

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.segment import aggregate_bytes, split
+from roamcast.node.link.reliable.segment import aggregate_bytes, split
 from tests.node.support.lossy_air import event_of_size
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node.link.neighbor import Neighbor, beacons_until_timeout, clamp_interval, probe_schedule
+from roamcast.node.link.discovery.neighbor import Neighbor, beacons_until_timeout, clamp_interval, probe_schedule
 from roamcast.node.types import Peer
 
 

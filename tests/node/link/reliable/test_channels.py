@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from roamcast.node import capacity, wire
 from roamcast.node.link.airtime import BYSTANDER_COST, broadcast_cost, broadcast_is_cheaper, unicast_cost
-from roamcast.node.link.channel import MAX_WINDOW
-from roamcast.node.link.channels import GAP_TIMEOUT, MAX_RECENT_RESETS
+from roamcast.node.link.reliable.channel import MAX_WINDOW
+from roamcast.node.link.reliable.channels import GAP_TIMEOUT, MAX_RECENT_RESETS
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.lossy_air import Air, Host, event, linked
 from tests.support.examples import examples

@@ -1,0 +1,1 @@
+"""Neighbor discovery: beacons, their interval and compression, and the neighbor table."""

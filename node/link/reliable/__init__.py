@@ -1,0 +1,1 @@
+"""Reliable FIFO channels between neighbors: segments, queues, retransmission and bundling."""
