@@ -38,7 +38,7 @@ MAX_PAYLOAD = 262144  # bytes, schema/messages.toml
 Deliver = Callable[[wire.Event], object]  # returns False if the client's queue is full
 
 
-class ClientError(ValueError):
+class RequestError(ValueError):
     """A client's request was refused. The message gives the reason and a remedy."""
 
 
@@ -46,7 +46,7 @@ class LocalClients:
     """Validates and records the requests of local clients, and passes them to the routing.
 
     With an `advertiser`, clients must advertise before they publish. Requests raise FilterError for a bad filter or
-    attribute, and ClientError for an unknown client or an exceeded limit.
+    attribute, and RequestError for an unknown client or an exceeded limit.
     """
 
     def __init__(
@@ -84,11 +84,11 @@ class LocalClients:
         re-enter the broker.
         """
         if not 0 < len(client) <= MAX_NAME:
-            raise ClientError(f"client: found {client!r}; expected a name of 1 to {MAX_NAME} characters")
+            raise RequestError(f"client: found {client!r}; expected a name of 1 to {MAX_NAME} characters")
         if client.startswith(DEVICE_PREFIX):
-            raise ClientError(f"client: found {client!r}; use a name without {DEVICE_PREFIX}, which is for devices")
+            raise RequestError(f"client: found {client!r}; use a name without {DEVICE_PREFIX}, which is for devices")
         if client in self._callbacks:
-            raise ClientError(f"client {client!r} is already attached; use another name, or detach it first")
+            raise RequestError(f"client {client!r} is already attached; use another name, or detach it first")
         if len(self._callbacks) >= capacity.CLIENTS:
             self._raise_limit("clients", "clients", capacity.CLIENTS)
         self._callbacks[client] = deliver, recovered or deliver
@@ -161,7 +161,7 @@ class LocalClients:
         if advertisement in self.advertising.of(client):
             return advertisement
         if reason := why_unsatisfiable(advertisement):
-            raise ClientError(f"advertisement: found {reason}; advertise a filter that your events match")
+            raise RequestError(f"advertisement: found {reason}; advertise a filter that your events match")
         if exceeded := self.advertising.exceeded_by(advertisement):
             unit, limit = exceeded
             self._raise_limit(
@@ -191,17 +191,17 @@ class LocalClients:
         check_attributes(attributes)
         checked = cast(Attributes, MappingProxyType(dict(attributes)))  # the caller may reuse its mapping
         if len(payload) > MAX_PAYLOAD:
-            raise ClientError(
+            raise RequestError(
                 f"payload: found {len(payload)} bytes; expected at most {MAX_PAYLOAD}, or publish a reference instead"
             )
         if payload and (size := wire.event_bytes(checked, payload)) > wire.MAX_EVENT:
-            raise ClientError(
+            raise RequestError(
                 f"found {size} bytes of attributes and payload; expected at most {wire.MAX_EVENT} together, or publish "
                 "a reference instead"
             )
         self._check_advertised(client, checked)
         if self._sequence == MAX_SEQUENCE:
-            raise ClientError(
+            raise RequestError(
                 f"this node has published {MAX_SEQUENCE:,} events, the limit between restarts; restart it"
             )
         if options is not NO_OPTIONS:
@@ -230,7 +230,7 @@ class LocalClients:
                 options = options._replace(retain=default_key(self._local.node, attributes))
                 options.check()  # the default key may be too long
         except ValueError as error:
-            raise ClientError(str(error)) from None
+            raise RequestError(str(error)) from None
         return options._replace(revision=self.next_revision(options.key)) if options.key else options
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
@@ -279,13 +279,13 @@ class LocalClients:
     def _check_advertised(self, client: str, attributes: Attributes) -> None:
         filters = self.advertising.of(client)
         if not filters and self._must_advertise:
-            raise ClientError(
+            raise RequestError(
                 'event: found no advertisement of this client, which node.advertisements = "on" requires; '
                 "advertise first, with `client.advertise(FILTER)`"
             )
         if filters and not any(advertisement.matches(attributes) for advertisement in filters):
             shown = shorten(" or ".join(map(str, filters)), MAX_SHOWN, placeholder=" ...")
-            raise ClientError(
+            raise RequestError(
                 f"event: found attributes outside what this client advertised ({shown}); "
                 "correct the event, or advertise a filter that matches it"
             )
@@ -294,11 +294,11 @@ class LocalClients:
         try:
             return self._filters[client]
         except KeyError:
-            raise ClientError(f"client {client!r} is not attached; attach it first") from None
+            raise RequestError(f"client {client!r} is not attached; attach it first") from None
 
     def _raise_limit(self, name: str, resource: str, limit: int) -> NoReturn:
         self._limiter.limit_reached(name, limit, resource)
-        raise ClientError(f"{resource}: the node allows at most {limit}; use fewer")
+        raise RequestError(f"{resource}: the node allows at most {limit}; use fewer")
 
 
 class LocalAdvertisements:

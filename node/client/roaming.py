@@ -50,7 +50,7 @@ from roamcast.node.host.files import lock_files
 from roamcast.node.host.logs import FieldRecordLog
 from roamcast.node.host.network.udp import UdpTransport
 from roamcast.node.host.settings import MEGABYTE, Settings, path_error, value_error
-from roamcast.node.local_clients import ClientError as RequestError
+from roamcast.node.local_clients import RequestError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import TOKEN_BYTES, Device

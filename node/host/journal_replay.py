@@ -23,7 +23,7 @@ from roamcast.node.faults import Injection
 from roamcast.node.filters import FilterError
 from roamcast.node.host.control.protocol import decode_bytes
 from roamcast.node.host.journal import FORMAT, code_digest, key_fingerprint
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from roamcast.node.location.geometry import Position
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
@@ -272,7 +272,7 @@ def _request(operation: Callable[..., object], *arguments: object) -> Callable[[
     """Return an action for a client's request. One that was refused originally is refused again."""
 
     def action() -> None:
-        with suppress(ClientError, FilterError):
+        with suppress(RequestError, FilterError):
             operation(*arguments)
 
     return action

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import capacity
 from roamcast.node.filters import FilterError, parse
-from roamcast.node.local_clients import MAX_PAYLOAD, ClientError
+from roamcast.node.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.types import EventId
 from tests.node.support.tree_world import TreeWorld
 
@@ -118,7 +118,7 @@ def test_sequence_numbers_are_per_node_not_per_client():
 )
 def test_invalid_requests_raise_client_error(operation, found):
     core = single_node()
-    with pytest.raises(ClientError, match=found):
+    with pytest.raises(RequestError, match=found):
         operation(core.clients)
     assert not core.env.records
 
@@ -144,10 +144,10 @@ def test_clients_and_their_filters_are_bounded():
     core = single_node()
     for i in range(capacity.FILTERS_PER_CLIENT):
         core.clients.subscribe("c", parse(f"x = {i}"))
-    with pytest.raises(ClientError, match="at most 1024"):
+    with pytest.raises(RequestError, match="at most 1024"):
         core.clients.subscribe("c", "x > 1")
     for i in range(capacity.CLIENTS - 1):
         core.attach(f"client {i}")
-    with pytest.raises(ClientError, match="at most 256"):
+    with pytest.raises(RequestError, match="at most 256"):
         core.attach("one more")
     assert [one["name"] for one in core.env.of_kind("limit_reached")] == ["filters_per_client", "clients"]

@@ -21,7 +21,7 @@ from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
@@ -58,7 +58,7 @@ class Server(Protocol):
 
 
 class Connection:
-    """Attaches a program to the broker as client `name`. Raises ClientError if the broker refuses it.
+    """Attaches a program to the broker as client `name`. Raises RequestError if the broker refuses it.
 
     Every request that the program has sent is carried out in order, even if it has since disconnected. All output of
     one pass of the reactor shares one write.
@@ -176,7 +176,7 @@ class Connection:
                 self._reply(self._execute(request) | {"filter": str(request["filter"])})
             else:
                 self._reply(self._execute(request))
-        except (protocol.ProtocolError, ClientError, FilterError) as error:
+        except (protocol.ProtocolError, RequestError, FilterError) as error:
             self._refuse(_abridged(str(error)))
 
     def _reply(self, fields: dict[str, Any]) -> None:
@@ -225,7 +225,7 @@ class Connection:
             options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         _refuse_oversized(self._broker, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.enabled):
-            raise ClientError("this node keeps no records to sync; give it a records file, or publish without synced")
+            raise RequestError("this node keeps no records to sync; give it a records file, or publish without synced")
         event = str(self._broker.publish(self._name, attributes, payload, options))
         return {"event": event, "congested": True} if self._broker.links.is_congested() else {"event": event}
 
@@ -248,7 +248,7 @@ class Connection:
         """Reply once every tree neighbor has acknowledged the current subscriptions, or at the deadline."""
         broker = self._broker
         if isinstance(broker, Device):
-            raise ClientError("this host is a roaming client, which cannot settle; subscribe without it")
+            raise RequestError("this host is a roaming client, which cannot settle; subscribe without it")
         routing = broker.core.tree_routing
         for link in routing.links:
             if link not in targets and not routing.holds_back(link):
@@ -407,7 +407,7 @@ def _abridged(error: str) -> str:
 
 
 def _refuse_oversized(broker: Broker | Device, attributes: dict[str, object], payload: bytes) -> None:
-    """Raise ClientError if the event is too large to forward, or FilterError if its attributes are invalid."""
+    """Raise RequestError if the event is too large to forward, or FilterError if its attributes are invalid."""
     config = broker.config
     limit = config.channel_queue
     if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
@@ -419,6 +419,6 @@ def _refuse_oversized(broker: Broker | Device, attributes: dict[str, object], pa
     size = len(wire.encode_message(event))
     size += len(payload) + 2 * bool(payload)  # and its length
     if size > limit:
-        raise ClientError(
+        raise RequestError(
             f"found an event of {size} bytes with its header; expected at most {limit} (node.channel_queue)"
         )

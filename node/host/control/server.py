@@ -27,7 +27,7 @@ from roamcast.node.host.files import file_lock
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.reactor import READ, CallbackGroup
 from roamcast.node.host.record_kinds import CONTROL_CONNECTIONS
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from roamcast.node.roaming.device import Device
 from roamcast.node.util.ratelimit import RateLimiter
 
@@ -115,15 +115,15 @@ class ControlServer:
         self.tick()
         try:
             self._admit(sock)
-        except ClientError as error:
+        except RequestError as error:
             with sock, contextlib.suppress(OSError):
                 sock.send(encode({"ok": False, "error": str(error)}))
 
     def _admit(self, sock: socket.socket) -> None:
-        """Make a connection a client of the broker. Raises ClientError."""
+        """Make a connection a client of the broker. Raises RequestError."""
         if len(self.connections) >= MAX_CONNECTIONS:
             self.limiter.limit_reached(CONTROL_CONNECTIONS, MAX_CONNECTIONS)
-            raise ClientError(
+            raise RequestError(
                 f"this node allows {MAX_CONNECTIONS} connections, and all are in use; close one, or try again later"
             )
         self._last_number += 1

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from roamcast.node.filters.nested import flatten
-from roamcast.node.local_clients import MAX_PAYLOAD, ClientError
+from roamcast.node.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.wire.options import EventOptions, default_key
 from tests.node.support.client_world import ClientWorld
 from tests.node.support.roaming_world import APP, DEVICE, world_with_device
@@ -108,7 +108,7 @@ def test_the_largest_payload_is_retained():
 
 @pytest.mark.parametrize("options", [{"lifetime": 0}, {"lifetime": float("nan")}, {"retain": ""}, {"clear": 1}])
 def test_invalid_options_are_refused(options):
-    with pytest.raises(ClientError, match=f"{next(iter(options))}: found"):
+    with pytest.raises(RequestError, match=f"{next(iter(options))}: found"):
         ClientWorld(1).publish(0, 1, **options)
 
 

@@ -15,7 +15,7 @@ from roamcast.node.broker import Broker
 from roamcast.node.filters import FilterError
 from roamcast.node.host.journal import JournaledBroker, code_digest, open_journal
 from roamcast.node.host.journal_replay import JournalError, replay
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -49,7 +49,7 @@ def run(tmp_path_factory):
     broker = world.brokers[0]
     for refused, error in (
         (partial(broker.subscribe, "c", "kind ="), FilterError),
-        (partial(broker.publish, "nobody", {}), ClientError),
+        (partial(broker.publish, "nobody", {}), RequestError),
         (partial(broker.publish, "c", {"x": float("inf")}), FilterError),
     ):
         with pytest.raises(error):

@@ -11,13 +11,13 @@ import pytest
 from roamcast.emulation.devices import node_factory
 from roamcast.node import capacity, wire
 from roamcast.node.broker import Broker
-from roamcast.node.client import ClientError as ProgramError
+from roamcast.node.client import ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.host.journal import JournaledBroker, open_journal
 from roamcast.node.host.journal_replay import replay
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.resync import MAX_DIGESTS
@@ -179,7 +179,7 @@ def test_a_journal_with_advertisements_replays(tmp_path):
         broker.advertise("c", "x = 1")
         broker.publish("c", {"x": 1})
         broker.unadvertise("c", "x = 1")
-        with pytest.raises(ClientError):
+        with pytest.raises(RequestError):
             broker.publish("c", {"x": 1})
         world.run(WINDOW + 1)
         world.stop(0)
@@ -197,7 +197,7 @@ def test_an_event_outside_its_publishers_advertisements_is_refused(advertisement
         broker.attach(client, print)
         broker.advertise(client, text)
     broker.advertise("c", "x = 0")
-    with pytest.raises(ClientError, match=r"outside what this client advertised \(x > 5 or x = 0\); correct"):
+    with pytest.raises(RequestError, match=r"outside what this client advertised \(x > 5 or x = 0\); correct"):
         broker.publish("c", {"x": 5})
     assert not world.of_kind("published")
     assert broker.publish("c", {"x": 0}).sequence == 1
@@ -207,9 +207,9 @@ def test_advertising_nothing_is_refused():
     world, (clients, _) = tree((0, 1))
     with pytest.raises(FilterError):
         clients.advertise("c", "")
-    with pytest.raises(ClientError, match="x < 1 and x > 2, which exclude each other; advertise"):
+    with pytest.raises(RequestError, match="x < 1 and x > 2, which exclude each other; advertise"):
         clients.advertise("c", "x < 1 and x > 2")
-    with pytest.raises(ClientError, match="found no advertisement of this client"):
+    with pytest.raises(RequestError, match="found no advertisement of this client"):
         clients.publish("c", {"x": 1})
     assert not clients.unadvertise("c", "*")
     assert not sent(world, "Adv")
@@ -234,7 +234,7 @@ def test_lingering_advertisements_count_towards_the_limit():
     for x in range(capacity.CLIENT_ADVERTISEMENTS.entries):
         clients.unadvertise("c", clients.advertise("c", f"x = {x}"))
     with pytest.raises(
-        ClientError, match=f"advertisements: the node allows at most {capacity.CLIENT_ADVERTISEMENTS.entries}"
+        RequestError, match=f"advertisements: the node allows at most {capacity.CLIENT_ADVERTISEMENTS.entries}"
     ):
         clients.advertise("c", "*")
     clients.advertise("c", "x = 0")
@@ -262,7 +262,7 @@ def test_advertisements_need_backfill():
 
 
 def test_devices_are_refused():
-    with pytest.raises(ProgramError, match="brokers serve no roaming clients"):
+    with pytest.raises(ClientError, match="brokers serve no roaming clients"):
         RoamingClient("lo", config=NodeConfig(advertisements="on"))
     world = RadioWorld(2, advertisements="on", make=node_factory(1, frozenset([1])))
     world.link(0, 1)

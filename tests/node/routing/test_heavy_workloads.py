@@ -4,7 +4,7 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from tests.node.support.radio_world import RadioWorld, tree_of
 from tests.node.support.roaming_world import APP, World
 
@@ -102,7 +102,7 @@ def test_publishing_fails_when_the_sequence_numbers_run_out():
     world.run(1)
     world.brokers[0].clients._sequence = 2**32 - 2
     world.brokers[0].publish("c", {"x": 1})
-    with pytest.raises(ClientError, match="restart it"):
+    with pytest.raises(RequestError, match="restart it"):
         world.brokers[0].publish("c", {"x": 2})
     world.run(1)
     assert len(got) == 1

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.exchange.participant import Phase
 from roamcast.node.filters import parse
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from roamcast.node.types import LinkId
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of
@@ -74,7 +74,7 @@ def test_largest_publishable_event_is_forwarded():
     publisher = world.brokers[0]
     room = wire.MAX_EVENT - wire.event_bytes(attributes, b"")
     publisher.attach("c", print)
-    with pytest.raises(ClientError, match="found 290001 bytes"):
+    with pytest.raises(RequestError, match="found 290001 bytes"):
         publisher.publish("c", attributes, bytes(room + 1))
     publisher.publish("c", attributes, bytes(room))
     world.run(2)

@@ -8,7 +8,7 @@ from functools import reduce
 import pytest
 
 from roamcast.node.filters import overlaps, parse
-from roamcast.node.local_clients import ClientError
+from roamcast.node.local_clients import RequestError
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from tests.node.support import histories
 from tests.node.support.histories import CLIENTS, EVENTS, History, forwarded, in_words
@@ -110,7 +110,7 @@ class AdvertisedHistory(History):
                 if self.may_publish(node, event):
                     self._publish_quietly(node, number)
                 else:
-                    with pytest.raises(ClientError, match="advertise"):
+                    with pytest.raises(RequestError, match="advertise"):
                         core.clients.publish(PUBLISHER, event)
         self.check_owed()
 
