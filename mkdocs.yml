@@ -85,26 +85,20 @@ nav:
       - concepts/clocks.md
       - security.md
   - Results:
-      - results/which-protocol.md
-      - results/drawn-scenarios.md
-      - results/studies.md
       - results/index.md
-      - results/dynamic-topology.md
-      - results/epidemic.md
-      - results/self-stabilizing.md
-      - results/layered.md
-      - results/planned.md
-      - results/self-optimizing.md
-      - results/location.md
-      - results/mobile.md
-      - results/mesh.md
-      - results/protocols.md
-      - results/busy-channel.md
-      - results/exchange.md
+      - results/which-protocol.md
+      - results/studies.md
+      - results/tree.md
       - results/radio.md
       - results/worlds.md
-      - results/losses.md
       - results/performance.md
+      - results/dynamic-topology.md
+      - results/mobile.md
+      - results/epidemic.md
+      - results/self-stabilizing.md
+      - results/exchange.md
+      - results/mesh.md
+      - results/location.md
   - Reference:
       - reference/commands.md
       - reference/scenario.md

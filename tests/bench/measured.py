@@ -6,9 +6,11 @@ first line gives the date, the commit and the machine.
 
 from __future__ import annotations
 
+import csv
 import os
 import platform
 import subprocess
+from collections.abc import Iterable, Sequence
 from datetime import date
 from pathlib import Path
 
@@ -36,6 +38,18 @@ def write(page: Path, command: str, text: str) -> None:
         raise ValueError(f"{page.name} has not one part that begins with {begin(command).strip()}")
     before, _, rest = old.partition(begin(command))
     page.write_text(before + begin(command) + text + "\n" + END + rest.partition(END)[2], encoding="utf-8")
+
+
+def table(heading: Sequence[object], rows: Iterable[Sequence[object]]) -> str:
+    """Return a Markdown table."""
+    return "".join(f"| {' | '.join(map(str, row))} |\n" for row in (heading, ["---"] * len(heading), *rows))
+
+
+def write_csv(path: Path, heading: Sequence[object], rows: Iterable[Sequence[object]]) -> None:
+    """Save a table that is too long for its page."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.open("w", encoding="utf-8", newline="") as file:
+        csv.writer(file, lineterminator="\n").writerows([heading, *rows])
 
 
 def commit() -> str:

@@ -14,7 +14,7 @@ from tests.system import repairs
 
 
 def numbers(row: str, overrides: dict | None = None) -> dict[str, float]:
-    result = simulate(row, overrides or {})["numbers"]
+    result = simulate(row, overrides or {})
     assert result["twice"] == result["unsubscribed"] == 0
     return result
 

@@ -3,8 +3,8 @@
 jaeger-self-managing-thesis, section 4.5.3, algorithms 9 to 15. A broker keeps its pointers for three trees: the old,
 the current and the new one. Once per lease (the thesis's xi) the root sends RECOLOR down, and every broker moves on by
 one color. One RECOLOR announces an exchange and the next makes it current. A parent drops a child that does not answer,
-and a broker that hears no RECOLOR joins again (join.py). docs/results/layered.md lists where this differs from the
-thesis.
+and a broker that hears no RECOLOR joins again (join.py). docs/results/self-stabilizing.md lists where this differs
+from the thesis.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from roamcast.emulation.reproduction import papers, runner
 from roamcast.emulation.reproduction.evaluation import Evaluation, required_runs
 from roamcast.emulation.studies import store
 from tests.bench import measured
-from tests.bench.papers.pages import PAGES, Page, blocks, figures_by_seeds, restrict
+from tests.bench.papers.pages import PAGES, VERDICT_COLUMNS, Page, blocks, figures_by_seeds, restrict, sorted_verdicts
 
 
 def add_seeds(evaluation: Evaluation, page: Page, out: Path, seconds: float, reuse_old: bool = False) -> int:
@@ -75,6 +75,8 @@ def main() -> None:
         docs = measured.ROOT / "docs/results"
         for name, text in texts.items():
             measured.write(docs / f"{name}.md", f"tests/bench/papers/__main__.py {args.name} --write", stamp + text)
+        if page.verdict_file:
+            measured.write_csv(docs / page.verdict_file, VERDICT_COLUMNS, sorted_verdicts(evaluation, page, outcomes))
         for name in page.figures:
             shutil.copyfile(out / f"figure-{name}.svg", docs / "figures" / evaluation.name / f"{name}.svg")
 

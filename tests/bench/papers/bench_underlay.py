@@ -1,4 +1,4 @@
-"""Our underlays compared with BRITE's: the table under "The underlay" in docs/results/planned.md.
+"""Our underlays compared with BRITE's: the table under "The underlay" in docs/results/exchange.md.
 
 Run by name: python -m tests.bench.papers.bench_underlay [--write] [FILE.brite ...]
 The files are BRITE's output for the parameters of Table A.1. Without them, only our underlays are measured.
@@ -17,7 +17,7 @@ from roamcast.emulation.reproduction.verdicts import format_point
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = ROOT / "docs/results/planned.md"
+PAGE = ROOT / "docs/results/exchange.md"
 COMMAND = "tests/bench/papers/bench_underlay.py --write FILE.brite ..."
 SEEDS = 50
 BROKERS = 100

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import tomllib
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
@@ -13,10 +13,12 @@ from roamcast.analysis import AnalysisError
 from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, Panel
 from roamcast.emulation.reproduction.points import Swept, Tables, mean
 from roamcast.emulation.reproduction.runner import Outcome
-from roamcast.emulation.reproduction.verdicts import format_point
+from roamcast.emulation.reproduction.verdicts import Verdict, format_point
 from roamcast.emulation.studies import store
 from roamcast.emulation.studies.engine import Params, Result
-from tests.bench.measured import ROOT
+from tests.bench import measured
+
+VERDICT_COLUMNS = ("source", "claim", "measured", "verdict")
 
 
 class Page(NamedTuple):
@@ -30,6 +32,8 @@ class Page(NamedTuple):
     extra_tables: dict[str, Callable[[Path, int], str]] = {}  # by page; from the results folder and the seed count
     points: dict[str, tuple[Swept, ...]] = {}  # by swept parameter: the values to run, unless --all-points is given
     series: dict[Figure, tuple[str, ...]] = {}  # by figure or panel: the curves to run, likewise
+    file: str = ""  # the stem of the Markdown file; by default the evaluation's name
+    verdict_file: str = ""  # a CSV file for all verdicts; the page then lists only the claims that differ
 
 
 def restrict(evaluation: Evaluation, page: Page) -> Evaluation:
@@ -52,6 +56,14 @@ def figures_by_seeds(evaluation: Evaluation, page: Page, seeds: int) -> dict[int
     return groups
 
 
+def sorted_verdicts(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> list[Verdict]:
+    """Return the block's verdicts in the order of the claims."""
+    verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
+    sources = [source for source, _, _ in evaluation.claims]
+    verdicts.sort(key=lambda verdict: sources.index(verdict.figure))
+    return verdicts
+
+
 def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> dict[str, str]:
     """Return the measured blocks by the name of their page. `outcomes` is keyed by the number of seeds."""
     panels = {panel.name: panel for panel in evaluation.panels}
@@ -70,13 +82,15 @@ def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> 
             parts.append(_panel_table(panels[name], outcomes[count].tables, page.tables[name]))
         if name in page.figures:
             parts.append(f"![{panels[name].title}](figures/{evaluation.name}/{name}.svg)\n")
-    verdicts = [verdict for each in outcomes.values() for verdict in each.verdicts]
-    sources = [source for source, _, _ in evaluation.claims]
-    verdicts.sort(key=lambda verdict: sources.index(verdict.figure))
+    verdicts = sorted_verdicts(evaluation, page, outcomes)
     counts = Counter(verdict.verdict for verdict in verdicts)
     parts.append(f"Verdicts: {', '.join(f'{count} {name}' for name, count in counts.most_common())}.\n")
-    parts.append(_table(("source", "claim", "measured", "verdict"), verdicts))
-    by_page = {evaluation.name: parts}
+    if page.verdict_file:
+        parts.append(f"Of [all claims]({page.verdict_file}), these differ:\n")
+        parts.append(measured.table(VERDICT_COLUMNS[:-1], [row[:-1] for row in verdicts if row.verdict == "differs"]))
+    else:
+        parts.append(measured.table(VERDICT_COLUMNS, verdicts))
+    by_page = {page.file or evaluation.name: parts}
     for name, table in page.extra_tables.items():
         by_page.setdefault(name, []).append(table(outcome.page.parent / "results", seeds))
     return {name: "\n".join(parts) for name, parts in by_page.items()}
@@ -93,17 +107,13 @@ def _summary(tables: Tables, seeds: int) -> str:
     return text
 
 
-def _table(heading: Sequence[object], rows: Sequence[Sequence[object]]) -> str:
-    return "".join(f"| {' | '.join(map(str, row))} |\n" for row in (heading, ["---"] * len(heading), *rows))
-
-
 def _panel_table(panel: Panel, tables: Tables, digits: int) -> str:
     values = panel.sweep[1]
     rows = [
         [f"`{series.name}`", *(format_point(tables.at(panel.name, series.name, x), digits) for x in values)]
         for series in panel.series
     ]
-    return f"**{panel.title}**: {panel.ylabel}\n\n" + _table((panel.xlabel, *values), rows)
+    return f"**{panel.title}**: {panel.ylabel}\n\n" + measured.table((panel.xlabel, *values), rows)
 
 
 def _read(folder: Path, params: Params) -> Result:
@@ -136,7 +146,7 @@ def _full_rate_table(folder: Path, seeds: int) -> str:
     heading = "algorithm", "deliveries due", "lost", "duplicates", "out of order", "events queued", "mean wait"
     return (
         f"The first {EXCHANGES} exchanges of seed 1, with all events. The last row is judged by causal order, the "
-        f"others by FIFO-publisher order.\n\n{_table(heading, rows)}"
+        f"others by FIFO-publisher order.\n\n{measured.table(heading, rows)}"
     )
 
 
@@ -154,7 +164,7 @@ RADIO_COLUMNS = {  # heading -> metric, factor, decimals
 
 
 def _radio_run(node: Params, seed: int) -> Params:
-    park = tomllib.loads((ROOT / "topologies/park-12.toml").read_text())
+    park = tomllib.loads((measured.ROOT / "topologies/park-12.toml").read_text())
     park["run"].pop("seed", None)
     return park | {"node": node, "workload.payload": 0, "run.seed": seed}
 
@@ -168,7 +178,7 @@ def _radio_table(folder: Path, seeds: int) -> str:
             for metric, factor, digits in RADIO_COLUMNS.values()
         ]
         rows.append([name, *cells])
-    table = _table(("tree and routing", *RADIO_COLUMNS), rows)
+    table = measured.table(("tree and routing", *RADIO_COLUMNS), rows)
     return f"`topologies/park-12.toml`, {seeds} seeds, with 95% intervals.\n\n{table}"
 
 
@@ -217,12 +227,13 @@ PAGES = {
     "layered": Page(
         ("healing", "delay"),
         extra_runs=lambda seed: [_radio_run(node, seed) for node in RADIO_NODES.values()],
-        extra_tables={"exchange": _radio_table},
+        extra_tables={"self-stabilizing": _radio_table},
+        file="self-stabilizing",
+        verdict_file="data/layered.csv",
     ),
     "location": Page(),
     "mesh": Page(
         tables=_tables("delivered", 1, "structureless", "semi_probabilistic")
-        | _tables("transmissions", 0, "structureless", "semi_probabilistic")
         | _tables("airtime", 2, "structureless", "semi_probabilistic")
     ),
     "mobile": Page(
@@ -234,13 +245,17 @@ PAGES = {
         ("4.14", "4.14-packed", "4.15", "4.16"),
         seeds=50,
         extra_runs=lambda seed: list(FULL_RATE_RUNS.values()),
-        extra_tables={"planned": _full_rate_table},
+        extra_tables={"exchange": _full_rate_table},
+        file="exchange",
+        verdict_file="data/planned.csv",
     ),
     "self-optimizing": Page(
         ("5.10", "5.13", "5.15"),
         seeds=50,  # figure 5.12 claims maxima over this many runs
         max_seeds={"5.6": 3, "5.7": 3}
         | dict.fromkeys(("5.10", "5.11", "5.13", "5.14", "5.15", "5.16", "associativity"), 18),
+        file="exchange",
+        verdict_file="data/self-optimizing.csv",
     ),
-    "self-stabilizing": Page(("3.2", "3.3")),
+    "self-stabilizing": Page(("3.2", "3.3"), verdict_file="data/self-stabilizing.csv"),
 }

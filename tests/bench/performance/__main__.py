@@ -1,4 +1,4 @@
-"""Compare the speed of this checkout with any commit, and optionally write docs/results/performance.md.
+"""Measure the speed of this checkout, for docs/results/performance.md or beside another commit.
 
 The builds take turns, so that a drift in the machine's speed affects them alike. Use an idle machine.
 """
@@ -57,38 +57,36 @@ def memory(compared: list[Build], rounds: int) -> Table:
 
 
 def netns(compared: list[Build], rounds: int) -> Table:
-    yield "build", "most hosts in a valid run", "ratio"
+    yield "build", "most hosts in a valid run"
     found: list[int] = []
     for build in compared:
         found.append(bench_netns.most_hosts(build.command, build.env, max([bench_netns.FIRST, *found])))
-        yield build.name, found[-1], f"{found[-1] / found[0]:.1f}" if found[0] else ""
+        yield build.name, found[-1]
 
 
 def nodes(compared: list[Build], rounds: int) -> Table:
-    yield "load", "broker", "CPU per event, ms", "ratio"
+    yield "load", "broker", "CPU per event, ms"
     brokers = {build.name: partial(bench_two_nodes.roamcast, build.command, build.env) for build in compared}
     brokers["mosquitto"] = bench_two_nodes.mosquitto
     for load, rate in (("100 events/s", 100), ("unpaced", None)):
         costs = list(map(median, _interleaved([partial(measure, rate) for measure in brokers.values()], rounds)))
         for name, cost in zip(brokers, costs, strict=True):
-            yield load, name, f"{1e3 * cost:.2f}", f"{cost / costs[0]:.2f}"
+            yield load, name, f"{1e3 * cost:.2f}"
 
 
 BENCHMARKS = {"park-30": park_30, "large": large, "scaling": scaling, "memory": memory, "netns": netns, "nodes": nodes}
 
 
 def _simulations(compared: list[Build], rounds: int, scenarios: dict[str, str]) -> Table:
-    yield "scenario", "build", f"CPU, s: median of {rounds} (range)", "times as fast", "receptions", "deliveries"
+    yield "scenario", "build", f"CPU, s: median of {rounds} (range)", "receptions", "deliveries"
     for build in compared:
         bench_sim.run(build, park(2, 30))  # writes the bytecode caches
     for name, scenario in scenarios.items():
         results = _interleaved([partial(bench_sim.run, build, scenario) for build in compared], rounds)
-        before = median(run.cpu for run in results[0])
         for build, runs in zip(compared, results, strict=True):
             cpu = [run.cpu for run in runs]
             seconds = f"{median(cpu):.1f} ({min(cpu):.1f} to {max(cpu):.1f})"
-            ratio = f"{before / median(cpu):.2f}"
-            yield name, build.name, seconds, ratio, f"{runs[0].receptions:,}", f"{runs[0].delivered:,}"
+            yield name, build.name, seconds, f"{runs[0].receptions:,}", f"{runs[0].delivered:,}"
 
 
 def _interleaved(measurements: list[Callable[[], T]], rounds: int) -> list[tuple[T, ...]]:
@@ -106,18 +104,21 @@ def _markdown(table: Table) -> Iterator[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(
-        prog="python -m tests.bench.performance", usage="%(prog)s commit [options]", description=__doc__
+        prog="python -m tests.bench.performance", usage="%(prog)s [commit] [options]", description=__doc__
     )
-    parser.add_argument("commit", help="the baseline: a hash, a tag or a branch")
+    parser.add_argument("commit", nargs="?", help="a baseline: a hash, a tag or a branch")
     parser.add_argument("--only", nargs="+", choices=BENCHMARKS, default=list(BENCHMARKS), help="default: all")
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs of each build (default: 3)")
     parser.add_argument("--no-compile", action="store_true", help="leave out the compiled build")
     parser.add_argument("--write", action="store_true", help="replace the tables of the performance page")
     args = parser.parse_args()
+    if args.commit and args.write:
+        parser.error("the page describes only this checkout; leave out the commit or --write")
     if "nodes" in args.only and (os.geteuid() or not shutil.which("mosquitto_pub")):
         parser.error("`nodes` needs root, mosquitto and mosquitto-clients; choose other benchmarks with --only")
     try:
-        compared = [builds.baseline(args.commit), builds.plain(), *([] if args.no_compile else [builds.compiled()])]
+        compared = [builds.baseline(args.commit)] if args.commit else []
+        compared += [builds.plain(), *([] if args.no_compile else [builds.compiled()])]
     except ValueError as error:
         parser.error(str(error))
     for name in args.only:
@@ -127,7 +128,7 @@ def main() -> None:
             print(line, end="", flush=True)
             text += line
         if args.write:
-            measured.write(PAGE, f"tests/bench/performance/__main__.py COMMIT --only {name} --write", text)
+            measured.write(PAGE, f"tests/bench/performance/__main__.py --only {name} --write", text)
 
 
 if __name__ == "__main__":

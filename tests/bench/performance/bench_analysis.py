@@ -1,8 +1,8 @@
 """How long the analysis takes: the wait for the table after a simulation, and the cost of long runs.
 
-Run by name: python -m tests.bench.performance.bench_analysis [--write] [MILLIONS OF RECORDS ...]      (default: 1 3 10)
+Run by name: python -m tests.bench.performance.bench_analysis [MILLIONS OF RECORDS ...]      (default: 1 3 10)
 A long run is park-30, repeated (long_run.py), with at least one frame for ten records. Processor time and memory are
-sums over all processes of a command, Java and Python, sampled every 0.2 s. --write updates docs/results/performance.md.
+sums over all processes of a command, Java and Python, sampled every 0.2 s.
 """
 
 from __future__ import annotations
@@ -22,9 +22,7 @@ from tests.bench.performance import long_run
 from tests.bench.processes import measure
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = ROOT / "docs/results/performance.md"
-COMMAND = "tests/bench/performance/bench_analysis.py --write"
-TARGETS = {"chain-5": 3, "park-30": 8}  # s from the end of the simulation to the table
+SCENARIOS = ("chain-5", "park-30")
 TRIES = 3
 
 
@@ -38,10 +36,10 @@ def wait_for_table(name: str, out: Path) -> float:
 
 
 def waits(folder: Path) -> str:
-    text = f"| scenario | end of the simulation to table, median of {TRIES} | target |\n|---|---|---|\n"
-    for name, target in TARGETS.items():
+    text = f"| scenario | end of the simulation to table, median of {TRIES} |\n|---|---|\n"
+    for name in SCENARIOS:
         waited = statistics.median(wait_for_table(name, folder / f"{name}-{k}") for k in range(TRIES))
-        text += f"| `{name}` | {waited:.1f} s | {target} s |\n"
+        text += f"| `{name}` | {waited:.1f} s |\n"
     return text
 
 
@@ -64,14 +62,11 @@ def costs(folder: Path, millions: list[float]) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser()
-    parser.add_argument("--write", action="store_true")
     parser.add_argument("millions", nargs="*", type=float, default=[1, 3, 10])
     args = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         text = f"{measured.stamp()}\n{waits(Path(folder))}\n{costs(Path(folder), args.millions)}"
     print(text)
-    if args.write:
-        measured.write(PAGE, COMMAND, text)
 
 
 if __name__ == "__main__":

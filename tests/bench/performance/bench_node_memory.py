@@ -19,11 +19,10 @@ from tests.bench.performance.bench_field import ROOT, Node, ip
 from tests.node.support.field_hosts import serves, until
 
 COMMAND = "tests/bench/performance/bench_node_memory.py --write"
-HEADER = "| `encryption` | deliveries | resident at the start, MB | at the end | of that, not libraries | target |\n"
-HEADER += "|---|---|---|---|---|---|\n"
+HEADER = "| `encryption` | deliveries | resident at the start, MB | at the end | of that, not libraries |\n"
+HEADER += "|---|---|---|---|---|\n"
 NODES = 3
 RATE = 10  # events per second
-TARGET = 45  # MB
 
 
 def measure(encryption: str, seconds: int) -> str:
@@ -51,7 +50,7 @@ def measure(encryption: str, seconds: int) -> str:
             delivered += sum(client.receive(1) is not None for client in clients)
         end, own = (max(node.resident(field) for node in nodes) for field in ("VmRSS", "RssAnon"))
     expected = NODES * RATE * seconds
-    return f"| {encryption} | {delivered:,} of {expected:,} | {idle:.1f} | {end:.1f} | {own:.1f} | {TARGET} |\n"
+    return f"| {encryption} | {delivered:,} of {expected:,} | {idle:.1f} | {end:.1f} | {own:.1f} |\n"
 
 
 def main() -> None:

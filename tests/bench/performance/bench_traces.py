@@ -39,13 +39,8 @@ WALKING = (0.5, 2.0)  # m/s
 DRIVING = (1.0, 20.0)  # m/s
 CROWDS = (  # hosts, side of the square in m, speeds, duration in s
     (100, 1100, WALKING, 900),
-    (1000, 3500, WALKING, 900),
     (3000, 6000, WALKING, 900),
-    (1000, 3500, WALKING, 3600),
-    (1000, 3500, DRIVING, 900),
     (1000, 3500, DRIVING, 3600),
-    (1000, 1000, WALKING, 900),
-    (1000, 1000, DRIVING, 900),
 )
 
 
@@ -92,14 +87,14 @@ def meet(hosts: int, side: float, speeds: tuple[float, float], duration: float) 
 
 
 def tables(parts: list[str], folder: Path) -> Iterator[str]:
-    yield f"{measured.stamp()}\n| file | target | size | hosts | time to read | memory |\n{'|---' * 6}|\n"
+    yield f"{measured.stamp()}\n| file | size | hosts | time to read | memory |\n{'|---' * 5}|\n"
     for part, what, name, hosts in FILES:
         if part in parts:
             mobility.write(million(hosts), folder / name)
-            yield f"| {what}, a million waypoints | 3 s, 300 MB | {_in_new_process(read, folder / name)} |\n"
+            yield f"| {what}, a million waypoints | {_in_new_process(read, folder / name)} |\n"
     if "fcd" in parts:
         write_fcd(folder / "d.fcd.xml")
-        yield f"| SUMO FCD | 20 s | {_in_new_process(read, folder / 'd.fcd.xml')} |\n"
+        yield f"| SUMO FCD | {_in_new_process(read, folder / 'd.fcd.xml')} |\n"
     if "contacts" in parts:
         yield (
             "\n| hosts | side (m) | speed (m/s) | duration (s) | contacts | time to find them | degree and partitions "

@@ -1,7 +1,7 @@
 """The default node on selected scenarios: fast hosts, hosts that suit the tree, and changing speeds.
 
 Run by name: python -m tests.bench.protocols.bench_adaptive [--write]
---write puts the tables into docs/results/drawn-scenarios.md. This takes about five processor minutes.
+--write puts the tables into docs/results/which-protocol.md. This takes about five processor minutes.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pathlib import Path
 from roamcast import topologies
 from roamcast.emulation.studies.backends import measure_keys, measure_scenario
 from tests.bench import measured
-from tests.bench.protocols.bench_drawn import PAGE, percent, table
+from tests.bench.protocols.bench_drawn import PAGE, percent
 from tests.bench.runs import Metrics
 from tests.support import changing_speeds
 from tests.support.drawn_scenarios import draw
@@ -48,7 +48,7 @@ def main() -> None:
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        text = "\n".join([measured.stamp(load=False), table(HEAD, list(rows(Path(folder))))])
+        text = "\n".join([measured.stamp(load=False), measured.table(HEAD, list(rows(Path(folder))))])
     print(text)
     if args.write:
         measured.write(PAGE, COMMAND, text)

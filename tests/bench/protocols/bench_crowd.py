@@ -1,7 +1,7 @@
 """How long a cell of hosts that all hear each other takes to form a tree, and to replace its leader.
 
 Run by name: python -m tests.bench.protocols.bench_crowd [--write]
---write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load changes nothing. It takes
+--write puts the table into docs/results/tree.md. Time is virtual, so the machine's load changes nothing. It takes
 about ten processor minutes.
 """
 
@@ -14,7 +14,7 @@ from tests.bench import measured
 from tests.support.crowded_cell import CRASH, END, settling
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = ROOT / "docs/results/protocols.md"
+PAGE = ROOT / "docs/results/tree.md"
 COMMAND = "tests/bench/protocols/bench_crowd.py --write"
 HOSTS = (30, 50, 80, 100, 120)
 SEEDS = (1, 2, 3)

@@ -1,7 +1,7 @@
 """The default node and counter-based flooding on ordinary scenarios that are drawn at random.
 
 Run by name: python -m tests.bench.protocols.bench_drawn [--write] [--keep FOLDER] [--draws FIRST LAST]
-Tune on draws 1 to 40, and report on others. --write puts the tables into docs/results/drawn-scenarios.md. A draw takes
+Tune on draws 1 to 40, and report on others. --write puts the tables into docs/results/which-protocol.md. A draw takes
 about half a processor minute; with --keep, a second start does only the missing runs.
 """
 
@@ -16,19 +16,21 @@ from tests.bench import measured
 from tests.bench.runs import Metrics, measure_all
 from tests.support.drawn_scenarios import draw
 
-PAGE = measured.ROOT / "docs/results/drawn-scenarios.md"
+PAGE = measured.ROOT / "docs/results/which-protocol.md"
 COMMAND = "tests/bench/protocols/bench_drawn.py --write"
 BASELINE = "`counter_flood`"
 SETTINGS = {"default": {}, BASELINE: {"node.strategy": "counter_flood"}}
+ALL_DRAWS = "data/draws.csv"
+COLUMNS = {  # heading: metric, scale, digits
+    "% of the bound": ("ratio_to_bound", 100, 1),
+    "p95 latency in ms": ("latency_p95", 1000, 0),
+    "bytes per delivery": ("bytes_per_delivery", 1, 0),
+}
+WORST_DRAWS = 5
 KEYED_DRAWS = 10
 MARGIN = 0.02  # of the bound
 
 Results = dict[str, list[Metrics]]  # by setting, in the order of the draws
-
-
-def table(head: list[str], rows: list[list[object]]) -> str:
-    lines = [head, ["---"] * len(head), *rows]
-    return "".join(f"| {' | '.join(map(str, cells))} |\n" for cells in lines)
 
 
 def percent(share: float) -> str:
@@ -55,19 +57,27 @@ def summarize(runs: list[Metrics], baselines: list[Metrics]) -> dict[str, object
 def summary_table(numbers: range, results: Results) -> str:
     columns = [summarize(runs, results[BASELINE]) for runs in results.values()]
     rows = [[label, *(column[label] for column in columns)] for label in columns[0]]
-    return table([f"draws {numbers[0]} to {numbers[-1]}", *results], rows)
+    return measured.table([f"draws {numbers[0]} to {numbers[-1]}", *results], rows)
 
 
-def draw_table(numbers: range, results: Results) -> str:
-    def cell(run: Metrics) -> str:
-        return f"{100 * run['ratio_to_bound']:.1f} / {1000 * run['latency_p95']:.0f} / {run['bytes_per_delivery']:.0f}"
-
-    by_draw = zip(numbers, *results.values(), strict=True)
+def worst_table(numbers: range, results: Results) -> str:
+    draws = sorted(zip(numbers, *results.values(), strict=True), key=lambda row: row[1]["ratio_to_bound"])
     rows = [
-        [number, draw(number).summary, percent(runs[0]["broadcast_share"]), *map(cell, runs)]
-        for number, *runs in by_draw
+        [number, draw(number).summary, *(percent(run["ratio_to_bound"]) for run in runs)]
+        for number, *runs in draws[:WORST_DRAWS]
     ]
-    return table(["draw", "scenario", "broadcasting", *results], rows)
+    return measured.table(["draw", "scenario", *results], rows)
+
+
+def write_draws(path: Path, numbers: range, results: Results) -> None:
+    heading = ["draw", "scenario", "broadcasting"]
+    heading += [f"{name.strip('`')}: {column}" for name in results for column in COLUMNS]
+    rows = [
+        [number, draw(number).summary, percent(runs[0]["broadcast_share"])]
+        + [f"{scale * run[metric]:.{digits}f}" for run in runs for metric, scale, digits in COLUMNS.values()]
+        for number, *runs in zip(numbers, *results.values(), strict=True)
+    ]
+    measured.write_csv(path, heading, rows)
 
 
 def key_summary(keyed: list[Metrics], plain: list[Metrics]) -> str:
@@ -92,19 +102,20 @@ def main() -> None:
         metrics = measure_all(runs, args.keep or Path(scratch))
         keyed = measure_all(keyed_runs, args.keep or Path(scratch))
     results = {name: metrics[index :: len(SETTINGS)] for index, name in enumerate(SETTINGS)}
-    legend = "Each cell gives the percent of the bound, the 95th percentile of latency in ms, and bytes per delivery.\n"
+    legend = f"Of [all draws]({ALL_DRAWS}), these leave the default node with the lowest share of the bound:\n"
     text = "\n".join(
         [
             stamp,
             summary_table(numbers, results),
             key_summary(keyed, results["default"]),
             legend,
-            draw_table(numbers, results),
+            worst_table(numbers, results),
         ]
     )
     print(text)
     if args.write:
         measured.write(PAGE, COMMAND, text)
+        write_draws(PAGE.parent / ALL_DRAWS, numbers, results)
 
 
 if __name__ == "__main__":

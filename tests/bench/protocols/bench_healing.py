@@ -1,4 +1,4 @@
-"""The table "Healing" in docs/results/protocols.md: leases, the HELLO digest, or neither.
+"""The table "Healing over radio" in docs/results/self-stabilizing.md: leases, the HELLO digest, or neither.
 
 Run by name: python -m tests.bench.protocols.bench_healing [--write] [--seeds N] [--hosts N ...]
 All three get the same movement, workload and corrupted hosts. The density of hosts is that of park-30.
@@ -17,15 +17,15 @@ from roamcast.emulation.studies.backends import run_and_analyse
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = ROOT / "docs/results/protocols.md"
+PAGE = ROOT / "docs/results/self-stabilizing.md"
 COMMAND = "tests/bench/protocols/bench_healing.py --write"
 SEEDS = {30: 10, 100: 6, 200: 6}  # by hosts
 FAULT = 20  # s
 END = 45  # s
 CURES = {
     "leases": {"strategy": "leased", "lease": 6, "refresh": 4, "diameter": 60, "hop_delay_max": 0.025},
-    "digest": {"digest": True},
-    "nothing": {"digest": False},
+    "digest": {"strategy": "subscription", "digest": True},
+    "nothing": {"strategy": "subscription", "digest": False},
 }
 HEAD = "| hosts | healing by | sent per host | runs healed | time to heal | delivered | lost to corruption |\n"
 

@@ -18,11 +18,19 @@ from typing import Any, NamedTuple
 from roamcast.emulation.reproduction import simulators
 from roamcast.emulation.studies import store
 from tests.bench import measured
-from tests.bench.protocols.bench_delivery import COMMON, HOSTS, SIDE
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "docs/results/exchange.md"
 COMMAND = "tests/bench/protocols/bench_make_before_break.py --write"
+HOSTS = 30
+SIDE = 600.0  # m, for that many hosts
+COMMON = {
+    "run.capture": False,
+    "workload.kinds": 20,
+    "workload.payload": 0,
+    "workload.subscriptions": 2,
+    "workload.publish_interval": 5,
+}
 WARM_UP = 10  # s
 DEADLINE = 5  # s
 FADING = {"radio.model": "log_distance", "radio.tx_power": 13.1, "radio.shadowing": 0}

@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.protocols.bench_radio_repair [--seeds N] [--scenario FILE] [--write] [INTERVAL ...]
 Target: repaired within 2 s of the loss at walking speed. With --write the table takes its place in
-docs/results/protocols.md. In virtual time, so the machine's load changes nothing.
+docs/results/tree.md. In virtual time, so the machine's load changes nothing.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tests.bench import measured
 from tests.system import repairs
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = ROOT / "docs/results/protocols.md"
+PAGE = ROOT / "docs/results/tree.md"
 COMMAND = "tests/bench/protocols/bench_radio_repair.py --write"
 HEAD = (
     "| `hello_interval`, s | repairs | median, s | 95th perc., s | worst, s | within 2 s | delivered "
@@ -63,6 +63,7 @@ def measure(path: Path, interval: float, seeds: range) -> str:
     other = [0, 0, 0]
     for seed in seeds:
         overrides = {"node.hello_interval": interval, "run.seed": seed, "run.capture": False}
+        overrides |= {"node.strategy": "subscription", "workload.payload": 0}
         scenario = topologies.load(path, overrides)
         with tempfile.TemporaryDirectory() as folder:
             directory = runner.run(scenario, Path(folder) / "run")

@@ -1,7 +1,7 @@
 """Handoff time against client speed, for clients that move back and forth between two rows of brokers.
 
 Run by name: python -m tests.bench.protocols.bench_roaming [--seeds N] [--radio unit_disk|log_distance] [SPEED ...]
---write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load changes nothing.
+--write puts the table into docs/results/tree.md. Time is virtual, so the machine's load changes nothing.
 """
 
 from __future__ import annotations
@@ -64,6 +64,8 @@ seed = {seed}
 trace = "walk.movements"
 [radio]
 {RADIOS[radio]}
+[node]
+strategy = "subscription"
 [workload]
 payload = 0
 roam = {devices}
@@ -173,7 +175,7 @@ def main() -> None:
     text = "\n".join(lines) + "\n"
     print(text)
     if args.write:
-        measured.write(ROOT / "docs/results/protocols.md", "tests/bench/protocols/bench_roaming.py --write", text)
+        measured.write(ROOT / "docs/results/tree.md", "tests/bench/protocols/bench_roaming.py --write", text)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 LABELS = {
+    "adaptive": "default",
     "tree": "tree",
+    "mpl": "MPL",
     "flooding": "flooding",
     "structureless": "structure-less",
     "semi_probabilistic": "semi-probabilistic",
@@ -23,11 +25,13 @@ METRICS = {
 
 # In both tables, the first entry is the default node.
 PROTOCOLS = {
-    "tree": {},
+    "adaptive": {},
+    "tree": {"node.strategy": "subscription"},
+    "mpl": {"node.strategy": "mpl"},
     "flooding": {"node.strategy": "counter_flood"},
     "structureless": {"node.strategy": "structureless"},
     "semi_probabilistic": {"node.strategy": "semi_probabilistic"},
-    "epidemic": {"node.carry": "epidemic"},
+    "epidemic": {"node.strategy": "subscription", "node.carry": "epidemic"},
 }
 SYSTEMS = {"roamcast": [], "mqtt": ["--set=middleware.system=mqtt"], "zenoh": ["--set=middleware.system=zenoh"]}
 SCENARIOS = ("walking", "driving", "churn")  # files in this folder

@@ -15,27 +15,30 @@ from roamcast.analysis.report.figures import STYLE
 from roamcast.analysis.report.line_styles import protocol_style
 from roamcast.analysis.report.text import SAFETY, format_estimate, format_value
 from roamcast.analysis.stats.confidence import Estimate, difference, estimate
+from tests.bench import measured
 from tests.bench.which_protocol.design import AXES, CONDITIONS, LABELS, METRICS, PROTOCOLS, SCENARIOS, SYSTEMS
 from tests.bench.which_protocol.measure import Sample
 
 STYLE_NAMES = {"tree": "timed", "flooding": "counter_flood", "roamcast": "adaptive"}
 FIGURES = "figures/which-protocol"
-MIN_DELIVERY_GAP, MIN_SAVING = 0.005, 0.1  # smaller differences are ties
+VALUES = "data/which-protocol.csv"
+MIN_DELIVERY_GAP = 0.005  # smaller differences are ties
+MIN_SAVING = 0.1
 Data = Mapping[str, list[Sample]]  # by protocol or system
 
 
 def render(data: Data, folder: Path) -> str:
-    """Return the measured part of the page, and draw its figures below `folder`."""
+    """Return the measured part of the page, and save its figures and their values below `folder`."""
     stamps: dict[str, list[str]] = {}
     for part, samples in data.items():
         for stamp in dict.fromkeys(sample.stamp for sample in samples):
             stamps.setdefault(stamp.rstrip(".\n"), []).append(LABELS[part])
-    blocks = [f"{stamp} ({', '.join(parts)})." for stamp, parts in stamps.items()]
+    blocks = [f"{stamp} ({', '.join(parts)})." if len(stamps) > 1 else f"{stamp}." for stamp, parts in stamps.items()]
     if missing := [LABELS[part] for part, samples in data.items() if not samples]:
         blocks.append(f"**Not measured yet:** {', '.join(missing)}.")
     protocols, systems = ({part: data[part] for part in parts if data[part]} for parts in (PROTOCOLS, SYSTEMS))
 
-    if "roamcast" in systems or "tree" in protocols:
+    if "roamcast" in systems or "adaptive" in protocols:
         blocks += [
             "## Where we lose",
             f"A cell names each alternative whose mean is better than ours, by {100 * MIN_DELIVERY_GAP:g} points of "
@@ -45,17 +48,19 @@ def render(data: Data, folder: Path) -> str:
         ]
     if "roamcast" in systems:
         blocks += _losses(systems, "roamcast", SCENARIOS, "Against MQTT and Zenoh, Roamcast")
-    if "tree" in protocols:
-        blocks += _losses(protocols, "tree", CONDITIONS, "Against our other protocols, the default tree")
-    for axis in AXES if protocols else ():
-        points = {value: axis.condition(value) for value in axis.points}
-        figure = _figure(protocols, points, axis.unit, folder, axis.title.lower(), lines=True)
-        blocks += [f"## {axis.title}", figure, _results(protocols, points, axis.unit)]
+    if "adaptive" in protocols:
+        blocks += _losses(protocols, "adaptive", CONDITIONS, "Against our other protocols, the default")
+    if protocols:
+        blocks.append("## Speed, density, load and churn")
+        for axis in AXES:
+            points = {value: axis.condition(value) for value in axis.points}
+            blocks.append(_figure(protocols, points, axis.unit, folder, axis.title.lower(), lines=True))
     if systems:
         points = {scenario: scenario for scenario in SCENARIOS}
-        figure = _figure(systems, points, "scenario", folder, "system", lines=False)
-        blocks += ["## Beside MQTT and Zenoh", figure, _results(systems, points, "scenario")]
-    return "\n\n".join([*blocks, "## Validity", *_validity(data)]) + "\n"
+        blocks += ["## Beside MQTT and Zenoh", _figure(systems, points, "scenario", folder, "system", lines=False)]
+    heading = ["condition", "bound", "protocol", *METRICS.values(), "seeds"]
+    measured.write_csv(folder / VALUES, heading, [*_results(protocols, CONDITIONS), *_results(systems, SCENARIOS)])
+    return "\n\n".join([*blocks, f"The figures' values are in [a table]({VALUES}).", *_validity(data)]) + "\n"
 
 
 def _by_seed(samples: list[Sample], condition: str, metric: str) -> dict[int, float]:
@@ -67,20 +72,12 @@ def _estimate(samples: list[Sample], condition: str, metric: str) -> Estimate:
     return estimate(_by_seed(samples, condition, metric).values())
 
 
-def _table(heading: list[str], rows: Iterable[list[str]]) -> str:
-    return "\n".join(f"| {' | '.join(row)} |" for row in [heading, ["---"] * len(heading), *rows])
-
-
-def _results(data: Data, points: Mapping[str, str], unit: str) -> str:
-    rows = []
-    for value, condition in points.items():
-        bound = _estimate(next(iter(data.values())), condition, "bound").mean
-        title = f"**{value}** (bound {format_value(bound, 'share')})"
+def _results(data: Data, conditions: Iterable[str]) -> Iterator[list[object]]:
+    for condition in conditions:
         for part, samples in data.items():
+            bound = format_value(_estimate(samples, condition, "bound").mean, "share")
             cells = [format_estimate(_estimate(samples, condition, key), BY_KEY[key].form) for key in METRICS]
-            rows.append([title, LABELS[part], *cells, str(_estimate(samples, condition, "ratio").runs)])
-            title = ""
-    return _table([unit, "", *METRICS.values(), "seeds"], rows)
+            yield [condition, bound, LABELS[part], *cells, _estimate(samples, condition, "ratio").runs]
 
 
 def winners(data: Data, ours: str, condition: str, metric: str) -> Iterator[str]:
@@ -107,7 +104,7 @@ def _losses(data: Data, ours: str, conditions: Iterable[str], subject: str) -> l
     rows = [[condition, *(cell(condition, metric) for metric in METRICS)] for condition in conditions]
     counts = [f"on {name} in {sum(bool(row[k]) for row in rows)}" for k, name in enumerate(METRICS.values(), 1)]
     summary = f"{subject} loses {', '.join(counts[:-1])} and {counts[-1]} of {len(rows)} conditions."
-    return [summary, _table(["", *METRICS.values()], rows)]
+    return [summary, measured.table(["", *METRICS.values()], rows).rstrip()]
 
 
 def _validity(data: Data) -> Iterator[str]:
@@ -127,7 +124,7 @@ def _validity(data: Data) -> Iterator[str]:
 @matplotlib.rc_context(STYLE | {"svg.fonttype": "none"})
 def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name: str, lines: bool) -> str:
     """Draw a panel per metric, and return the Markdown for the image."""
-    figure = Figure(figsize=(7.5, 2.6), layout="constrained")
+    figure = Figure(figsize=(7.5, 2.8), layout="constrained")
     x = np.arange(len(points))
     for axes, (metric, label) in zip(figure.subplots(1, len(METRICS)), METRICS.items(), strict=True):
         form = BY_KEY[metric].form
@@ -150,7 +147,7 @@ def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name
         else:
             axes.set_ylim(bottom=0)
         axes.set(xticks=x, xticklabels=list(points), xlabel=unit, ylabel=f"{label} ({symbol})")
-    figure.legend(*figure.axes[0].get_legend_handles_labels(), loc="outside upper center", ncols=len(data) + 1)
+    figure.legend(*figure.axes[0].get_legend_handles_labels(), loc="outside upper center", ncols=4)
     (folder / FIGURES).mkdir(parents=True, exist_ok=True)
     figure.savefig(folder / FIGURES / f"{name}.svg", metadata={"Date": None})
     return f"![Delivery, latency and airtime by {name}]({FIGURES}/{name}.svg)"

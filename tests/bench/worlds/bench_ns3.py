@@ -14,15 +14,11 @@ from tests.support.ns3_reference import ROWS, Row
 
 PAGE = measured.ROOT / "docs/results/radio.md"
 COMMAND = "tests/bench/worlds/bench_ns3.py --write"
-HEAD = "| model | experiment | ns-3 | ours | tolerance | within it |\n|---|---|---|---|---|---|\n"
+HEAD = "| model | experiment | ns-3 | ours |\n|---|---|---|---|\n"
 
 
 def line(row: Row) -> str:
-    ours = row.measure()
-    return (
-        f"| `{row.model}` | `{row.label}` | {row.ns3:,} {row.unit} | {ours:,.1f} {row.unit} | ± {row.tolerance:.1f} "
-        f"| {'yes' if abs(ours - row.ns3) <= row.tolerance else '**no**'} |\n"
-    )
+    return f"| `{row.model}` | `{row.label}` | {row.ns3:,} {row.unit} | {row.measure():,.1f} {row.unit} |\n"
 
 
 def main() -> None:

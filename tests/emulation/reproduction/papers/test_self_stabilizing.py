@@ -140,10 +140,11 @@ def test_a_figure_of_the_analysis_needs_no_runs(tmp_path):
     assert "within 1% of ours" in (tmp_path / "out" / "reproduction.html").read_text()
 
 
-def test_the_page_maps_every_equation_and_figure_to_tests_that_exist():
+def test_the_index_maps_every_equation_and_figure_to_tests_that_exist():
     root = Path(__file__).resolve().parents[4]
     table = (
-        (root / "docs/results/self-stabilizing.md")
+        Path(__file__)
+        .with_name("self_stabilizing_equations.md")
         .read_text()
         .partition("| equations | figures |")[2]
         .partition("\n\n")[0]
