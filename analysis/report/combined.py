@@ -23,7 +23,7 @@ from roamcast.analysis.stats.compare import Comparison
 from roamcast.analysis.stats.groups import RunGroup
 from roamcast.diagnostics import Diagnostic
 
-LISTED = ("ratio", "bound", "ratio_to_bound", "latency_median", "latency_p99", "hops_mean", "bytes_per_delivery")
+LISTED = ("ratio", "bound", "ratio_to_bound", "latency_median", "latency_p95", "hops_mean", "bytes_per_delivery")
 PLOTTED = ("ratio", "latency_median", "bytes_per_delivery", "outage_median")
 
 

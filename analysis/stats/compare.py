@@ -25,7 +25,7 @@ EQUAL = "equal"
 CONSTANT = "constant"
 UNTESTED = "-"
 # Each further test weakens the others, through Holm's correction.
-MAIN_METRICS = ("ratio", "bound", "latency_mean", "latency_p99", "routing_load", "bytes_per_delivery")
+MAIN_METRICS = ("ratio", "bound", "latency_mean", "latency_p95", "routing_load", "bytes_per_delivery")
 Pair = tuple[RunGroup, RunGroup]
 
 

@@ -19,7 +19,7 @@ from tests.support import pages
 from tests.support.command import ROOT, here
 
 PICTURE = pages.DOCS / "report.webp"
-COMPARED_ROWS = ("packet delivery ratio", "physical bound", "99th percentile", "bytes per delivery")
+COMPARED_ROWS = ("packet delivery ratio", "physical bound", "95th percentile", "bytes per delivery")
 WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
 
 
