@@ -1,10 +1,15 @@
-"""A MkDocs hook that replaces each `<!-- generated: NAME -->` in a page with reference tables built from the code."""
+"""Builds the reference from the code.
+
+As a script, this rewrites the tables between `<!-- generated: NAME -->` and `<!-- end -->`, which are checked in. As a
+MkDocs hook, it adds the commands' help, whose layout depends on the version of Python.
+"""
 
 from __future__ import annotations
 
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
 from typing import Any
 
 from pydantic import BaseModel
@@ -25,7 +30,8 @@ from roamcast.topologies.schema import churn, faults, groups, obstacles, radio, 
 from roamcast.topologies.schema.middleware import Middleware
 from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
 
-MARKER = re.compile(r"<!-- generated: ([\w-]+) -->")
+DOCS = Path(__file__).resolve().parents[1]
+BLOCK = re.compile(r"<!-- generated: ([\w-]+) -->\n.*?<!-- end -->", re.DOTALL)
 SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[run]": run.Run,
     "[run.fidelity]": worlds.Fidelity,
@@ -58,8 +64,18 @@ _TYPES = {"array": "list", "object": "table", "null": ""}
 
 
 def on_page_markdown(markdown: str, **_: object) -> str:
-    """Return the page with its markers expanded. Raises KeyError for an unknown name."""
-    return MARKER.sub(lambda match: "\n\n".join(GENERATORS[match[1]]()), markdown)
+    """Return the page with the commands' help in place of its marker."""
+    return re.sub("<!-- commands -->", lambda _: "\n\n".join(_commands()), markdown)
+
+
+def outdated_pages() -> dict[Path, str]:
+    """Return the new text of each page whose tables differ from the code. Raises KeyError for an unknown name."""
+
+    def block(match: re.Match[str]) -> str:
+        return "\n\n".join([f"<!-- generated: {match[1]} -->", *GENERATORS[match[1]](), "<!-- end -->"])
+
+    texts = {page: page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md"))}
+    return {page: new for page, old in texts.items() if (new := BLOCK.sub(block, old)) != old}
 
 
 def _table(heading: str, rows: Iterable[tuple[str, ...]]) -> str:
@@ -196,7 +212,6 @@ GENERATORS = {
     "node-file-radio": lambda: _node_keys(RADIO_KEYS),
     "node-rules": _node_rules,
     "node-choices": _node_choices,
-    "commands": _commands,
     "metrics": _metrics,
     "tables": _tables,
     "records": _records,
@@ -213,3 +228,9 @@ GENERATORS = {
     "link-loss-reasons": lambda: [_table("Reason | Meaning", record_values.LINK_LOST.items())],
     "drop-reasons": lambda: [_table("Reason | Meaning", record_values.DROPPED.items())],
 }
+
+
+if __name__ == "__main__":
+    for page, text in outdated_pages().items():
+        page.write_text(text, encoding="utf-8")
+        print(f"wrote {page}")

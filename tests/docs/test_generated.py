@@ -1,4 +1,4 @@
-"""The hook that generates the reference covers the code."""
+"""The generated reference is current and covers the code."""
 
 import runpy
 
@@ -9,9 +9,14 @@ from tests.support import pages
 HOOK = runpy.run_path(str(pages.DOCS / "_hooks/reference.py"))
 
 
+def test_the_reference_is_current():
+    outdated = [page.name for page in HOOK["outdated_pages"]()]
+    assert not outdated, "run .venv/bin/python docs/_hooks/reference.py"
+
+
 def test_every_generator_is_used_once_and_produces_text():
     text = "".join(page.read_text(encoding="utf-8") for page in pages.DOCS.rglob("*.md"))
-    assert sorted(HOOK["MARKER"].findall(text)) == sorted(HOOK["GENERATORS"])
+    assert sorted(HOOK["BLOCK"].findall(text)) == sorted(HOOK["GENERATORS"])
     expanded = HOOK["on_page_markdown"](text)
     for expected in ("| `duration` | required |", "| `hello_interval` | `0.5` |", "### roamcast trace inspect"):
         assert expected in expanded
