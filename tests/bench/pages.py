@@ -1,12 +1,15 @@
-"""Writes the outputs and figures of the tutorials, and the README's screenshot, from real runs.
+"""Writes the outputs and figures of the tutorials, the report's screenshot and the README's map, from real runs.
 
     python -m tests.bench.pages [quickstart | trace-to-figure | churn | screenshot ...]      (default: all)
 
-Simulation is deterministic, so the numbers change only with the code. The screenshot needs Chromium.
+Simulation is deterministic, so the numbers change only with the code. `screenshot` writes both pictures, and
+needs Chromium and its driver.
 """
 
 from __future__ import annotations
 
+import base64
+import io
 import re
 import shutil
 import subprocess
@@ -21,6 +24,9 @@ from tests.support.command import ROOT, here
 PICTURE = pages.DOCS / "report.webp"
 COMPARED_ROWS = ("packet delivery ratio", "physical bound", "95th percentile", "bytes per delivery")
 WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
+MAP = pages.DOCS / "map.webp"
+MAP_TIMES = range(6000, 15000, 100)  # in the player's unit of 0.01 s
+FRAME_DURATION = 100  # ms, which gives the player's default speed
 
 
 def picture(report: Path, folder: Path) -> None:
@@ -45,6 +51,24 @@ def picture(report: Path, folder: Path) -> None:
     )
     image = Image.open(shot).convert("RGB").crop((0, 0, *WINDOW))
     image.resize((WIDTH, WINDOW[1] * WIDTH // WINDOW[0]), Image.Resampling.LANCZOS).save(PICTURE, quality=90, method=6)
+
+
+def animation(report: Path, folder: Path) -> None:
+    """Save a part of a report's playback as an animated image."""
+    from PIL import Image
+
+    from tests.analysis.support.browser import chromium
+
+    with chromium(folder / "profile", folder) as browser:
+        browser.get(report.as_uri())
+        script = "player.seek(arguments[0]); return document.getElementById('map').toDataURL()"
+        urls = [browser.execute_script(script, time) for time in MAP_TIMES]
+    layers = [Image.open(io.BytesIO(base64.b64decode(url.partition(",")[2]))) for url in urls]
+    left, top, right, bottom = zip(*(layer.getbbox() for layer in layers), strict=True)
+    box = (min(left), min(top), max(right), max(bottom))
+    background = Image.new("RGBA", layers[0].size, "white")
+    first, *others = (Image.alpha_composite(background, layer).crop(box).convert("RGB") for layer in layers)
+    first.save(MAP, save_all=True, append_images=others, duration=FRAME_DURATION, loop=0, quality=50)
 
 
 def excerpt(output: str) -> str:
@@ -77,6 +101,7 @@ def main() -> None:
             if name == "screenshot":
                 here("run", ROOT / "topologies/park-30.toml", "--out", "run", cwd=folder).check_returncode()
                 picture(folder / "run/report.html", folder)
+                animation(folder / "run/report.html", folder)
             else:
                 write_tutorial(name, folder)
 
