@@ -72,7 +72,7 @@ def wait_for(condition, timeout: float = 60.0) -> None:
 def own_cgroup() -> Path | None:
     """Return this process's folder in the unified cgroup hierarchy, if containers can be created below it."""
     mount = re.search(r"(?m)^\S+ (\S+) cgroup2 rw", Path("/proc/mounts").read_text())
-    if os.geteuid() or not mount or subprocess.run(["unshare", "-mnpfCT", "true"], capture_output=True).returncode:
+    if os.geteuid() or not mount or subprocess.run(["unshare", "-mnpfC", "true"], capture_output=True).returncode:
         return None
     return Path(mount[1] + Path("/proc/self/cgroup").read_text().rpartition("0::")[2].strip())
 
@@ -119,9 +119,11 @@ class Device:
 
     def power_on(self) -> None:
         self._cgroup.mkdir()
+        has_time_namespaces = Path("/proc/self/ns/time").exists()  # the guest has none
+        clock = f"--time --monotonic {random.randrange(10**5)}" if has_time_namespaces else ""
         script = (
             f'echo $$ > "$0/cgroup.procs" && exec nsenter --net=/run/netns/{self.namespace} '
-            f'unshare -mpuiCT --kill-child --monotonic {random.randrange(10**5)} sh "$@"'
+            f'unshare -mpuiC --kill-child {clock} sh "$@"'
         )
         boot = Path(__file__).with_name("device_boot.sh")
         self._process = subprocess.Popen(
@@ -164,6 +166,8 @@ class Device:
 
 class Bed(ExitStack):
     """The devices and their networks. `folder` has the tutorial's files, and is the laptop's working directory."""
+
+    has_radios = False  # a TAP device has no ad hoc mode
 
     def __init__(self, folder: Path, count: int) -> None:
         super().__init__()
@@ -224,7 +228,7 @@ class Bed(ExitStack):
         (ssh / "ssh").chmod(0o755)
         for name, text in pages.files(TUTORIAL):
             text = re.sub(r".*id = (\d).*\n", lambda line: line[0] * (int(line[1]) < count), text)
-            (self.folder / name).write_text(text.partition("[radio]\nibss")[0])  # a TAP device has no ad hoc mode
+            (self.folder / name).write_text(text if self.has_radios else text.partition("[radio]\nibss")[0])
         self._add_namespace(self.namespace)
         self._ip(self.namespace, "link add switch up type bridge", "address add 10.56.0.1/24 dev switch")
 
@@ -247,9 +251,13 @@ class Bed(ExitStack):
         with ThreadPoolExecutor(1) as thread:
             self._taps.append(thread.submit(open_tap).result())
         self.callback(os.close, self._taps[-1])
+        self._ip(device.namespace, f"address add 10.77.0.{n + 10}/24 brd + dev wlan0", "link set wlan0 up")
+        self._add_cable(device)
+
+    def _add_cable(self, device: Device) -> None:
+        n = device.number
         self._ip(self.namespace, f"link add port{n} up master switch type veth peer eth0 netns {device.namespace}")
-        for name, subnet in (("eth0", 56), ("wlan0", 77)):
-            self._ip(device.namespace, f"address add 10.{subnet}.0.{n + 10}/24 brd + dev {name}", f"link set {name} up")
+        self._ip(device.namespace, f"address add 10.56.0.{n + 10}/24 brd + dev eth0", "link set eth0 up")
 
     def _forward_frames(self, closed: threading.Event) -> None:
         while not closed.is_set():
