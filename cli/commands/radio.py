@@ -35,7 +35,9 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "action", choices=("up", "down"), help="join the network, or leave it and go back to managed mode"
+        "action",
+        choices=("up", "watch", "down"),
+        help="join the network; keep rejoining it and merging split cells; or go back to managed mode",
     )
     parser.add_argument("interface", nargs="?", help="radio interface, such as wlan0 (default: the one in --config)")
     network = parser.add_mutually_exclusive_group()
@@ -70,7 +72,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from roamcast.node.config import NodeConfig
     from roamcast.node.host import settings
-    from roamcast.node.host.network import wifi_control
+    from roamcast.node.host.network import wifi_control, wifi_watchdog
 
     file = None if args.config is None else settings.read(args.config)
     name, network = _resolve_network(args, file)
@@ -80,6 +82,8 @@ def run(args: Arguments) -> int:
         print(f"{args.config}: names no network in [radio]: the interface stays as it is")
     else:
         config = file.config if file else NodeConfig()
+        if args.action == "watch" and not args.dry_run:
+            wifi_watchdog.Watchdog(name, network, config.base_rate).run()
         wifi_control.up(name, network, config.base_rate, wait=args.wait or JOIN_TIMEOUT, dry_run=args.dry_run)
     return 0
 
@@ -97,7 +101,7 @@ def _resolve_network(args: Arguments, file: NodeFile | None) -> tuple[str, Netwo
         "country": args.country,
     }
     given: dict[str, Any] = {key: value for key, value in flags.items() if value is not None}
-    if args.action == "up" and file is not None and file.network is None and not (mode or given):
+    if args.action != "down" and file is not None and file.network is None and not (mode or given):
         return name, None  # the systemd unit calls this even if no network is configured
     if not name:
         raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
@@ -110,7 +114,7 @@ def _resolve_network(args: Arguments, file: NodeFile | None) -> tuple[str, Netwo
         wifi_setup.check(network)
         return name, network
     if mode is None:
-        if args.action == "up":
+        if args.action != "down":
             raise UserError(
                 "which network? give --ibss NAME or --mesh NAME, the same at every node, or --config node.toml"
             )

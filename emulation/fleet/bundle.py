@@ -36,6 +36,21 @@ NoNewPrivileges=yes
 [Install]
 WantedBy=multi-user.target
 """
+_RADIO_UNIT = f"""\
+[Unit]
+Description=Roamcast radio
+After=network.target NetworkManager.service
+
+[Service]
+ExecStart={agent.SOFTWARE}/bin/python -P -u -m roamcast.emulation.fleet.device.radio
+SyslogIdentifier=roamcast
+Restart=on-failure
+RestartSec=30
+
+[Install]
+WantedBy=multi-user.target
+"""
+_WAIT_FOR_RADIO = f"ExecStartPre=/bin/sh -c 'until [ -e {agent.RADIO_STATE} ]; do sleep 1; done'"
 # Raspberry Pi OS keeps the journal in memory, and journald's own default syncs only every five minutes.
 _JOURNAL = b"[Journal]\nStorage=persistent\nSystemMaxUse=32M\nSyncIntervalSec=10\n"
 
@@ -80,7 +95,12 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         agent.SCENARIO: fleet.scenario.to_toml().encode(),
         player.WORKLOAD: workload.encode(fleet.scenario, device.id, fleet.desk),
         **{agent.CONFIG / name: source.read_bytes() for name, source in keys.values()},
-        **{agent.UNITS / name: _unit(name, words).encode() for name, words in commands(device).items() if not root},
+        **{
+            agent.UNITS / name: _unit(device, name, words).encode()
+            for name, words in commands(device).items()
+            if not root
+        },
+        **({agent.UNITS / agent.RADIO_UNIT: _RADIO_UNIT.encode()} if device.radio and not root else {}),
         **({} if root else {agent.JOURNAL_CONFIG: _JOURNAL}),
     }
 
@@ -95,8 +115,8 @@ def commands(device: Device, root: str = "") -> dict[str, list[str]]:
     }
 
 
-def _unit(name: str, command: list[str]) -> str:
+def _unit(device: Device, name: str, command: list[str]) -> str:
     if name == "roamcast.service":
-        return systemd.unit(agent.COMMAND, agent.NODE_FILE, [agent.RUNS])
+        return systemd.unit(agent.COMMAND, agent.NODE_FILE, [agent.RUNS], _WAIT_FOR_RADIO if device.radio else "")
     line = " ".join(json.dumps(word, ensure_ascii=False) for word in command)
     return _CLIENT_UNIT.format(command=line.replace("%", "%%").replace("$", "$$"))

@@ -3,20 +3,29 @@
 from __future__ import annotations
 
 import base64
+import json
 import time
 from collections.abc import Callable, Mapping
 from datetime import datetime
-from typing import Any, NamedTuple
+from pathlib import Path
+from typing import Any, NamedTuple, TypeVar
 
 from roamcast.emulation.fleet import FleetError, bundle, status, wheelhouse
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent
+from roamcast.emulation.fleet.download import records_folder
 from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection
 from roamcast.emulation.fleet.wheelhouse import Platform
 
 LEAD = 2.0  # s until the scenario begins
 DESK_LEAD = 8.0  # on a desk, the tree must first adapt to the trace
+# A device on its home network leaves it for the cell. The first one creates the cell, and the others follow.
+FIRST_JOIN_DELAY = 3.0  # s
+JOIN_DELAY = 15.0  # s
+SWITCH_TIME = 30.0  # s until all have joined
+CELL_CHECKS = ("mode", "channel", "power saving", "regulatory domain")  # of the doctor; they fail on a home network
+T = TypeVar("T")
 
 
 class Started(NamedTuple):
@@ -56,55 +65,67 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
             outcome += f" in {connection.root}; without systemd, nothing starts at boot"
         return outcome + ("; its node was stopped for that" if state["enabled"] else "")
 
-    return session.each(step)
+    outcomes = session.each(step)
+    ready = _staggered(session, lambda connection: connection.call(agent.start_radio), list(outcomes))
+    return {device: outcomes[device] for device in outcomes if device in ready}
 
 
 def start(session: Session) -> Started:
     """Begin a new run, or let the remaining devices join the run that is under way."""
     fleet = session.fleet
     states = session.each(lambda connection: _prepare(fleet, connection))
-    ongoing = _ongoing_run(states)
+    ongoing = _ongoing_run(states) or _unreachable_run(fleet, states)
     run = ongoing["id"] if ongoing else f"{datetime.now():%Y%m%d-%H%M%S}"
     members = [device for device, state in states.items() if ongoing and state["run"] and state["run"]["id"] == run]
     answers = session.each(lambda connection: connection.call(agent.node_status), members)
-    waiting = [device for device in states if not answers.get(device)]
+    waiting = [device for device in states if not answers.get(device) or (states[device]["radio"] or {}).get("error")]
 
     def start_node(connection: Connection) -> float:
         return float(connection.call(agent.start_node, run, bundle.commands(connection.device, connection.root)))
 
-    # Ad hoc radios that start at the same moment would each create their own cell.
-    node_starts: dict[Device, float] = {}
-    for device in waiting:
-        if device.radio and not node_starts:
-            node_starts = session.each(start_node, [device])
-    node_starts |= session.each(start_node, [device for device in waiting if device not in node_starts])
+    node_starts = _staggered(session, start_node, waiting)
+    radios = session.each(lambda connection: connection.call(agent.state)["radio"], waiting)
+    at_home = [device for device, radio in radios.items() if radio and radio["network"] == "home"]
     checks = session.each(lambda connection: connection.call(agent.doctor), waiting)
     offsets = session.each(Connection.clock_offset, waiting)
-    begins = ongoing["begins"] if ongoing else time.time() + (DESK_LEAD if fleet.desk else LEAD)
+    lead = (DESK_LEAD if fleet.desk else LEAD) + (SWITCH_TIME if at_home else 0)
+    begins = ongoing["begins"] if ongoing else time.time() + lead
 
     def begin(connection: Connection) -> str:
         device = connection.device
         offset, error = offsets[device]
         times = {"begins": begins, "monotonic": begins + offset, "node_started": node_starts[device] - offset}
+        if device in at_home:
+            times["join_delay"] = FIRST_JOIN_DELAY if device == at_home[0] else JOIN_DELAY
         schedule = fleet.schedules[device.id]._asdict() if fleet.desk else None
         connection.call(agent.set_start_time, {"id": run, "duration": fleet.scenario.run.duration, **times}, schedule)
-        return f"{'joined' if ongoing else 'started'}, in step to {1000 * error:.1f} ms"
+        outcome = f"{'joined' if ongoing else 'started'}, in step to {1000 * error:.1f} ms"
+        return outcome + ("; it leaves your Wi-Fi until the run ends" if device in at_home else "")
 
+    if at_home:
+        _run_file(fleet).parent.mkdir(exist_ok=True)
+        _run_file(fleet).write_text(json.dumps({"id": run, "begins": begins, "duration": fleet.scenario.run.duration}))
     begun = session.each(begin, waiting)
-    status.check_cells(session, list(states))
     outcomes = {device: begun.get(device, "already running") for device in states if device not in session.errors}
     warnings = [
         f"{device}: {check['name']}: {check['found']}; {check['fix']}"
         for device in begun
         for check in checks[device]
-        if check["level"] == "problem"
+        if check["level"] == "problem" and not (device in at_home and check["name"] in CELL_CHECKS)
     ]
     return Started(run, begins, outcomes, warnings)
 
 
 def stop(session: Session) -> dict[Device, str]:
     """Stop the nodes, also for later boots, and return each device's outcome."""
+    _run_file(session.fleet).unlink(missing_ok=True)
     return session.each(lambda connection: "stopped" if connection.call(agent.stop) else "was not running")
+
+
+def _staggered(session: Session, step: Callable[[Connection], T], devices: list[Device]) -> dict[Device, T]:
+    """Run a step on one radio first, because ad hoc radios that start together each create their own cell."""
+    first = [device for device in devices if device.radio][:1]
+    return session.each(step, first) | session.each(step, [device for device in devices if device not in first])
 
 
 def _prepare(fleet: Fleet, connection: Connection) -> dict[str, Any]:
@@ -117,7 +138,7 @@ def _prepare(fleet: Fleet, connection: Connection) -> dict[str, Any]:
 
 def _configure(fleet: Fleet, connection: Connection) -> bool:
     if connection.device.radio:
-        connection.call(agent.claim_radio, connection.device.radio)
+        connection.call(agent.check_radio, connection.device.radio)
     files = bundle.files(fleet, connection.device, connection.root)
     encoded = {f"{connection.root}{path}": _encode(data) for path, data in files.items()}
     return bool(connection.call(agent.configure, encoded))
@@ -130,6 +151,19 @@ def _ongoing_run(states: Mapping[Device, Mapping[str, Any]]) -> Mapping[str, Any
     if latest is None or time.time() > latest["begins"] + latest["duration"]:
         return None
     return latest if all(state["enabled"] for state in started if state["run"]["id"] == latest["id"]) else None
+
+
+def _unreachable_run(fleet: Fleet, states: Mapping[Device, Mapping[str, Any]]) -> Mapping[str, Any] | None:
+    """Return the run for which the other devices have left the home network, if none in the cell can be asked."""
+    are_at_home = all((state["radio"] or {}).get("network") == "home" for state in states.values())
+    if not are_at_home or len(states) == len(fleet.devices) or not _run_file(fleet).exists():
+        return None
+    run: dict[str, Any] = json.loads(_run_file(fleet).read_text())
+    return run if time.time() < run["begins"] + run["duration"] else None
+
+
+def _run_file(fleet: Fleet) -> Path:
+    return records_folder(fleet) / "started.json"
 
 
 def _encode(data: bytes) -> str:

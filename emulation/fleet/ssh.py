@@ -138,5 +138,7 @@ class Connection:
                 f"ssh asks for a password; install your public key once: ssh-copy-id {shlex.join([*options, target])}"
             )
         if self._process.wait() == 255:
-            return f"unreachable ({last.removeprefix('ssh: ')}); check its power and cable, and repeat this command"
+            note = " (without a cable, it returns after the run)" if self.device.radio else ""
+            reason = last.removeprefix("ssh: ")
+            return f"unreachable ({reason}); check its power and cable{note}, and repeat this command"
         return f"cannot run python3 as root ({last}); the device needs Python, and a user who may use sudo"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple, Self
 
 from roamcast.emulation.fleet import FleetError, wheelhouse
@@ -13,9 +13,11 @@ from roamcast.emulation.fleet.device import agent
 from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection, PasswordSource, prompt_for_password
 from roamcast.node import __version__
+from roamcast.node.host.contacts import beacon_interval
 
 POLL_INTERVAL = 1.0  # s
 RECONNECT_DELAY = 5.0  # s
+DISCOVERY = 10  # beacon intervals in which a new node finds its neighbors
 
 
 class DeviceStatus(NamedTuple):
@@ -44,7 +46,7 @@ def query(connection: Connection, check_services: bool = True) -> DeviceStatus:
     """Return a device's state. Raises FleetError if the connection fails."""
     state = connection.call(agent.state)
     node = connection.call(agent.node_status)
-    error = version_error(state)
+    error = version_error(state) or (state["radio"] or {}).get("error")
     if state["free"] < agent.MIN_FREE:
         error = agent.describe_full_card(state["free"])
     if not error and state["enabled"] and (check_services or not node):
@@ -57,23 +59,47 @@ def query(connection: Connection, check_services: bool = True) -> DeviceStatus:
 def query_all(session: Session) -> list[DeviceStatus]:
     """Return the state of every device, and add their errors to the session."""
     found = session.each(query)
-    session.errors |= {device: status.error for device, status in found.items() if status.error}
-    check_cells(session, [device for device, status in found.items() if status.node])
+    splits = split_cells(found.values())
+    for device, status in found.items():
+        if error := status.error or splits.get(device) or radio_error(status, session.fleet):
+            session.errors[device] = error
     return [
         found.get(device, DeviceStatus(device))._replace(error=session.errors.get(device))
         for device in session.fleet.devices
     ]
 
 
-def check_cells(session: Session, devices: list[Device]) -> None:
-    """Add an error for each ad hoc radio that is in another cell than most."""
-    cells = session.each(lambda c: c.call(agent.cell, c.device.radio), [device for device in devices if device.radio])
-    for common, _ in Counter(filter(None, cells.values())).most_common(1):
-        for device, cell in cells.items():
-            if cell not in (common, None):
-                session.errors[device] = (
-                    f"its radio is in the cell {cell}, but others are in {common}; put it next to them, and reboot it"
-                )
+def radio_error(status: DeviceStatus, fleet: Fleet) -> str | None:
+    """Return an error if a running node's interface is dead, or if the node is isolated during the scenario."""
+    if not (node := status.node) or not 0 <= (status.time or 0) < fleet.scenario.run.duration:
+        return None  # before and after, devices move between their home network and the cell
+    for interface in node["interfaces"]:
+        if interface["state"] != "up" and (interface["name"] == status.device.radio or len(node["interfaces"]) == 1):
+            fix = "it keeps trying to rejoin; if this lasts, reboot it" if status.device.radio else "bring it up"
+            return f"its radio is dead ({interface['name']} is {interface['state']}); {fix}"
+    expects_neighbors = len(fleet.devices) > 1 and not fleet.desk and fleet.scenario.node.flood_beacons
+    if (
+        expects_neighbors
+        and not node["neighbors"]
+        and node["uptime"] > DISCOVERY * beacon_interval(fleet.scenario.node)
+    ):
+        return "it is isolated: it has no neighbor; move it closer to another running device"
+    return None
+
+
+def split_cells(statuses: Iterable[DeviceStatus]) -> dict[Device, str]:
+    """Return an error for each ad hoc radio that is in another cell than most, and has no neighbor there."""
+    nodes = {status.device: status.node for status in statuses if status.node}
+    cells = {device: one["cell"] for device, node in nodes.items() for one in node["interfaces"] if one["cell"]}
+    if not cells:
+        return {}
+    [(common, _)] = Counter(cells.values()).most_common(1)
+    members = {device.id for device, cell in cells.items() if cell == common}
+    return {
+        device: f"its radio is in the cell {cell}, but others are in {common}; cells in range merge within a minute"
+        for device, cell in cells.items()
+        if cell != common and members.isdisjoint(neighbor["node"] for neighbor in nodes[device]["neighbors"])
+    }
 
 
 class Monitor:

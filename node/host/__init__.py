@@ -2,7 +2,8 @@
 
 process          daemon, environment, reactor, timerfd, epoch, checks, gpsd, systemd
 configuration    settings, startup, credentials
-network          udp, gateway, routed, interface, send_buffer, rssi, netlink, wifi_setup, wifi_control
+network          udp, gateway, routed, interface, send_buffer, rssi, netlink, nl80211, wifi_setup, wifi_control,
+                 wifi_watchdog
 control          server, connection, protocol, status
 files            logs, log_compaction, record_kinds, journal, journal_replay, keyfile, roster, files
 """

@@ -9,6 +9,7 @@ HOST_KINDS = {
     "machine_clock",
     "settings",
     "interface",
+    "wifi_state",
     "datagram_sent",
     "datagram_heard",
     "contact_up",

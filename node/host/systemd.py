@@ -12,12 +12,19 @@ from roamcast.node.host.settings import OUTPUT_PATHS, NodeFile, SettingsError
 # systemd creates these folders.
 STATE = Path("/var/lib/roamcast")
 RUNTIME = Path("/run/roamcast")
+RADIO_STEPS = """\
+# Only these steps run as root, and outside the restrictions below.
+ExecStartPre=+$roamcast radio up --config $config
+ExecStartPost=-+systemd-run --collect --unit=%N-watchdog --property=BindsTo=%n $roamcast radio watch --config $config"""
 
 
-def unit(command: Path, config: Path, writable: Iterable[Path]) -> str:
-    """Return a unit that runs `command` with a node.toml. Raises SettingsError for a path that a unit cannot hold."""
+def unit(command: Path, config: Path, writable: Iterable[Path], radio: str = RADIO_STEPS) -> str:
+    """Return a unit that runs `command` with a node.toml. `radio` has the lines that prepare the radio.
+
+    Raises SettingsError for a path that a unit cannot hold.
+    """
     template = resources.files("roamcast.node.host").joinpath("roamcast.service").read_text(encoding="utf-8")
-    return Template(template).substitute(
+    return Template(template.replace("$radio", radio)).substitute(
         roamcast=_quote(command),
         config=_quote(config).replace("$", "$$"),  # systemd expands variables only in arguments
         writable=" ".join(map(_quote, sorted(writable))),

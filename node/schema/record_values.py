@@ -39,6 +39,7 @@ RANGES: dict[str, tuple[float, float]] = {
     "epoch": EPOCH,
     "epochs": EPOCH,
     "hops": (0, 255),
+    "signal": (-128, 127),  # dBm
     "depth": (0, 2**16),
     "unix_time": (0, 1e10),  # s of unix time: the year 2286
     **dict.fromkeys(("seconds", "detached_seconds", "airtime"), (0, MAX_UPTIME)),  # s

@@ -1,6 +1,6 @@
 """The containers of testbed.py with 802.11 radios and NetworkManager, and an access point on the laptop.
 
-This runs only in the guest. The packages are unpacked, never installed, so they cannot take over this machine's network.
+This runs only in the guest. The packages are unpacked, never installed, so they cannot touch this machine's network.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
+import time
 from collections.abc import Collection
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from tests.support.testbed import run
 
 PACKAGES = ("network-manager", "wpasupplicant", "hostapd", "dbus", "wireless-regdb")
 UNITS = ("dbus.service", "dbus.socket", "NetworkManager.service", "wpa_supplicant.service")
+POLICY = "etc/dbus-1/system.d/wpa_supplicant.conf"  # later releases have it in /usr
 ACCESS_POINT = """\
 interface=wlan0
 bridge=switch
@@ -63,6 +65,8 @@ class RadioBed(testbed.Bed):
     def __init__(self, folder: Path, count: int, packages: Path, cabled: Collection[int]) -> None:
         assert os.uname().nodename == "guest"
         self._cabled = cabled
+        self._policies = [*Path("/").glob(POLICY), *packages.glob(POLICY)][:1]
+        time.sleep(2)  # NetworkManager does not expect to start in the kernel's first second
         run("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")
         run("mount", "-t", "overlay", "none", "-o", f"lowerdir={packages}/usr:/usr", "/usr")
         database = next(Path("/usr/lib/firmware").glob("regulatory.db-*"))
@@ -73,20 +77,17 @@ class RadioBed(testbed.Bed):
         super().__init__(folder, count)
         self._move_radio(count, self.namespace)
         (folder / "hostapd.conf").write_text(ACCESS_POINT)
-        self.start_access_point()
-        self.callback(self.stop_access_point)
-
-    def start_access_point(self) -> None:
-        command = ["ip", "netns", "exec", self.namespace, "hostapd", self.folder / "hostapd.conf"]
-        self._hostapd = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
-
-    def stop_access_point(self) -> None:
-        self._hostapd.terminate()
-        self._hostapd.wait()
+        command = ["ip", "netns", "exec", self.namespace, "hostapd", folder / "hostapd.conf"]
+        hostapd = self.enter_context(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL))
+        self.callback(hostapd.terminate)
 
     def set_in_range(self, number: int, in_range: bool) -> None:
         """Carry a device away from all other radios, or back."""
         Path(f"/sys/kernel/debug/ieee80211/phy{number}/hwsim/group").write_text(str(1 if in_range else 2 << number))
+
+    def set_blocked(self, number: int, blocked: bool) -> None:
+        """Switch a radio off, or on. The device cannot undo that, because it has no /dev/rfkill."""
+        run("rfkill", "block" if blocked else "unblock", number)
 
     def iw(self, number: int, *words: object) -> str:
         return run("nsenter", f"--net=/run/netns/{self.devices[number].namespace}", "iw", "dev", "wlan0", *words)
@@ -109,6 +110,7 @@ class RadioBed(testbed.Bed):
         additions = {
             **{f"local/lib/systemd/system/{unit}": Path("/usr/lib/systemd/system", unit).read_text() for unit in UNITS},
             "etc/systemd/system/multi-user.target": f"Wants={' '.join(UNITS)}\n",
+            **{POLICY: path.read_text() for path in self._policies},
             "etc/passwd": "messagebus:x:110:65534::/:/bin/false\n",
             "etc/NetworkManager/NetworkManager.conf": "[keyfile]\nunmanaged-devices=interface-name:eth0\n",
         }

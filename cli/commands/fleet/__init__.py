@@ -167,6 +167,7 @@ def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
         cells["free"] = f"{status.free / 1e6:,.0f} MB"
     if node := status.node:
         cells |= node["counters"] | {
+            "delivered": node["counters"]["delivered_remote"],
             "time": f"{status.time or 0:.0f} s",
             "neighbors": ",".join(str(neighbor["node"]) for neighbor in node["neighbors"]) or "none",
             "parent": "broadcast" if node["mode"] == "broadcast" else "-" if node["parent"] is None else node["parent"],

@@ -52,6 +52,8 @@ SCHEDULE = CONFIG / "schedule.json"
 RUNS = ROOT / "var/lib/roamcast/runs"
 CURRENT_RUN = ROOT / "var/lib/roamcast/current"  # links to a run
 CONTROL = ROOT / "run/roamcast/control.sock"
+RADIO_STATE = ROOT / "run/roamcast-radio/state.json"
+RADIO_UNIT = "roamcast-radio.service"  # also runs between runs
 UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
 JOURNAL_CONFIG = ROOT / "etc/systemd/journald.conf.d/roamcast.conf"
@@ -62,11 +64,12 @@ GROUP = "netdev"
 LOGIN_UID, LOGIN_GID = (int(os.environ.get(name, 0)) for name in ("SUDO_UID", "SUDO_GID"))  # used without systemd
 MIN_FREE = 20e6  # bytes that a run needs at least
 START_TIMEOUT, STOP_TIMEOUT = 60.0, 10.0  # s
+RADIO_TIMEOUT = 150.0  # s; covers a search for the home network, and three attempts to join
 CHUNK = 1 << 20  # bytes
 # Proves that the wheels fit, and caches the bytecode, which the services may not write.
 _IMPORTS = (
     "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, roamcast.node.host.startup, "
-    "roamcast.emulation.fleet.device.player, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
+    "roamcast.emulation.fleet.device.radio, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
 )
 
 
@@ -100,7 +103,7 @@ def platform() -> list[str]:
 
 
 def state() -> dict[str, Any]:
-    """Return the installed release, the latest run, whether the node is enabled, and the free bytes."""
+    """Return the release, the latest run, the radio's state, whether the node is enabled, and the free bytes."""
     result: dict[str, Any] = {"release": None, "version": None, "run": None, "time": None, "free": _free(RUNS)}
     for path in SOFTWARE.glob("lib/*/site-packages/roamcast/node/__init__.py"):
         result.update(release=SOFTWARE.resolve().name, version=re.findall(r'__version__ = "(.*)"', path.read_text())[0])
@@ -108,6 +111,7 @@ def state() -> dict[str, Any]:
         result["run"] = json.loads(RUN_FILE.read_text())
     with suppress(FileNotFoundError, ValueError):
         result["time"] = json.loads((CURRENT_RUN / "progress.json").read_text())["time"]
+    result["radio"] = _radio_state()
     result["enabled"] = "roamcast.service" in _enabled_units()
     return result
 
@@ -166,26 +170,39 @@ def configure(files: dict[str, str]) -> bool:
     return True
 
 
-def claim_radio(interface: str) -> None:
-    """Take a radio away from NetworkManager and wpa_supplicant, also for later boots, and unblock it."""
+def check_radio(interface: str) -> None:
+    """Raise AgentError unless the radio can be set up without locking the user out."""
     radios = [path.parent.name for path in Path("/sys/class/net").glob("*/phy80211")]
     if interface not in radios:
         fix = f"set `interface` to {' or '.join(radios)}" if radios else "the device has none, so leave out [radio]"
         raise AgentError(f"{interface} is not a radio; {fix}")
     if not shutil.which("iw"):
         raise AgentError("iw is not installed; install it on the device: sudo apt install iw")
+    managed = _query("nmcli", "-g", "GENERAL.STATE", "device", "show", interface).strip() == "100 (connected)"
+    if HAS_SYSTEMD and (managed or RADIO_STATE.exists()):
+        return
     client = sys.argv[2].partition(" ")[0].partition("%")  # of SSH_CONNECTION; a link-local address names its interface
     if client[2] == interface or (not client[2] and f" dev {interface} " in _query("ip", "route", "get", client[0])):
-        raise AgentError(f"ssh runs over {interface}, and setting up that radio would lock you out; connect by cable")
-    if HAS_SYSTEMD and Path("/etc/NetworkManager").is_dir():
-        text = f"[keyfile]\nunmanaged-devices=interface-name:{interface};interface-name:p2p-dev-{interface}\n"
-        _write(Path("/etc/NetworkManager/conf.d/roamcast.conf"), text.encode())
-        _query("systemctl", "reload", "NetworkManager")
-        _query("nmcli", "radio", "wifi", "on")  # or NetworkManager blocks the radio at every boot
-    if HAS_SYSTEMD and radios == [interface]:  # another radio may carry this session
-        _run("systemctl", "mask", "wpa_supplicant.service")
-        _query("systemctl", "stop", "wpa_supplicant.service")
+        raise AgentError(
+            f"ssh runs over {interface}, which cannot return to this network without NetworkManager; connect by cable"
+        )
     _query("rfkill", "unblock", "wifi")
+
+
+def start_radio() -> None:
+    """With [radio], start its service, also at every boot, and wait until the radio is at home or in the cell."""
+    if not _has_radio_service():
+        return
+    if _radio_state() is None:
+        _run("systemctl", "enable", "--now", RADIO_UNIT)
+        _sync(ENABLED)
+    deadline = time.monotonic() + RADIO_TIMEOUT
+    while (radio := _radio_state()) is None:
+        if time.monotonic() > deadline:
+            raise AgentError(f"its radio is in no network; see `journalctl -u {RADIO_UNIT}` on the device")
+        time.sleep(0.5)
+    if not radio["network"]:
+        raise AgentError(radio["error"])
 
 
 def start_node(run: str, commands: dict[str, list[str]]) -> float:
@@ -198,6 +215,7 @@ def start_node(run: str, commands: dict[str, list[str]]) -> float:
         _chown(folder)
     _write(RUNS / run / SCENARIO.name, SCENARIO.read_bytes())
     _link(CURRENT_RUN, RUNS / run)
+    start_radio()
     if HAS_SYSTEMD:
         _run("systemctl", "enable", *commands)
         _sync(ENABLED)
@@ -260,18 +278,13 @@ def node_status() -> dict[str, Any] | None:
 
 def failed_service() -> str | None:
     """Return the name and the last message of an enabled service that is down."""
-    return next((f"{unit} is down: {_last_message(unit)}" for unit in _enabled_units() if _has_failed(unit)), None)
+    units = [RADIO_UNIT] * _has_radio_service() + _enabled_units()
+    return next((f"{unit} is down: {_last_message(unit)}" for unit in units if _has_failed(unit)), None)
 
 
 def doctor() -> list[dict[str, str]]:
     """Return the checks of `roamcast doctor device`."""
     return list(json.loads(_query(COMMAND, "doctor", "device", "--json", "--config", NODE_FILE) or "[]"))
-
-
-def cell(interface: str) -> str | None:
-    """Return the BSSID of the ad hoc cell that a radio has joined."""
-    match = re.match(r"Joined IBSS (\S+)", _query("iw", "dev", interface, "link"))
-    return match[1] if match else None
 
 
 def list_runs() -> list[str]:
@@ -303,6 +316,19 @@ def read(path: str, offset: int) -> str:
 def boot_id() -> str:
     """Return an id that changes whenever the monotonic clock starts again."""
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+
+
+def _has_radio_service() -> bool:
+    return HAS_SYSTEMD and "[radio]" in NODE_FILE.read_text().splitlines()
+
+
+def _radio_state() -> dict[str, Any] | None:
+    """Return the `network` (home, cell or None) and the `error` of radio.py, if it has seen the current settings."""
+    with suppress(FileNotFoundError):
+        radio = dict(json.loads(RADIO_STATE.read_text()))
+        if radio.pop("modified") == NODE_FILE.stat().st_mtime_ns:
+            return radio
+    return None
 
 
 def _spawn(unit: str, command: list[str]) -> None:
@@ -345,7 +371,8 @@ def _terminate(unit: str) -> None:
 
 def _enabled_units() -> list[str]:
     paths = ENABLED.glob("roamcast*.service") if HAS_SYSTEMD else ROOT.glob("*.pid")
-    return sorted((path.name.removesuffix(".pid") for path in paths), key=len)  # the node comes first
+    names = (path.name.removesuffix(".pid") for path in paths if path.name != RADIO_UNIT)
+    return sorted(names, key=len)  # the node comes first
 
 
 def _has_failed(unit: str) -> bool:

@@ -60,7 +60,7 @@ class ControlServer:
         self.connections: dict[str, Connection] = {}  # by the name of the attached client
         if isinstance(broker, Device):
             broker.on_denied = self._denied
-        self._totals = totals or Totals()
+        self._totals = totals or Totals(broker.local.node)
         self._path = path
         self._last_number = 0
         try:

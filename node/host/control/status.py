@@ -26,16 +26,26 @@ DROP_RECORDS = {
 class Totals:
     """Sums up a node's records since its start."""
 
-    def __init__(self) -> None:
+    def __init__(self, node: NodeId) -> None:
+        self._own_prefix = f"{node}."  # of the ids of this node's events
         self.started = 0.0  # s
         self.position: dict[str, Any] | None = None
-        self.counters = Counter(published=0, delivered=0, datagrams_sent=0, datagrams_received=0)
+        self.interfaces: dict[str, dict[str, Any]] = {}  # by name
+        self.signals: dict[str, dict[NodeId, int]] = {}  # dBm, by interface and peer
+        self.counters = Counter(published=0, delivered=0, delivered_remote=0, datagrams_sent=0, datagrams_received=0)
         self.dropped_events: Counter[str] = Counter()
         self.dropped_datagrams: Counter[str] = Counter()
 
     def add(self, now: float, kind: str, fields: dict[str, Any]) -> None:
         if kind in ("published", "delivered"):
             self.counters[kind] += 1
+            if kind == "delivered" and not fields["event"].startswith(self._own_prefix):
+                self.counters["delivered_remote"] += 1
+        elif kind == "interface":
+            self.interfaces[fields["name"]] = {"name": fields["name"], "state": fields["state"], "cell": None}
+        elif kind == "wifi_state":
+            self.interfaces[fields["name"]]["cell"] = fields["cell"]
+            self.signals[fields["name"]] = {row["peer"]: row["signal"] for row in fields["signals"]}
         elif kind in DROP_RECORDS:
             self.dropped_events[DROP_RECORDS[kind].format_map(fields)] += 1
         elif kind == "traffic":
@@ -61,7 +71,8 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
         "time": round(now, 3),
         "uptime": round(now - totals.started, 3),
         "position": totals.position,
-        **(_broker_topology(node) if isinstance(node, Broker) else _device_topology(node)),
+        "interfaces": list(totals.interfaces.values()),
+        **(_broker_topology(node, totals) if isinstance(node, Broker) else _device_topology(node)),
         "subscriptions": _subscriptions(node),
         "queues": [_queue(node, channel) for channel in node.links.channels()],
         "congested": node.links.is_congested(),
@@ -70,12 +81,12 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
     }
 
 
-def _broker_topology(broker: Broker) -> dict[str, Any]:
+def _broker_topology(broker: Broker, totals: Totals) -> dict[str, Any]:
     tree = broker.tree.status()
     return {
         "role": "broker",
         "mode": broker.routing.mode(),
-        "neighbors": [_neighbor(broker, neighbor) for neighbor in sorted(broker.neighbors.two_way)],
+        "neighbors": [_neighbor(broker, neighbor, totals) for neighbor in sorted(broker.neighbors.two_way)],
         "leader": tree.leader,
         "depth": tree.depth,
         "parent": tree.parent,
@@ -97,10 +108,12 @@ def _device_topology(device: Device) -> dict[str, Any]:
     }
 
 
-def _neighbor(broker: Broker, neighbor: NodeId) -> dict[str, Any]:
+def _neighbor(broker: Broker, neighbor: NodeId, totals: Totals) -> dict[str, Any]:
     # The protocols' own estimate of the loss starts from a pessimistic prior, which would mislead an operator.
     beacons = broker.neighbors.beacons(neighbor)
     signal = broker.qualities.signal(neighbor)
+    if signal is None:
+        signal = next((signals[neighbor] for signals in totals.signals.values() if neighbor in signals), None)
     silence = broker.endpoint.env.now() - broker.neighbors.heard_at(neighbor)
     return {
         "node": neighbor,

@@ -1,7 +1,8 @@
-"""The framing of netlink(7)."""
+"""Framing and requests of netlink(7)."""
 
 from __future__ import annotations
 
+import socket
 import struct
 from collections.abc import Iterator
 
@@ -9,6 +10,7 @@ NLMSG_ERROR = 2
 NLMSG_DONE = 3
 REQUEST = 1
 DUMP = 0x300
+TIMEOUT = 0.1  # s that the kernel may take to answer
 HEADER = struct.Struct("=IHHII")  # length, kind, flags, sequence, port
 
 
@@ -40,3 +42,17 @@ def attribute(kind: int, value: bytes) -> bytes:
     """Encode an attribute, padded to four bytes."""
     length = 4 + len(value)
     return struct.pack("=HH", length, kind) + value + bytes(-length % 4)
+
+
+def query(protocol: int, kind: int, flags: int, body: bytes) -> Iterator[bytes]:
+    """Send a request to the kernel, and yield the body of each reply. Raises OSError."""
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol) as kernel:
+        kernel.settimeout(TIMEOUT)
+        kernel.send(HEADER.pack(HEADER.size + len(body), kind, flags, 0, 0) + body)
+        while True:
+            for reply_type, reply in messages(kernel.recv(65536)):
+                if reply_type in (NLMSG_DONE, NLMSG_ERROR):
+                    if code := -struct.unpack_from("=i", reply)[0]:
+                        raise OSError(code, "netlink")
+                    return
+                yield reply

@@ -10,37 +10,23 @@ from __future__ import annotations
 import math
 import socket
 import struct
+import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 
-from roamcast.node.host.network.netlink import (
-    DUMP,
-    HEADER,
-    NLMSG_DONE,
-    NLMSG_ERROR,
-    REQUEST,
-    attribute,
-    attributes,
-    messages,
-)
+from roamcast.node.host.network import nl80211
+from roamcast.node.host.network.netlink import DUMP, REQUEST, attributes, query
 from roamcast.node.util.containers import BoundedDict
 
-NETLINK_GENERIC = 16  # linux/genetlink.h
-CONTROLLER = 16  # linux/genetlink.h
-GET_FAMILY = 3  # linux/genetlink.h
-FAMILY_ID = 1  # linux/genetlink.h
-FAMILY_NAME = 2  # linux/genetlink.h
-GET_STATION = 17  # linux/nl80211.h
-IFINDEX = 3  # linux/nl80211.h
 MAC = 6  # linux/nl80211.h
 STATION_INFO = 21  # linux/nl80211.h
+INACTIVE_TIME = 1  # linux/nl80211.h
 SIGNAL = 7  # linux/nl80211.h
 RTM_GETNEIGH, NDA_DST, NDA_LLADDR = 30, 1, 2  # linux/rtnetlink.h, linux/neighbour.h
-GENERIC = struct.Struct("=BBH")  # command, version, reserved
 NEIGHBOR = struct.Struct("=BxxxiHBB")  # family, interface, state, flags, type
 
 CACHE_TIME = 0.1  # s for which the kernel's answers are reused
-NETLINK_TIMEOUT = 0.1  # s that the kernel may take to answer
 RESOLVE_INTERVAL = 5.0  # s between two attempts to learn the Ethernet address of one sender
 MAX_ADDRESSES = 1024  # senders that are remembered
 
@@ -75,53 +61,53 @@ class SignalMonitor:
             self._resolve(address)
         return signal
 
-    def _refresh(self, interface: int) -> None:
+    def sample(self, interface: int, addresses: Iterable[str], max_idle: float) -> dict[str, int]:
+        """Return dBm for those of the addresses that were heard within `max_idle` s."""
+        self._refresh(interface, max_idle)
+        ethernet = {address: self._ethernet.get(address.partition("%")[0], b"") for address in addresses}
+        if self._stations.keys() - ethernet.values():
+            for address in ethernet:
+                if not ethernet[address]:
+                    self._resolve(address)
+        return {address: self._stations[mac] for address, mac in ethernet.items() if mac in self._stations}
+
+    def _refresh(self, interface: int, max_idle: float = math.inf) -> None:
         self._enter_namespace()
         try:
-            self._stations = stations(interface)
+            self._stations = stations(interface, max_idle)
             for address, ethernet in neighbors(interface) if self._stations else ():
                 self._ethernet.put(address, ethernet)
         except (OSError, ValueError):  # the interface has gone
             self._stations = {}
 
 
-def stations(interface: int) -> dict[bytes, int]:
+def stations(interface: int, max_idle: float = math.inf) -> dict[bytes, int]:
     """Return dBm by Ethernet address. Raises OSError if the interface is not an 802.11 radio."""
-    name = GENERIC.pack(GET_FAMILY, 1, 0) + attribute(FAMILY_NAME, b"nl80211\0")
-    found = attributes(next(_query(NETLINK_GENERIC, CONTROLLER, REQUEST, name)), GENERIC.size)
-    (family,) = struct.unpack("=H", found[FAMILY_ID])
-    request = GENERIC.pack(GET_STATION, 0, 0) + attribute(IFINDEX, struct.pack("=I", interface))
-    return parse_station_dump(_query(NETLINK_GENERIC, family, REQUEST | DUMP, request))
+    return parse_station_dump(nl80211.dump(nl80211.GET_STATION, interface), max_idle)
 
 
-def parse_station_dump(replies: Iterable[bytes]) -> dict[bytes, int]:
-    """Return dBm by Ethernet address. Raises ValueError for a truncated message."""
+def parse_station_dump(replies: Iterable[bytes], max_idle: float = math.inf) -> dict[bytes, int]:
+    """Return dBm by Ethernet address, of the stations heard within `max_idle` s. Raises ValueError if truncated."""
     found = {}
     for reply in replies:
-        station = attributes(reply, GENERIC.size)
-        signal = int.from_bytes(attributes(station.get(STATION_INFO, b""), 0).get(SIGNAL, b""), "big", signed=True)
-        if signal and MAC in station:  # drivers report 0 before the first frame
+        station = attributes(reply, nl80211.GENERIC.size)
+        info = attributes(station.get(STATION_INFO, b""), 0)
+        signal = int.from_bytes(info.get(SIGNAL, b""), "big", signed=True)
+        idle = int.from_bytes(info.get(INACTIVE_TIME, b""), sys.byteorder) / 1000
+        if signal and MAC in station and idle <= max_idle:  # drivers report 0 before the first frame
             found[station[MAC]] = signal
     return found
 
 
+def has_signal_per_station(name: str) -> bool:
+    """Return False for the driver of a Pi's built-in radio, which reports one value for all ad hoc stations."""
+    return Path("/sys/class/net", name, "device/driver").resolve().name != "brcmfmac"
+
+
 def neighbors(interface: int) -> Iterator[tuple[str, bytes]]:
     """Yield (IP address, Ethernet address) from the kernel's neighbor table. Raises OSError."""
-    for reply in _query(socket.NETLINK_ROUTE, RTM_GETNEIGH, REQUEST | DUMP, bytes(NEIGHBOR.size)):
+    for reply in query(socket.NETLINK_ROUTE, RTM_GETNEIGH, REQUEST | DUMP, bytes(NEIGHBOR.size)):
         family, index, *_ = NEIGHBOR.unpack_from(reply)
         entry = attributes(reply, NEIGHBOR.size)
         if index == interface and family in (socket.AF_INET, socket.AF_INET6) and NDA_LLADDR in entry:
             yield socket.inet_ntop(family, entry[NDA_DST]), entry[NDA_LLADDR]
-
-
-def _query(protocol: int, kind: int, flags: int, body: bytes) -> Iterator[bytes]:
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol) as kernel:
-        kernel.settimeout(NETLINK_TIMEOUT)
-        kernel.send(HEADER.pack(HEADER.size + len(body), kind, flags, 0, 0) + body)
-        while True:
-            for reply_type, reply in messages(kernel.recv(65536)):
-                if reply_type in (NLMSG_DONE, NLMSG_ERROR):
-                    if code := -struct.unpack_from("=i", reply)[0]:
-                        raise OSError(code, "netlink")
-                    return
-                yield reply

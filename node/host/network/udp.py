@@ -18,7 +18,9 @@ from typing import Protocol
 
 from roamcast.node import schema
 from roamcast.node.host import DaemonError, print_status
+from roamcast.node.host.network import nl80211
 from roamcast.node.host.network.interface import (
+    POLL_INTERVAL,
     InterfaceState,
     LinkMonitor,
     bind_to_device,
@@ -27,7 +29,7 @@ from roamcast.node.host.network.interface import (
     is_managed,
     misses_neighbors,
 )
-from roamcast.node.host.network.rssi import SignalMonitor, stations
+from roamcast.node.host.network.rssi import SignalMonitor, has_signal_per_station, stations
 from roamcast.node.host.network.send_buffer import SendBufferGuard, resolve_address
 from roamcast.node.host.reactor import READ, TIME_SLICE, CallbackGroup
 from roamcast.node.host.record_kinds import RECEIVE_QUEUE
@@ -271,11 +273,13 @@ class UdpTransport:
             )
 
     async def follow(self, tick: Callable[[], object]) -> None:
-        """Track and record changes of the interface, until cancelled. Calls `tick` before each record."""
+        """Track and record the interface and its radio, until cancelled. Calls `tick` before each record."""
         monitor = LinkMonitor()
+        signals = SignalMonitor(self._resolve, self._enter_namespace)
         try:
             self._record_state(self._state, tick)
             while True:
+                self._record_radio(signals, tick)
                 await monitor.wait()
                 self.refresh(tick)
         finally:
@@ -331,6 +335,21 @@ class UdpTransport:
             tick()
             status = "gone" if state is None else "up" if state.up and state.address else "down"
             self.record("interface", name=self.interface, state=status, address=state and state.address)
+
+    def _record_radio(self, monitor: SignalMonitor, tick: Callable[[], object]) -> None:
+        if self.record is None or self._state is None:
+            return
+        try:
+            cell = nl80211.cell(self._state.number)
+        except OSError:  # not a radio
+            return
+        peers = {address: peer for peer, address in self._addresses.items()}
+        # Behind an access point, the only station is that access point.
+        has_signals = has_signal_per_station(self.interface) and not is_managed(self.interface)
+        heard = monitor.sample(self._state.number, peers, POLL_INTERVAL) if has_signals else {}
+        signals = [{"peer": peers[address], "signal": signal} for address, signal in heard.items()]
+        tick()
+        self.record("wifi_state", name=self.interface, cell=cell.bssid if cell else None, signals=signals)
 
     def _check(self, state: InterfaceState | None) -> None:
         """Raise DaemonError if the interface lacks an address."""

@@ -10,13 +10,14 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from roamcast.node.host.network import wifi_setup
+from roamcast.node.host.network import nl80211, wifi_setup
 from roamcast.node.host.network.wifi_setup import Interface, Network, Step, WirelessError
 
 COMMAND_TIMEOUT = 10.0  # seconds
+JOIN_TIMEOUT = 20.0  # seconds
 
 
-def up(name: str, network: Network, base_rate: float, *, wait: float, dry_run: bool) -> None:
+def up(name: str, network: Network, base_rate: float, *, wait: float = JOIN_TIMEOUT, dry_run: bool = False) -> None:
     """Join a network within `wait` seconds, and broadcast at `base_rate` (bit/s). Raises WirelessError."""
     interface = _check_interface(name, "up", dry_run)
     country = wifi_setup.country_steps(network)
@@ -44,6 +45,16 @@ def down(name: str, *, dry_run: bool) -> None:
             f"{name} is in managed mode and off; `nmcli device set {name} managed yes` or a restart "
             "gives it back to an access point"
         )
+
+
+def scan(name: str, megahertz: int | None = None) -> list[nl80211.Bss]:
+    """Return the networks in range, or nothing if the scan fails. A scan of a single frequency only listens."""
+    options = ("freq", str(megahertz), "flush", "passive") if megahertz else ("flush",)
+    try:
+        code, _ = _run_command("iw", "dev", name, "scan", *options)
+        return [] if code else nl80211.scan_results(socket.if_nametoindex(name))
+    except (OSError, WirelessError):
+        return []
 
 
 def _check_interface(name: str, action: str, dry_run: bool) -> Interface:

@@ -129,6 +129,18 @@ def test_the_logs_are_kept_on_the_card(bed):
     assert "node 0, epoch" in bed.devices[0].shell("journalctl --directory=/var/log/journal --identifier=roamcast")
 
 
+def test_status_reports_a_dead_radio_and_the_node_that_it_isolates(bed):
+    assert fleet(bed, "start").returncode == 0
+    bed.devices[1].shell("ip link set wlan0 down")
+    try:
+        testbed.wait_for(lambda: "(id 0): it is isolated" in fleet(bed, "status").stderr)
+        result = fleet(bed, "status")
+        assert f"{FAULTY}: its radio is dead (wlan0 is down)" in result.stderr
+        assert result.returncode == 1
+    finally:
+        bed.devices[1].shell("ip link set wlan0 up")
+
+
 def test_a_device_without_a_radio(bed):
     with edited(bed.folder / "fleet.toml", "id = 1,", 'id = 1, radio = {ibss = "walk", channel = 1},'):
         assert "leave out [radio]" in only_error(bed, "deploy")

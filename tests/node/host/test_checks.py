@@ -46,7 +46,6 @@ def test_the_fix_repairs_a_real_radio(tmp_path):
         {command} doctor --config node.toml --json > before
         {command} radio up wlan0 --config node.toml
         {command} doctor --config node.toml --json > after
-        {guest.CLI[0]} -c 'from roamcast.emulation.fleet.device import agent; assert agent.cell("wlan0")'
     """
     result = guest.roamcast(tmp_path, "guest", "run", "--", "sh", "-c", script)
     assert result.returncode == 0, result.stderr

@@ -10,7 +10,7 @@ from tests.node.support.roaming_world import APP, World
 
 
 def status_of(world: World, host: int) -> dict:
-    totals = Totals()
+    totals = Totals(host)
     for time, node, kind, fields in world.records:
         if node == host:
             totals.add(time, kind, fields)
@@ -31,6 +31,7 @@ def test_status_of_the_middle_node_of_a_chain():
     assert [(one["node"], one["loss"], one["signal"]) for one in status["neighbors"]] == [(0, 0, None), (2, 0, -61)]
     assert (status["leader"], status["parent"], status["children"], status["uptime"]) == (0, 0, [2], 12)
     assert status["counters"]["published"] == status["counters"]["delivered"] == 60
+    assert status["counters"]["delivered_remote"] == 0
     assert status["congested"]
     [queue] = [queue for queue in status["queues"] if queue["filters"]]
     assert queue["neighbor"] == 2
@@ -38,6 +39,9 @@ def test_status_of_the_middle_node_of_a_chain():
     assert status["drops"]["datagrams"]["short"] == 1
     text = "\n".join(format_status(status))
     assert all(part in text for part in ("parent 0, children 2", "-61 dBm", 'kind = "temp"', "(overflow "))
+    world.run(20.0)
+    counters = status_of(world, 2)["counters"]
+    assert counters["delivered_remote"] == counters["delivered"] > 0
 
 
 def test_reported_loss_matches_the_link_loss():
