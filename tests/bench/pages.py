@@ -25,8 +25,9 @@ PICTURE = pages.DOCS / "report.webp"
 COMPARED_ROWS = ("packet delivery ratio", "physical bound", "95th percentile", "bytes per delivery")
 WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
 MAP = pages.DOCS / "map.webp"
-MAP_TIMES = range(6000, 15000, 100)  # in the player's unit of 0.01 s
-FRAME_DURATION = 100  # ms, which gives the player's default speed
+MAP_SIZE = (400, 450)  # pixels, at most
+MAP_TIMES = range(7000, 13000, 125)  # in the player's unit of 0.01 s
+FRAME_DURATION = 125  # ms, which gives the player's default speed
 
 
 def picture(report: Path, folder: Path) -> None:
@@ -68,7 +69,9 @@ def animation(report: Path, folder: Path) -> None:
     box = (min(left), min(top), max(right), max(bottom))
     background = Image.new("RGBA", layers[0].size, "white")
     first, *others = (Image.alpha_composite(background, layer).crop(box).convert("RGB") for layer in layers)
-    first.save(MAP, save_all=True, append_images=others, duration=FRAME_DURATION, loop=0, quality=50)
+    for frame in (first, *others):
+        frame.thumbnail(MAP_SIZE)
+    first.save(MAP, save_all=True, append_images=others, duration=FRAME_DURATION, loop=0, quality=45)
 
 
 def excerpt(output: str) -> str:
