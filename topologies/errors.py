@@ -220,6 +220,8 @@ def _unknown_key_hint(location: tuple[Any, ...], schema: type[BaseModel]) -> str
         return "give either a trace or a model, not both"
     if location[-1] in ("link", "host") and location[0] == "faults":
         return "a corruption takes hosts = [...]" if "<what>" in location else "give either a host or a link, not both"
+    if location[-1] in ("rate", "frequency", "interval", "period") and "every" in model.model_fields:
+        return 'use "every", the seconds between events: every = 0.25 gives 4 per second'
     if issubclass(model, Model) and (hint := aliases.hint_for(location[-1], model.model_fields)):
         return hint
     owners = [

@@ -53,6 +53,7 @@ def test_a_single_destination_is_a_sink():
         ({"pairs": [[1, 1]]}, "host 1 twice"),
         ({"pairs": [[0, 1]], "count": 2}, "count: found it beside `pairs`"),
         ({"hosts": [1], "to": [1]}, "at least two hosts"),
+        ({"rate": 4}, 'rate: found an unknown key; use "every", the seconds between'),
     ],
 )
 def test_an_invalid_table_gives_one_error(table, message):
