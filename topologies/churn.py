@@ -133,12 +133,16 @@ def late_starters(faults: Iterable[AnyFault]) -> set[int]:
     return {host for host, action in first.items() if action == "start"}
 
 
-def final_departures(movement: Movement) -> Iterator[tuple[float, int]]:
-    """Yield (time in s, host) for each host that leaves the movement for good."""
+def absence_records(movement: Movement) -> Iterator[tuple[float, str, dict[str, float]]]:
+    """Yield (time in s, kind, fields) for the world's records `host_absent` and `host_left`."""
     for host, trajectory in enumerate(movement.trajectories):
-        ends = [end for _, end in _presence_periods(trajectory, movement.duration)]
-        if ends and ends[-1] < movement.duration:
-            yield ends[-1], host
+        stays = list(_presence_periods(trajectory, movement.duration))
+        borders = [0.0, *(time for stay in stays for time in stay), movement.duration]
+        for start, end in zip(borders[::2], borders[1::2]):
+            if start < end:
+                yield start, "host_absent", {"host": host, "seconds": end - start}
+        if stays and (departure := stays[-1][1]) < movement.duration:
+            yield departure, "host_left", {"host": host}
 
 
 def _presence_periods(trajectory: Trajectory, duration: float) -> Iterator[tuple[float, float]]:

@@ -20,6 +20,7 @@ from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 KEPT = {
     "host_up": ["host", "epoch"],
     "host_down": ["host"],
+    "host_absent": ["seconds"],
     "host_left": ["host"],
     "node_started": ["epoch", "version"],
     "node_stopped": ["epoch"],

@@ -78,7 +78,8 @@ def _host_seconds(result: RunResult) -> float:
 def _network(result: RunResult) -> Iterator[object]:
     run = result.run
     hosts = len({*run.hosts, *result.uptime["node"]})
-    yield uptime.measure_churn(result.uptime, result.contacts if run.radio_known else None, hosts, run.window)
+    contacts = result.contacts if run.radio_known else None
+    yield uptime.measure_churn(result.uptime, contacts, result.ingest.tables["host_absent"], hosts, run.window)
     if run.treeless:
         return
     if run.scenario.get("node", {}).get("strategy") == "adaptive":

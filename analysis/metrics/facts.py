@@ -60,7 +60,7 @@ class Churn(NamedTuple):
     departures: int  # stops, crashes and exits from a trace
     link_breaks: float  # of two-way links, for any reason; nan if radio links were not recorded
     uptime: float  # s, summed over hosts
-    host_seconds: float  # the uptime if no host were ever down
+    host_seconds: float  # the uptime if hosts were up whenever they are present in the movement
 
 
 class Lost(NamedTuple):

@@ -204,7 +204,8 @@ METRICS: list[Metric] = [
            of(Churn, lambda f: share(60 * 2 * f.link_breaks, f.uptime)),
            "radio links a host loses, per minute of uptime", shown="known"),
     Metric("availability", "Churn", "availability", "share", NEITHER,
-           of(Churn, lambda f: share(f.uptime, f.host_seconds)), "share of the time that hosts were up"),
+           of(Churn, lambda f: share(f.uptime, f.host_seconds)),
+           "share of the time that hosts were up, while present in the movement"),
 
     Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),
            "mean time from publication to delivery, for deliveries in time", compared=True, plain=True),

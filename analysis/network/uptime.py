@@ -31,23 +31,25 @@ def total_uptime(uptime: pd.DataFrame, start: float, end: float) -> float:
 
 
 def measure_churn(
-    uptime: pd.DataFrame, contacts: pd.DataFrame | None, hosts: int, window: tuple[float, float]
+    uptime: pd.DataFrame, contacts: pd.DataFrame | None, absences: pd.DataFrame, hosts: int, window: tuple[float, float]
 ) -> Churn:
     """Count the departures and link breaks within the measurement `window` (s).
 
     `uptime` and `contacts` have the columns `up` and `down` (s). `contacts` is None if radio links were not recorded.
-    The window's edges are excluded, because all intervals end with the run.
+    `absences` are the `host_absent` records. The window's edges are excluded, because all intervals end with the run.
     """
     start, end = window
 
     def count_ends(intervals: pd.DataFrame) -> int:
         return int(intervals["down"].between(start, end, inclusive="neither").sum())
 
+    up = total_uptime(uptime, start, end)
+    absent = sum(max(0.0, min(t + seconds, end) - max(t, start)) for t, seconds in iter_rows(absences, "t", "seconds"))
     return Churn(
         departures=count_ends(uptime),
         link_breaks=math.nan if contacts is None else count_ends(contacts),
-        uptime=total_uptime(uptime, start, end),
-        host_seconds=hosts * (end - start),
+        uptime=up,
+        host_seconds=max(up, hosts * (end - start) - absent),  # in real time, a node stops just after its host leaves
     )
 
 

@@ -29,10 +29,16 @@ host_totals AS (
         sum(greatest(least(down, window_end) - greatest(up, window_start), 0)) AS seconds_up
     FROM incarnations JOIN measurement USING (run_id)
     GROUP BY ALL
+),
+absences AS (
+    SELECT run_id, sum(greatest(least(t + seconds, window_end) - greatest(t, window_start), 0)) AS seconds_absent
+    FROM host_absent JOIN measurement USING (run_id)
+    GROUP BY run_id
 )
 SELECT
     run_id,
     try_divide(60 * departures, seconds_up) AS host_churn,
     try_divide(60 * links_lost, seconds_up) AS link_churn,
-    try_divide(seconds_up, hosts * seconds) AS availability
-FROM (SELECT run_id, hosts FROM runs) LEFT JOIN host_totals USING (run_id) LEFT JOIN link_totals USING (run_id)
+    try_divide(seconds_up, greatest(seconds_up, hosts * seconds - coalesce(seconds_absent, 0))) AS availability
+FROM (SELECT run_id, hosts FROM runs)
+LEFT JOIN host_totals USING (run_id) LEFT JOIN link_totals USING (run_id) LEFT JOIN absences USING (run_id)

@@ -19,7 +19,7 @@ from roamcast.emulation.realtime.plan import CarrierContext, Plan
 from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.record_writer import RecordWriter
 from roamcast.emulation.records import DiskFull, Flushable, flush_all
-from roamcast.topologies.churn import final_departures
+from roamcast.topologies.churn import absence_records
 from roamcast.topologies.schema.faults import LinkFault
 
 MAX_SLEEP = 0.5  # s
@@ -120,8 +120,8 @@ class MediumProcess:
         for host in range(self._plan.hosts):
             if host not in late:
                 self._record("host_up", host=host, epoch=1)
-        for at, host in final_departures(self._plan.movement):
-            self.scheduler.call_at(at, partial(self._record, "host_left", host=host))
+        for at, kind, fields in absence_records(self._plan.movement):
+            self.scheduler.call_at(at, partial(self._record, kind, **fields))
         for fault in self._plan.scenario.faults:
             if isinstance(fault, LinkFault):
                 action = getattr(self.carrier.air.neighborhood, fault.action)

@@ -49,9 +49,20 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     ):  # published at 15-28 and 45-58 s for host 1, at 5-23 s for host 2
         assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18
         assert numbers["bound"] == 1
+        assert numbers["availability"] == 1
         assert numbers["bytes"] / numbers["bytes_per_host_second"] == pytest.approx(60 + 40 + 25)
     assert "· trace t.movements ·" in headline(found.run)
     assert not [note for note in found.notes if "record" in note]
+
+
+def test_availability_counts_a_crash_only_while_the_host_is_present(tmp_path):
+    run = {"duration": 60, "deadline": 2, "window": [5, 55]}
+    faults = [{"at": 20, "host": 1, "action": "crash"}, {"at": 35, "host": 1, "action": "start"}]
+    scenario = clique_scenario(tmp_path, LIVES, run=run, faults=faults)
+    collector = MetricsCollector(scenario)
+    observe(scenario, collector.record)
+    present = 50 + (20 + 15) + 20
+    assert collector.metrics()["availability"] == pytest.approx((present - 10) / present)
 
 
 def test_a_host_publishes_as_it_arrives_but_not_as_it_leaves(tmp_path):

@@ -25,7 +25,7 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.journal import JournaledBroker
 from roamcast.topologies import Scenario
-from roamcast.topologies.churn import Schedule, churn, final_departures
+from roamcast.topologies.churn import Schedule, absence_records, churn
 from roamcast.topologies.schema.faults import HostFault, LinkFault
 
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
@@ -81,8 +81,8 @@ class ScenarioSimulation:
         self._schedule_churn(
             schedule, hosts
         )  # ahead of the workload: a host publishes as it starts, but not as it stops
-        for at, host in final_departures(movement):
-            clock.call_at(at, partial(record, "host_left", host=host))
+        for at, kind, fields in absence_records(movement):
+            clock.call_at(at, partial(record, kind, **fields))
         self.workload = Driver(
             clock,
             scenario.workload,

@@ -48,6 +48,7 @@ def write_departure(path):
     log.contact(0, 1, 0.0, 10.0)
     log.subscribe(1, 0.0, "app", [], "a" * 16)
     log.add(-1, 10.0, "host_down", host=1, cause="stop")
+    log.add(-1, 10.0, "host_absent", host=1, seconds=20.0)
     log.add(-1, 10.0, "host_left", host=1)
     for number, t in enumerate((5.0, 9.0, 20.0), start=1):
         log.publish(0, t, f"0.1.{number}", {})
