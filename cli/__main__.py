@@ -11,6 +11,9 @@ from roamcast.cli import signals
 
 
 def main() -> int:
+    if sys.platform == "win32":
+        sys.stderr.write("roamcast: on Windows, run this inside WSL 2 (docs/start/install.md)\n")
+        return 2
     try:
         signals.install()
         from roamcast.cli import main as command

@@ -232,7 +232,7 @@ def test_subcommands_import_libraries_lazily():
             continue
         for item in parsed(path).body:
             for line, name in imports(item) if isinstance(item, ast.Import | ast.ImportFrom) else ():
-                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli", "compiled", "errors"}:
+                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli", "compiled", "errors", "util"}:
                     wrong.append(f"{relative(path)}:{line} imports {name} at its top")
     assert not wrong
 

@@ -12,17 +12,17 @@ import os
 import re
 import shlex
 import signal
+import subprocess
 import sys
 import tempfile
 import threading
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from py4j.java_gateway import JavaGateway
 from py4j.protocol import Py4JError
-from pyspark import SparkConf, SparkContext
-from pyspark.java_gateway import launch_gateway
+from pyspark import SparkConf, SparkContext, java_gateway
 from pyspark.sql import SparkSession
 
 from roamcast import compiled
@@ -59,6 +59,8 @@ EMBEDDED = {
     "spark.shuffle.compress": "false",
     "spark.sql.artifact.isolation.enabled": "false",  # one class loader and one set of Python workers for all jobs
     "spark.python.daemon.module": "roamcast.analysis.spark.worker_daemon",
+    # Spark forks its workers, and macOS would abort those that then use a system framework.
+    "spark.executorEnv.OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES",
 }
 # In short jobs, the optimizing compiler and parallel garbage collection cost more than they save.
 JVM_OPTIONS = [
@@ -129,24 +131,28 @@ def _configure(master: str, archive_to: Path | None) -> SparkConf:
 
 def _launch_jvm(conf: SparkConf, stderr: BinaryIO) -> JavaGateway:
     """Start the JVM, and kill it if the program ends meanwhile. PySpark would leave it running forever."""
-    children = Path(f"/proc/self/task/{threading.get_native_id()}/children")
+    processes: list[subprocess.Popen[bytes]] = []
 
-    def child_pids() -> set[int]:
-        return set(map(int, children.read_text().split())) if children.exists() else set()
+    class TrackedPopen(subprocess.Popen[bytes]):
+        def __init__(self, *arguments: Any, **options: Any) -> None:
+            processes.append(self)  # first, because an interrupt may come while the process starts
+            super().__init__(*arguments, **options)
 
     def kill() -> None:
-        for pid in child_pids() - earlier_pids:
-            os.kill(pid, signal.SIGKILL)
+        for process in processes:
+            if getattr(process, "pid", None):
+                process.kill()
 
-    earlier_pids = child_pids()
+    vars(java_gateway)["Popen"] = TrackedPopen  # PySpark reveals the process only once the JVM is ready
     atexit.register(kill)  # the main thread may end before this one
     try:
-        return launch_gateway(conf, {"stderr": stderr})  # type: ignore[no-untyped-call]
+        return java_gateway.launch_gateway(conf, {"stderr": stderr})  # type: ignore[no-untyped-call]
     except BaseException:
         kill()
         raise
     finally:
         atexit.unregister(kill)
+        vars(java_gateway)["Popen"] = subprocess.Popen
 
 
 def _failure_reason(error: Exception, stderr: BinaryIO) -> str:

@@ -6,7 +6,9 @@ have. Only analyses need it, so its absence is reported but is not a failure.
 
 from __future__ import annotations
 
+import glob
 import os
+import platform
 import re
 import shutil
 import subprocess
@@ -19,6 +21,11 @@ from roamcast.cli.bootstrap import SetupError, debian, log
 MIN_VERSION = 17
 PACKAGES = ["openjdk-17-jre-headless", "openjdk-21-jre-headless"]  # Debian 12 has the first, 13 the second
 JVMS = Path("/usr/lib/jvm")
+MACOS_STUB = Path("/usr/bin/java")  # starts the Java in JAVA_HOME, so /usr cannot serve as a home
+MACOS_HOMES = (  # of Homebrew, which keeps Java off the PATH, and of installers
+    "/opt/homebrew/opt/openjdk@*/libexec/openjdk.jdk/Contents/Home",
+    "/Library/Java/JavaVirtualMachines/*/Contents/Home",
+)
 CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/spark/launch.py hands it to Java
 
 
@@ -64,18 +71,21 @@ def install_hint() -> str:
     """Return the instruction for installing Java on this system."""
     if debian.has_apt():
         return f"as root: apt-get install {PACKAGES[0]}"
+    if platform.system() == "Darwin":
+        return f"brew install openjdk@{MIN_VERSION}"
     return f"install a Java {MIN_VERSION} runtime and set JAVA_HOME to its folder"
 
 
 def find() -> Path | None:
-    """Return the home of a suitable Java on this machine: from JAVA_HOME, the PATH or /usr/lib/jvm, in this order."""
+    """Return the home of a suitable Java from JAVA_HOME, the PATH or the system's folders, in this order."""
     homes = []
     if os.environ.get("JAVA_HOME"):
         homes.append(Path(os.environ["JAVA_HOME"]))
-    if program := shutil.which("java"):
+    if (program := shutil.which("java")) and Path(program).resolve() != MACOS_STUB:
         homes.append(Path(program).resolve().parent.parent)
     if JVMS.is_dir():
         homes += sorted(path for path in JVMS.iterdir() if not path.is_symlink())
+    homes += [Path(home) for pattern in MACOS_HOMES for home in sorted(glob.glob(pattern))]
     return next((home for home in homes if is_suitable(home)), None)
 
 

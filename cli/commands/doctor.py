@@ -5,12 +5,12 @@ from __future__ import annotations
 import argparse
 import importlib.util
 import json
-import sys
 from pathlib import Path
 from typing import Any
 
 from roamcast import compiled
 from roamcast.cli.errors import FAILED, UserError, with_flags
+from roamcast.util.operating_system import is_linux
 
 HELP = "check a device's radio, clock and disk, or list what each world still needs; gives the fixes"
 NODE_FILE = Path("/etc/roamcast/node.toml")
@@ -62,11 +62,11 @@ def run(args: Arguments) -> int:
 
 
 def _check_device(args: Arguments) -> int:
+    if not is_linux():
+        raise UserError("device: a node needs Linux; run this on the device")
     from roamcast.node.host import DaemonError, checks, settings
     from roamcast.node.host.network import interface
 
-    if sys.platform != "linux":
-        raise UserError("device: a node needs Linux; run this on the device")
     path = args.config or (NODE_FILE if NODE_FILE.exists() else None)
     file = settings.read(path) if path else None
     keys: dict[str, Any] = dict(file.keys) if file else {}
@@ -120,8 +120,8 @@ def _check_world(name: str, virtual_time: bool) -> tuple[str, list[str]]:
     """Return the title of a world's section, and its problems."""
     if name == "sim":
         return name, []
-    if sys.platform != "linux":
-        return name, ["this world needs Linux; get a complete machine from Roamcast's Vagrantfile: vagrant up"]
+    if not is_linux():
+        return name, ["this world needs Linux; use a Linux host or virtual machine (docs/start/install.md)"]
     from roamcast.emulation.guest.world import GuestWorld, choose
 
     world = choose(name, virtual_time)

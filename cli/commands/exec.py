@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 
 from roamcast.cli.hosts import host_of
+from roamcast.util.operating_system import require_linux
 
 HELP = "run a command inside a host of a live run"
 
@@ -31,6 +32,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return the command's exit code."""
+    require_linux("exec")
     from roamcast.emulation import addresses
     from roamcast.emulation.guest import session
     from roamcast.emulation.realtime.live import LiveRun, environment

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
+from roamcast.util.operating_system import require_linux
 
 HELP = "build the kernel for 802.11 in virtual time, or run a command in it"
 
@@ -42,6 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return 0, or the command's exit code. Raises RoamcastError."""
+    require_linux("the guest")
     from roamcast.emulation.guest import machine
     from roamcast.emulation.worlds.mininet import installation
 

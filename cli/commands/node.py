@@ -10,6 +10,7 @@ from typing import Any
 
 from roamcast.cli.arguments import numbers
 from roamcast.cli.errors import UserError
+from roamcast.util.operating_system import require_linux
 
 HELP = "run the node of this host on a real interface"
 
@@ -110,6 +111,7 @@ def run(args: Arguments) -> int:
     if args.unit:
         _print_unit(args)
         return 0
+    require_linux("a node")
     from roamcast.node.host import daemon, startup
 
     daemon.run(startup.load_settings(args.config, _overrides(args)))

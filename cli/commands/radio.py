@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcast.cli.arguments import integer, number
 from roamcast.cli.errors import UserError
+from roamcast.util.operating_system import require_linux
 
 if TYPE_CHECKING:
     from roamcast.node.host.network.wifi_setup import Network
@@ -70,6 +71,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    require_linux("setting up a radio")
     from roamcast.node.config import NodeConfig
     from roamcast.node.host import settings
     from roamcast.node.host.network import wifi_control, wifi_watchdog

@@ -185,12 +185,20 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         }
 
 
+def _is_running(pid: int) -> bool:
+    try:
+        os.kill(pid, 0)
+    except ProcessLookupError:
+        return False
+    return True
+
+
 @contextmanager
 def _scratch_folder() -> Iterator[Path]:
     """Yield a temporary folder, after removing those that killed workers left behind."""
     for stale in Path(tempfile.gettempdir()).glob(f"{_SCRATCH}{os.getuid()}-*"):
         with suppress(OSError, ValueError):
-            if not Path("/proc", str(int(stale.name.split("-")[3]))).exists() and stale.lstat().st_uid == os.getuid():
+            if stale.lstat().st_uid == os.getuid() and not _is_running(int(stale.name.split("-")[3])):
                 shutil.rmtree(stale)
     with tempfile.TemporaryDirectory(prefix=f"{_SCRATCH}{os.getuid()}-{os.getpid()}-") as path:
         yield Path(path)

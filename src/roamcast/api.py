@@ -17,6 +17,7 @@ from roamcast.emulation import rundir, runner
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.topologies import ScenarioError, inheritance, loader
 from roamcast.topologies import study as studies
+from roamcast.util.operating_system import require_linux
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -156,7 +157,8 @@ def record(
     world = None
     if not allow_commands and (resolved.topology or resolved.hosts.commands(len(resolved.names))):
         raise ScenarioError(["the scenario starts programs; read them, and pass allow_commands=True if you trust them"])
-    if resolved.run.world != "sim":  # this import needs Linux
+    if resolved.run.world != "sim":
+        require_linux(f"world {resolved.run.world}")
         from roamcast.emulation.guest.world import choose
 
         world = choose(resolved.run.world, virtual_time)

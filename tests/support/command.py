@@ -12,6 +12,7 @@ from unittest.mock import patch
 
 ROOT = Path(__file__).resolve().parents[2]
 ENVIRONMENT = {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
+MACOS_ENVIRONMENT = ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/tests/support/macos:{ENVIRONMENT['PYTHONPATH']}"}
 
 
 def start(*arguments: object, cwd: Path, **options) -> subprocess.Popen:

@@ -27,7 +27,7 @@ import numpy as np
 
 from roamcast.emulation.linux import kernel
 from tests.support import gpsd, pages
-from tests.support.command import ENVIRONMENT
+from tests.support.command import MACOS_ENVIRONMENT
 
 PROGRAMS = ("ip", "ssh", "sshd", "sudo", "systemctl")
 TUTORIAL = "tutorials/field-test.md"
@@ -173,7 +173,7 @@ class Bed(ExitStack):
         super().__init__()
         self.folder = folder.resolve()
         self.namespace = f"roamcast-{os.getpid()}-{os.urandom(2).hex()}"
-        self.environment = ENVIRONMENT | {"PATH": f"{self.folder}/ssh:{os.environ['PATH']}"}
+        self.environment = MACOS_ENVIRONMENT | {"PATH": f"{self.folder}/ssh:{os.environ['PATH']}"}
         self.air = bytearray()  # the first 50 MB of frames
         self._walk_began: float | None = None
         self._taps: list[int] = []

@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 
 from roamcast.cli.arguments import number
+from roamcast.util.operating_system import require_linux
 
 HELP = "write the frames that an interface sees to a pcap file"
 
@@ -34,6 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    require_linux("capturing")
     import signal
     import time
     from contextlib import nullcontext

@@ -50,3 +50,15 @@ run_all(lambda params: os.kill(pid, 9), [dict()] * 3, print)
     result = subprocess.run([sys.executable, "-c", program], env=VARIABLES, capture_output=True, text=True, timeout=600)
     assert "AnalysisError: Spark no longer answers" in result.stderr, result.stderr
     assert "py4j" not in result.stderr, result.stderr
+
+
+def test_ctrl_c_kills_a_jvm_that_is_still_starting(tmp_path):
+    script = tmp_path / "bin/spark-submit"
+    script.parent.mkdir()
+    script.write_text("#!/bin/sh\nsleep 0.5\nkill -INT $PPID\nread -r line\necho survived\n")
+    script.chmod(0o755)
+    command = [sys.executable, "-c", "from roamcast.analysis.spark import launch; launch.start()"]
+    variables = VARIABLES | {"SPARK_HOME": str(tmp_path)}
+    result = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=600)
+    assert "KeyboardInterrupt" in result.stderr
+    assert result.stdout == ""

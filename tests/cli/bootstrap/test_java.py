@@ -12,6 +12,7 @@ from tests.support.java import fake_java
 def no_java(monkeypatch, tmp_path):
     monkeypatch.delenv("JAVA_HOME", raising=False)
     monkeypatch.setattr(java, "JVMS", tmp_path / "jvms")
+    monkeypatch.setattr(java, "MACOS_HOMES", [f"{tmp_path}/Library/*/Home"])
     monkeypatch.setenv("PATH", str(tmp_path / "empty"))
 
 
@@ -26,6 +27,14 @@ def test_a_suitable_java_is_found(no_java, monkeypatch, tmp_path):
     assert java.find() == named
     java.ensure(tmp_path / "link")
     assert (tmp_path / "link").resolve() == named
+
+
+def test_the_java_stub_of_macos_is_skipped(no_java, monkeypatch, tmp_path):
+    stub = fake_java(tmp_path / "usr", "17.0.1") / "bin/java"
+    monkeypatch.setattr(java, "MACOS_STUB", stub)
+    monkeypatch.setenv("PATH", str(stub.parent))
+    home = fake_java(tmp_path / "Library/temurin-17.jdk/Home", "17.0.1")
+    assert java.find() == home
 
 
 def test_the_class_archive_is_replaced_in_the_background(tmp_path):
