@@ -42,14 +42,14 @@ def load(path: Path, values: Sequence[str] = (), options: Mapping[str, object] =
     from roamcast import topologies
     from roamcast.emulation import runner
     from roamcast.emulation.workload.validation import WorkloadError
-    from roamcast.topologies import study
+    from roamcast.topologies import examples, study
     from roamcast.topologies.keys import duplicate_key
 
     overrides = assignments(values, "node.reconcile=path", options)
     if duplicate := duplicate_key(list(overrides.items())):
         raise UserError(f"--set {duplicate}: found its value twice; give it once")
     try:
-        if path.is_file() and study.is_study(path):
+        if examples.locate(path).is_file() and study.is_study(path):
             raise UserError(f"{path}: a study, not a scenario; `roamcast sweep {path}` checks and runs it")
         scenario = topologies.load(path, overrides)
         runner.check(scenario)

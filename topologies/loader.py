@@ -14,7 +14,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
-from roamcast.topologies import defaults, inheritance
+from roamcast.topologies import defaults, examples, inheritance
 from roamcast.topologies.errors import ScenarioError, format_problem, from_validation, show
 from roamcast.topologies.groups import inherit_area, subtables
 from roamcast.topologies.keys import (
@@ -37,7 +37,7 @@ _DEEP_KEY = re.compile(rf"""(?<![\w'"-])(?:{_PART}){{{MAX_KEY_PARTS}}}""")
 
 
 def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:
-    """Return the validated scenario of a TOML file and its bases.
+    """Return the validated scenario of a TOML file and its bases, or of a shipped example (`examples.locate`).
 
     `overrides` replace the file's values, under dotted keys (`{"run.seed": 3}`) or as tables. Raises ScenarioError with
     one line per problem.
@@ -169,7 +169,7 @@ def _trace_problem(path: Path) -> str | None:
 
 
 def _missing_file_hint(path: Path) -> str:
-    """Suggest a file with a similar name in the same folder."""
+    """Suggest a file with a similar name in the same folder, or else an example."""
     try:
         names = sorted(file.name for file in path.parent.glob("*.toml") if file.name != path.name)
     except (OSError, ValueError):
@@ -177,14 +177,21 @@ def _missing_file_hint(path: Path) -> str:
     near = difflib.get_close_matches(path.name, names, 1, 0.8)
     if (name := path.name + ".toml") in names:
         near = [name]
-    return f"did you mean {path.with_name(near[0])}?" if near else "give a scenario, such as topologies/park-30.toml"
+    if near:
+        return f"did you mean {path.with_name(near[0])}?"
+    if near := difflib.get_close_matches(path.stem, examples.scenarios() | examples.studies(), 1, 0.8):
+        return f"did you mean the example {near[0]}?"
+    return "give a scenario or a study: a file, or a name that `roamcast example` lists"
 
 
 def read_layers(path: Path) -> list[tuple[Path, Tables]]:
     """Return (path, tables) for a file and then for each of its bases. Raises ScenarioError."""
-    tables = read(path)
+    file = examples.locate(path)
+    tables = read(file)
+    if file != path:  # the paths in overrides stay relative to the user's folder
+        make_paths_absolute(tables, file)
     base = tables.pop(BASE, None)
-    return [(path, tables), *(read_bases(path, base) if base is not None else ())]
+    return [(path, tables), *(read_bases(file, base) if base is not None else ())]
 
 
 def read_bases(path: Path, base: object) -> list[tuple[Path, Tables]]:
@@ -215,7 +222,7 @@ def _resolve_base(child: Path, base: object) -> Path:
     hint = "give the path of a scenario, relative to this file"
     if not isinstance(base, str) or not base or "\0" in base:
         raise ScenarioError.at(child, BASE, show(base), hint)
-    path = child.parent / base
+    path = examples.locate(base, child.parent)
     try:
         if path.resolve().is_file():
             return path

@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 from pydantic import Field, ValidationError
 
 from roamcast.node.schema import secret
-from roamcast.topologies import loader
+from roamcast.topologies import examples, loader
 from roamcast.topologies.errors import ScenarioError, from_validation, show
 from roamcast.topologies.keys import (
     duplicate_key,
@@ -68,7 +68,7 @@ class Stop(Section):
 class StudyFile(Section):
     """The keys of a study file."""
 
-    base: str = Field(min_length=1, description="the scenario, relative to this file")
+    base: str = Field(min_length=1, description="the scenario: a path relative to this file, or an example's name")
     seeds: Any = Field(description='seeds of each setting, such as "1-30"')
     grid: dict[str, Any] | None = Field(None, description="lists of values by key: every combination is a setting")
     settings: list[dict[str, Any]] | None = Field(
@@ -103,12 +103,13 @@ class Study(NamedTuple):
 
 def is_study(path: Path) -> bool:
     """Return whether a TOML file is a study and not a scenario. Raises ScenarioError if it cannot be read."""
-    return not loader.read(path).keys().isdisjoint(TABLES)
+    return not loader.read(examples.locate(path)).keys().isdisjoint(TABLES)
 
 
 def load(path: str | Path) -> Study:
     """Read a study and check all its settings. Raises ScenarioError with every problem found, one line each."""
-    return build(Path(path), loader.read(Path(path)))
+    file = examples.locate(path)
+    return build(file, loader.read(file))
 
 
 def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Study:

@@ -19,7 +19,7 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("scenarios", type=Path, nargs="+", metavar="SCENARIO", help="scenario, a TOML file")
+    parser.add_argument("scenarios", type=Path, nargs="+", metavar="SCENARIO", help="a TOML file, or an example's name")
     scenarios.add_set(parser)
 
 

@@ -67,7 +67,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "(see [run.fidelity]); 130 interrupted"
     )
     parser.add_argument(
-        "scenario", type=Path, metavar="SCENARIO", help="scenario, a TOML file such as topologies/park-30.toml"
+        "scenario", type=Path, metavar="SCENARIO", help="a TOML file, or an example's name such as park-30"
     )
     parser.add_argument(
         "--measure",

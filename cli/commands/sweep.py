@@ -39,7 +39,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "study",
         type=Path,
         metavar="STUDY",
-        help="study, a TOML file such as topologies/studies/park-beacons.toml (docs/how-to/simulate/sweeps.md)",
+        help="a TOML file, or an example's name such as park-beacons (docs/how-to/simulate/sweeps.md)",
     )
     parser.add_argument(
         "--out",

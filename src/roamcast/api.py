@@ -15,7 +15,7 @@ from roamcast import analysis, topologies
 from roamcast.analysis.spark import versions
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.workload.validation import WorkloadError
-from roamcast.topologies import ScenarioError, inheritance, loader
+from roamcast.topologies import ScenarioError, examples, inheritance, loader
 from roamcast.topologies import study as studies
 from roamcast.util.operating_system import require_linux
 
@@ -236,10 +236,7 @@ def _resolve(scenario: Scenario | topologies.Scenario | FilePath) -> topologies.
 
 def _locate(name: FilePath) -> Path:
     """Return a file of the user's, or else the shipped scenario or study of this name."""
-    path = Path(name).expanduser()
-    shipped = Path(topologies.__file__).parent
-    candidates = (path, shipped / f"{path}.toml", shipped / "studies" / f"{path}.toml")
-    return next(filter(Path.is_file, candidates), path)
+    return examples.locate(Path(name).expanduser())
 
 
 def _plain(value: Any) -> Any:

@@ -102,11 +102,11 @@ def isolated(folder: Path) -> dict[str, str]:
     }
 
 
-def roamcast(installed: Path, *arguments: str, **more: str) -> subprocess.CompletedProcess:
+def roamcast(installed: Path, *arguments: str, cwd: Path | None = None, **more: str) -> subprocess.CompletedProcess:
     """Run the installed command. `more` holds extra environment variables."""
     return subprocess.run(
         [installed / "roamcast", *arguments],
-        cwd=installed.parent.parent,
+        cwd=cwd or installed.parent.parent,
         env=isolated(installed.parent) | more,
         capture_output=True,
         text=True,
@@ -159,18 +159,17 @@ def test_an_editable_install_sees_a_new_module_at_once(editable):
     assert roamcast(editable, "--version").returncode == 0
 
 
-def test_a_scenario_is_run_and_analysed_with_the_lab_extra(installed, tmp_path):
+def test_examples_are_run_and_copied_in_an_empty_folder_with_the_lab_extra(installed, tmp_path):
     """Spark's workers must find the installed package too."""
-    lab = {"PYTHONPATH": sysconfig.get_path("purelib")}
-    (tmp_path / "walk.toml").write_text(
-        (ROOT / "topologies/park-12.toml").read_text().replace("duration = 120", "duration = 40")
-    )
-    done = roamcast(installed, "check", str(tmp_path / "walk.toml"), **lab)
-    assert done.returncode == 0, done.stderr
-    assert ": OK: 12 hosts, 40 s in sim" in done.stdout, done.stderr
-    done = roamcast(installed, "run", str(tmp_path / "walk.toml"), "--out", str(tmp_path / "run"), **lab)
-    assert done.returncode == 0, done.stderr
-    assert "delivery ratio" in done.stdout, done.stderr
+
+    def output(command: str) -> str:
+        done = roamcast(installed, *command.split(), cwd=tmp_path, PYTHONPATH=sysconfig.get_path("purelib"))
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    assert "delivery ratio" in output("run park-30 --set run.duration=40 --out run")
+    assert "roamcast sweep churn.toml" in output("example churn")
+    assert output("check park-churn.toml split-and-merge").count(": OK: ") == 2
     assert (tmp_path / "run/report.html").is_file()
 
 

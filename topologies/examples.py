@@ -1,0 +1,77 @@
+"""The shipped scenarios and studies: finding them by name, and copying them for editing."""
+
+from __future__ import annotations
+
+import os
+import re
+import tomllib
+from itertools import takewhile
+from pathlib import Path
+
+from roamcast.topologies.errors import ScenarioError, suggest
+from roamcast.topologies.keys import PATH_KEYS, flatten
+
+FOLDER = Path(__file__).parent
+
+
+def scenarios() -> dict[str, Path]:
+    """Return the files of the shipped scenarios, by name."""
+    return {path.stem: path for path in sorted(FOLDER.glob("*.toml"))}
+
+
+def studies() -> dict[str, Path]:
+    """Return the files of the shipped studies, by name."""
+    return {path.stem: path for path in sorted(FOLDER.glob("studies/*.toml"))}
+
+
+def locate(name: str | Path, folder: Path = Path()) -> Path:
+    """Return the file that `name` means in `folder`, which may not exist.
+
+    An example has a name (`park-30`) and a path in the checkout (`topologies/park-30.toml`). The user's files take
+    precedence over both, so a name means the copy `park-30.toml` if there is one.
+    """
+    path = folder / name
+    candidates = [path]
+    if shipped := (scenarios() | studies()).get(str(name)):
+        candidates += [folder / shipped.name, shipped]
+    elif Path(name).is_relative_to(FOLDER.name):
+        candidates.append(FOLDER.parent / name)
+    return next(filter(os.path.isfile, candidates), path)
+
+
+def describe(path: Path) -> str:
+    """Return the first sentence of an example's opening comment."""
+    comment = takewhile(lambda line: line.startswith("#"), path.read_text(encoding="utf-8").splitlines())
+    return re.split(r"(?<=[.?]) ", " ".join(line.lstrip("# ") for line in comment))[0]
+
+
+def copy(name: str, folder: Path) -> list[Path]:
+    """Copy an example with its bases and traces into `folder`, and return the copies, the example's own first.
+
+    Raises:
+        ScenarioError: The name is unknown, or `folder` has a different file of the same name. Nothing was written.
+        OSError: The folder is not writable.
+    """
+    known = scenarios() | studies()
+    if name not in known:
+        raise ScenarioError([f"{name}: no such example; {suggest(name, known)}"])
+    copies = {folder / file: data for file, data in _contents(known[name]).items()}
+    if edited := [path for path, data in copies.items() if path.exists() and path.read_bytes() != data]:
+        raise ScenarioError(f"{path}: exists and differs; rename it, or give another folder" for path in edited)
+    folder.mkdir(parents=True, exist_ok=True)
+    for path, data in copies.items():
+        path.write_bytes(data)
+    return list(copies)
+
+
+def _contents(path: Path) -> dict[str, bytes]:
+    """Return a file and the files that it needs by name, with their paths rewritten for a single folder."""
+    if path.suffix != ".toml":  # a trace has its parameters in a file beside it
+        return {file.name: file.read_bytes() for file in sorted(path.parent.glob(f"{path.name.partition('.')[0]}.*"))}
+    text = path.read_text(encoding="utf-8")
+    needed: dict[str, bytes] = {}
+    for key, value in flatten(tomllib.loads(text)):
+        if key in ("base", *PATH_KEYS):
+            needed |= _contents(path.parent / value)
+            text = text.replace(f'"{value}"', f'"{Path(value).name}"')  # in the text, to keep the comments
+    return {path.name: text.encode()} | needed
