@@ -19,8 +19,9 @@ import trio
 
 from roamcast.node.host.timerfd import TimerFd
 
-READ: Final = select.EPOLLIN
-WRITE: Final = select.EPOLLOUT
+# The same bits as EPOLLIN and EPOLLOUT, which macOS lacks. `fleet` imports this module there.
+READ: Final = select.POLLIN
+WRITE: Final = select.POLLOUT
 TIME_SLICE: Final = 0.01  # s for which one source of work may keep the others waiting
 BLOCKING_SLICE: Final = 0.2  # s after which a blocking reactor returns to trio
 IDLE_TIME: Final = 0.02  # s without work after which it returns sooner

@@ -362,6 +362,13 @@ def test_the_launcher_works_through_a_symlink_and_passes_its_arguments(ready, tm
     assert done.stdout == "['two words', '*']\n", done.stderr
 
 
+@pytest.mark.needs("bash")
+@pytest.mark.parametrize("words, output", [((), "usage: roamcast"), (("echo", "two words"), "['two words']")])
+def test_the_launcher_runs_in_bash_at_the_compatibility_level_of_macos(ready, words, output):
+    command = ["bash", "--posix", ready / "roamcast", *words]
+    assert output in subprocess.check_output(command, text=True, env=launcher_environment(ready, BASH_COMPAT="3.2"))
+
+
 def test_an_old_python_is_named(checkout, tmp_path):
     bin = tmp_path / "bin"
     bin.mkdir()

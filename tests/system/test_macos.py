@@ -1,6 +1,6 @@
 """The laptop's commands work without the interfaces that only Linux has (tests/support/macos).
 
-The tests in tests/emulation/fleet run `fleet` in the same way.
+The test bed (tests/support/testbed.py) runs `fleet` in the same way.
 """
 
 import os
@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from tests.support.command import MACOS_ENVIRONMENT
+from tests.support.command import MACOS_ENVIRONMENT, ROOT
 
 pytestmark = pytest.mark.extended
 
@@ -64,3 +64,16 @@ def test_features_that_need_linux_say_so_in_one_line(tmp_path):
     lines = run_commands(tmp_path, *commands, code=2).stderr.splitlines()
     assert ["needs Linux" in line for line in lines] == [True] * len(commands), lines
     assert not (tmp_path / "runs").exists()
+
+
+def test_every_module_of_the_laptop_can_be_imported():
+    """Commands import lazily, so running some of them does not show this."""
+    patterns = (
+        "analysis/**/[a-z]*.py",
+        "cli/commands/**/[a-z]*.py",
+        "emulation/field/**/[a-z]*.py",
+        "emulation/fleet/[a-z]*.py",
+    )
+    paths = [path.relative_to(ROOT) for pattern in patterns for path in ROOT.glob(pattern)]
+    program = "\n".join(f"import roamcast.{'.'.join(path.with_suffix('').parts)}" for path in paths)
+    subprocess.run([sys.executable, "-c", program], env=MACOS_ENVIRONMENT, check=True)

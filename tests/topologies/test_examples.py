@@ -22,6 +22,7 @@ def test_a_scenario_is_found_with_its_trace_and_serves_as_a_base(name):
     assert len(topologies.load("mine.toml").names) == 10
 
 
+@pytest.mark.extended
 def test_a_study_is_found_beside_a_folder_of_its_name(tmp_path):
     Path("park-beacons").mkdir()
     assert study.load("park-beacons").runs == 40
