@@ -33,7 +33,8 @@ def _bar(stream: TextIO) -> Iterator[Report]:
     with tqdm(total=1.0, file=stream, bar_format=layout, postfix=["0"], leave=False, dynamic_ncols=True) as bar:
 
         def report(progress: Progress) -> None:
-            bar.total = progress.duration
+            if not bar.n:  # the estimate leaves out the world's start-up
+                bar.reset(progress.duration)
             bar.postfix[0] = f"{progress.delivered:,}"
             bar.update(progress.now - bar.n)
 
@@ -42,21 +43,21 @@ def _bar(stream: TextIO) -> Iterator[Report]:
 
 @contextmanager
 def _lines(stream: TextIO) -> Iterator[Report]:
-    started = time.monotonic()
+    first: tuple[float, float] | None = None  # wall-clock time and share; the estimate leaves out the world's start-up
     reported = 0.0
 
     def report(progress: Progress) -> None:
-        nonlocal reported
+        nonlocal first, reported
         share = progress.now / progress.duration
+        first = first or (time.monotonic(), share)
         if share < reported + 1 / LOG_LINES:
             return
         reported = share
-        left = (time.monotonic() - started) * (1 / share - 1)
-        print(
-            f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered, {left:.0f} s left",
-            file=stream,
-            flush=True,
-        )
+        line = f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered"
+        started, initial = first
+        if share > initial:
+            line += f", {(time.monotonic() - started) * (1 - share) / (share - initial):.0f} s left"
+        print(line, file=stream, flush=True)
 
     yield report
 

@@ -182,4 +182,4 @@ def _sum_items(lists: pa.ChunkedArray, key: str) -> pa.Table:
 
 
 def _sum_columns(table: pa.Table, names: list[str]) -> pa.Table:
-    return pa.table({name: pa.array([pc.sum(table[name])]) for name in names})
+    return pa.table({name: pa.array([pc.sum(table[name], min_count=0)]) for name in names})

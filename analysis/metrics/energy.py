@@ -13,7 +13,7 @@ def energy_facts(radio: Mapping[str, Any], traffic: Mapping[str, float], sent: S
 
     `radio` is the scenario's table, and `traffic` is from `overhead.totals`. A host that is down draws no power.
     """
-    if "idle_consumption" not in radio:
+    if "idle_consumption" not in radio or (traffic["airtime"] > 0 and not traffic["busy_time"]):  # as with wmediumd
         return None
     idle = radio["idle_consumption"]
     transmitting = traffic["airtime"] + traffic["ack_airtime"]

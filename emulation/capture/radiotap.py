@@ -3,12 +3,43 @@
 from __future__ import annotations
 
 import struct
+from typing import NamedTuple
 
 RATE, CHANNEL, SIGNAL, TX_FLAGS, RETRIES = 2, 3, 5, 15, 17  # bits of the fields, in the order of the fields
+MCS = 19
+HT_RATES = (6.5e6, 13e6, 19.5e6, 26e6, 39e6, 52e6, 58.5e6, 65e6)  # bit/s of one stream at 20 MHz
 OFDM, GHZ_2, GHZ_5 = 0x0040, 0x0080, 0x0100  # flags of a channel
 _HEAD = struct.Struct("<BBHIBxHH")
 _SIGNAL = struct.Struct("<b")
 _TX_STATUS = struct.Struct("<HB")  # flags, whose lowest bit means failure; retries
+
+
+class TransmitStatus(NamedTuple):
+    """The outcome of a frame that the capturing radio sent."""
+
+    rate: float | None  # bit/s; None for VHT and later
+    retries: int
+    failed: bool
+    frame: bytes  # without the FCS
+
+
+def transmit_status(data: bytes) -> TransmitStatus | None:
+    """Parse a sent frame on a Linux monitor (ieee80211_add_tx_radiotap_header). Return None for a received one."""
+    size, fields = struct.unpack_from("<HI", data, 2)
+    if not fields & 1 << TX_FLAGS:
+        return None
+    rate = None
+    position = 8
+    if fields & 1 << RATE:
+        rate = data[position] * 5e5
+        position += 2
+    flags, retries = _TX_STATUS.unpack_from(data, position)
+    if fields & 1 << MCS:
+        _, options, index = struct.unpack_from("3B", data, position + _TX_STATUS.size)
+        width = 108 / 52 if options & 3 == 1 else 1
+        guard = 10 / 9 if options & 4 else 1
+        rate = HT_RATES[index % 8] * (index // 8 + 1) * width * guard
+    return TransmitStatus(rate, retries, bool(flags & 1), data[size:])
 
 
 def header(rate: int, frequency: int, signal: int | None = None) -> bytes:

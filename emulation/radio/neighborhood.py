@@ -32,8 +32,12 @@ class Neighborhood:
         record: Callable[..., None],
         end: float,
         down: Iterable[int] = (),
+        reciprocal: bool = False,
     ) -> None:
-        """`losses(sender, receiver)` is the loss rate on top of propagation; `end` is in s; `down` hosts start off."""
+        """`losses(sender, receiver)` is the loss rate on top of propagation; `end` is in s; `down` hosts start off.
+
+        With `reciprocal`, a link is recorded only while both of its directions exist.
+        """
         count = len(movement.names)
         self.of: list[tuple[int, ...]] = [()] * count
         self._scheduler = scheduler
@@ -41,6 +45,7 @@ class Neighborhood:
         self._losses = losses
         self._record = record
         self._end = end
+        self._reciprocal = reciprocal
         self._reach: list[dict[int, None]] = [{} for _ in range(count)]  # by position alone
         self._cut: set[tuple[int, int]] = set()
         self._down: set[int] = set(down)
@@ -130,6 +135,8 @@ class Neighborhood:
     def _record_change(self, sender: int, receiver: int) -> None:
         recorded = self._recorded[sender]
         exists = link_exists(self.delivery_ratio(sender, receiver))
+        if exists and self._reciprocal:
+            exists = link_exists(self.delivery_ratio(receiver, sender))
         if exists and receiver not in recorded:
             recorded.add(receiver)
             self._record("radio_up", **{"from": sender, "to": receiver})

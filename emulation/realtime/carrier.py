@@ -154,6 +154,9 @@ class RadioModel:
     def switch_interface(self, host: int, on: bool) -> None:
         (self.air.host_up if on else self.air.host_down)(host)
 
+    def record_traffic(self) -> None:
+        self.air.record_traffic()
+
     def end(self) -> None:
         """Do nothing: the hosts keep their devices until their programs have ended."""
 

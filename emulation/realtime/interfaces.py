@@ -62,7 +62,7 @@ class Interfaces:
             self._states[host] = _State(planned & monitor.ip_addresses, monitor.link)
             if host in self._plan.interfaces and monitor.link is not None and not monitor.link.up:
                 self._note(host, f"{self._name(host)} had joined no network when the run began")
-            if not planned <= monitor.ip_addresses and not self._plan.backend.switches_interfaces:
+            if not planned <= monitor.ip_addresses and host not in self._plan.interfaces | self._plan.ports:
                 self._ipv6_note = "hosts have no IPv6 addresses: this system has no IPv6, or it is switched off"
         return {monitor: host for host, monitor in self._monitors.items()}
 
@@ -83,12 +83,7 @@ class Interfaces:
     def started(self, host: int) -> None:
         """Handle the restart of a host whose interface may have been taken down in the meantime."""
         state = self._states.get(host)
-        if (
-            state is not None
-            and state.link is not None
-            and not state.link.up
-            and not self._plan.backend.switches_interfaces
-        ):
+        if state is not None and state.link is not None and not state.link.up:
             self._on_down(host)
 
     def disturbed(self, host: int) -> bool:
@@ -128,7 +123,7 @@ class Interfaces:
             self._on_down(host)
         elif state.down is not None and link.up:
             self._on_up(host)
-        elif link.up and not before.up:  # the scenario has switched it on again
+        elif link.up and not before.up:  # it went down while its host was off
             self._restore(host)
         if link.mac != before.mac:
             self._on_mac_change(host, link)
@@ -187,7 +182,7 @@ class Interfaces:
                 f"{name} took the Ethernet address of host {owners[0]}, {address}, at {self._timestamp()}: "
                 "frames to it reached only one of the two"
             )
-        elif self._plan.backend.switches_interfaces:
+        elif self._plan.backend.wmediumd:
             self._disturbances.append(
                 f"{name} got the Ethernet address {address} at {self._timestamp()}, which the medium does not know"
             )

@@ -91,7 +91,7 @@ class MediumProcess:
             self._event_loop(scheduler, self._plan.scenario.run.duration)
         finally:
             carrier.end()
-            carrier.air.record_traffic()
+            carrier.record_traffic()
             flush_all(self._files)
 
     def report(self) -> dict[str, Any]:
@@ -130,7 +130,7 @@ class MediumProcess:
 
     def _tick(self) -> None:
         air = self.carrier.air
-        air.record_traffic()
+        self.carrier.record_traffic()
         for host, stats in enumerate(self._plan.nodes):
             stats.counters[NEIGHBORS] = len(air.neighborhood.of[host])
         self.scheduler.call_at(self.scheduler.now() + TICK, self._tick)

@@ -43,7 +43,6 @@ class RadioState(Protocol):
     def host_up(self, host: int) -> None: ...
     def host_leaves(self, host: int) -> None: ...
     def host_down(self, host: int) -> None: ...
-    def record_traffic(self) -> None: ...
 
 
 class Carrier(Protocol):
@@ -70,6 +69,9 @@ class Carrier(Protocol):
 
     def switch_interface(self, host: int, on: bool) -> None:
         """Handle an interface that a program in the host brought up or down."""
+
+    def record_traffic(self) -> None:
+        """Record the traffic since the last call."""
 
     def end(self) -> None:
         """Handle the end of the run."""
@@ -114,7 +116,7 @@ class Backend:
     carrier: Callable[[CarrierContext], Carrier]
     begin: Callable[[Plan], None] = lambda plan: None  # runs before the hosts are created
     moves_ports: bool = False  # a real device's interface is moved into a namespace of its host
-    switches_interfaces: bool = False  # a host that is down also has its interface down
+    wmediumd: bool = False  # the medium has fixed MAC addresses, and gives a link the quality of its weaker direction
     counts_datagrams: bool = False  # the medium counts the datagrams that pass between nodes and their interfaces
     edge: float = 0.0  # relative margin around the range in which reception is uncertain
     path_loss: Callable[[Scenario], PathLoss | None] = lambda scenario: None  # None: signals follow no known model

@@ -107,9 +107,9 @@ class Supervisor:
         )
         off = plan.late() | plan.ports.keys()  # real devices cannot be probed
         expected = probe.reception(plan.movement, plan.scenario.radio, propagation, off, plan.backend.edge)
-        mute = (
-            off if plan.backend.switches_interfaces else plan.ports.keys()
-        )  # an interface that is down refuses to send
+        if plan.backend.wmediumd:
+            expected = expected.clip(max=expected.T)
+        mute = off if plan.scenario.mininet else plan.ports.keys()  # a user's radios stay on
         sockets = {host: sock for host, sock in sockets.items() if host not in mute}
         heard: list[set[int]] = [set() for _ in range(plan.hosts)]
         self._from_medium("probing")

@@ -38,6 +38,7 @@ SCENARIO_CODES: dict[str, str] = {
     "mobility-model": "A parameter keeps the mobility model from behaving as the model is defined.",
     "isolated-hosts": "Hosts are never, or almost never, in range of another host.",
     "unusable-radio": "The radio loses or delays frames so much that almost nothing is delivered.",
+    "symmetric-links": "The world cannot give the two directions of a link different signals.",
     "unsupported-rate": "The world's 802.11 radios do not have the given bit rate.",
     "node-setting": "A value in [node] keeps a protocol from working.",
     "ineffective-fault": "A fault affects no running host or no existing link.",

@@ -24,7 +24,7 @@ from typing import Any
 import roamcast
 from roamcast.errors import RoamcastError
 
-__all__ = ["AttachError", "attach"]
+__all__ = ["AttachError", "attach", "import_mininet_wifi"]
 
 _PACKAGE = Path(__file__).resolve().parent
 _REFUSED = 2  # exit code: nothing was started
@@ -32,6 +32,11 @@ _REFUSED = 2  # exit code: nothing was started
 
 class AttachError(RoamcastError):
     """The run could not start or was cut short; str() gives the reason."""
+
+
+def import_mininet_wifi() -> None:
+    """Make `mn_wifi` importable with Debian's Mininet and without its optional libraries. Raises ImportError."""
+    _load("imports").import_mininet_wifi()
 
 
 def attach(
@@ -44,7 +49,7 @@ def attach(
     """
     if not net.built or not net.stations:
         raise AttachError("found a network that is not built or has no stations; call attach after net.build()")
-    driver = _load_driver()
+    driver = _load("driver")
     stations = list(net.stations)
     path = Path(out or f"runs/{Path(scenario).stem}-attached-{time.strftime('%Y%m%d-%H%M%S')}").absolute()
     names = [station.name for station in stations]
@@ -77,10 +82,10 @@ def attach(
     return path
 
 
-def _load_driver() -> ModuleType:
-    """Load the driver by path, because its packages import Roamcast's dependencies."""
-    path = Path(roamcast.__path__[0], "emulation/worlds/mininet/driver.py")
-    spec = importlib.util.spec_from_file_location("driver", path)
+def _load(name: str) -> ModuleType:
+    """Load a module of the world by path, because its packages import Roamcast's dependencies."""
+    path = Path(roamcast.__path__[0], f"emulation/worlds/mininet/{name}.py")
+    spec = importlib.util.spec_from_file_location(name, path)
     assert spec is not None
     assert spec.loader is not None
     module = importlib.util.module_from_spec(spec)

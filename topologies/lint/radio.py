@@ -26,7 +26,8 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         return
     yield from _check_isolation(scenario)
     yield from _check_loss_and_delay(scenario)
-    yield from _check_rates(scenario)
+    if scenario.run.world == "mininet":
+        yield from _check_wmediumd(scenario)
     if scenario.obstacles:
         yield from scenario.obstacles.warnings(scenario.movement())
 
@@ -84,11 +85,15 @@ def _check_loss_and_delay(scenario: Scenario) -> Iterator[Diagnostic]:
         yield Diagnostic("unusable-radio", "radio.delay", message, f"shorten the delay, or raise node.{key}")
 
 
-def _check_rates(scenario: Scenario) -> Iterator[Diagnostic]:
-    """Only Mininet-WiFi rounds the rate. Our own medium computes the airtime for any rate."""
-    rate = scenario.radio.base_rate
+def _check_wmediumd(scenario: Scenario) -> Iterator[Diagnostic]:
+    """Warn about the settings that Mininet-WiFi can only approximate."""
     supported = (*DSSS, *OFDM)
-    if scenario.run.world == "mininet" and rate not in supported:
-        actual = max((other for other in supported if other <= rate), default=supported[0])
-        message = f"{rate:g} bit/s is not an 802.11g rate, so broadcasts are sent at {actual:g} bit/s"
-        yield Diagnostic("unsupported-rate", "radio.base_rate", message, f"use {actual:g}")
+    for key in ("base_rate", "data_rate"):
+        if (rate := getattr(scenario.radio, key)) not in supported:
+            actual = max((other for other in supported if other <= rate), default=supported[0])
+            message = f"{rate:g} bit/s is not an 802.11g rate, so frames are sent at {actual:g} bit/s"
+            yield Diagnostic("unsupported-rate", f"radio.{key}", message, f"use {actual:g}")
+    overrides = scenario.radio_overrides
+    if len({overrides.get(host) for host in range(len(scenario.names))}) > 1:
+        message = "hosts differ in range or power, and wmediumd gives both directions of a link the weaker signal"
+        yield Diagnostic("symmetric-links", "run.world", message, 'use "hwsim" for one-way links')

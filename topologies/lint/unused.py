@@ -49,7 +49,7 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
     if getattr(scenario.radio, "nakagami_m", None):
         yield "radio", ("fading",), "log-normal fading, which radio.nakagami_m replaces"
     if scenario.run.world == "mininet":
-        names = ("data_rate", "retries", "queue", "carrier_sense")
+        names = ("retries", "queue", "carrier_sense")
         yield "radio", names, "Roamcast's medium, which Mininet-WiFi replaces with wmediumd"
     if scenario.churn and scenario.churn.trace:
         yield "churn", ("uptime", "downtime", "distribution", "shape"), "random churn, which churn.trace replaces"

@@ -11,7 +11,9 @@ from roamcast.topologies.schema.base import NotNegative, Positive, Section, Shar
 TOPOLOGY = "topology.py"  # the script's copy in a run directory
 MAX_SCRIPT_BYTES = 1 << 20
 MAX_STATIONS = 250  # their description must fit in one message
-REDUCED_RANGE_RATE = 9e6  # bit/s; from this rate on, wmediumd loses frames within radio.range
+MAX_LOSS_RATES = 40  # each takes one of wmediumd's signal levels
+OWN_LINKS = "with a Mininet-WiFi script or prompt, where wmediumd computes the links from positions"
+REDUCED_RANGE_RATE = 9e6  # bit/s; from this rate on, wmediumd's own model loses frames within radio.range
 
 
 class Netns(Section):

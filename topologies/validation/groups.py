@@ -9,6 +9,7 @@ from roamcast.mobility.models import ParameterError
 from roamcast.topologies.errors import Finding
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import Static
+from roamcast.topologies.schema.worlds import OWN_LINKS
 
 RADIO_MODELS = {"range": "unit_disk", "tx_power": "log_distance"}  # a model that uses each key
 
@@ -52,8 +53,8 @@ def check_overrides(scenario: Scenario, source: Movement | None) -> Iterator[Fin
             key = f"{name}.{setting}"
             if source is not None and source.links is not None:
                 yield key, "a contact trace or graph, which has no positions", "leave it out, and edit the links"
-            elif setting in RADIO_MODELS and scenario.run.world == "mininet":
-                yield key, 'world "mininet", in which all stations have one range', 'use run.world = "hwsim"'
+            elif setting in RADIO_MODELS and scenario.mininet:
+                yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
             elif scenario.mininet and scenario.mininet.attached:
                 yield key, "a scenario for attach, whose script places the stations", "leave it out"
             elif (model := RADIO_MODELS.get(setting)) and not hasattr(scenario.radio, setting):

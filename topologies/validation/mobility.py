@@ -99,8 +99,8 @@ def check_contact_trace(scenario: Scenario, movement: mobility.Movement) -> Iter
         return
     radio = scenario.radio
     without = "with a contact trace, which has no positions"
-    if scenario.run.world == "mininet":
-        yield "run.world", f'"mininet" {without}', 'use "sim", "netns" or "hwsim"'
+    if scenario.mininet:
+        yield "mininet", f"a script or the prompt {without}", "leave out one of the two"
     if not isinstance(radio, UnitDiskRadio):
         yield "radio.model", f"{show(radio.model)} {without}", "leave it out, and use radio.loss for lossy links"
     elif radio.range != UnitDiskRadio.model_fields["range"].default:

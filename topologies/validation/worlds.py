@@ -5,10 +5,19 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
+from roamcast.node.schema.ieee80211 import OFDM
 from roamcast.topologies.errors import Finding, show
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.faults import Corruption, LinkFault
-from roamcast.topologies.schema.worlds import MAX_SCRIPT_BYTES, MAX_STATIONS, REDUCED_RANGE_RATE
+from roamcast.topologies.schema.worlds import (
+    MAX_LOSS_RATES,
+    MAX_SCRIPT_BYTES,
+    MAX_STATIONS,
+    OWN_LINKS,
+    REDUCED_RANGE_RATE,
+)
+
+USE_HWSIM = 'use run.world = "hwsim", which has our own medium'
 
 
 def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
@@ -16,35 +25,37 @@ def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
     if scenario.run.world != "mininet":
         return
     radio = scenario.radio
-    alternative = 'run.world = "hwsim", which uses our medium'
-    if scenario.obstacles is not None:
-        yield (
-            "radio.obstacles",
-            'obstacles in world "mininet", whose wmediumd does not model them',
-            f"use {alternative}",
-        )
-    elif radio.model != "unit_disk":
-        yield (
-            "radio.model",
-            f'{show(radio.model)} in world "mininet", whose wmediumd has its own model of losses',
-            f'use "unit_disk", or {alternative}',
-        )
-    for key in ("loss", "delay", "links"):
-        if found := getattr(radio, key):
-            yield (
-                f"radio.{key}",
-                f'{"some" if key == "links" else f"{found:g}"} in world "mininet", whose wmediumd has none',
-                f"use {alternative}",
-            )
-    if radio.base_rate >= REDUCED_RANGE_RATE and not (scenario.mininet and scenario.mininet.script):
-        yield (
-            "radio.base_rate",
-            f'{radio.base_rate:g} in world "mininet", whose wmediumd does not carry such fast frames up to radio.range',
-            f"use at most 6e6, or {alternative}",
-        )
-    for k, fault in enumerate(scenario.faults):
-        if isinstance(fault, LinkFault):
-            yield f"faults[{k}].action", f'"{fault.action}" of a link in world "mininet"', f"use {alternative}"
+    for key in ("base_rate", "data_rate"):
+        if (rate := getattr(radio, key)) > max(OFDM):
+            yield f"radio.{key}", f'{rate:g} in world "mininet", whose wmediumd has no rate above 54e6', USE_HWSIM
+    if scenario.mininet:
+        yield from _check_wmediumd_path_loss(scenario)
+        return
+    losses = {(link.from_, link.to): link.loss for link in radio.links}
+    by_signal = 'in world "mininet", whose wmediumd loses frames by their signal alone'
+    if any(losses.get((to, from_), radio.loss) != loss for (from_, to), loss in losses.items()):
+        found = 'a one-way loss in world "mininet", whose wmediumd updates both directions of a link together'
+        yield "radio.links", found, f"give both the same loss, or {USE_HWSIM}"
+    elif losses and radio.model != "unit_disk":
+        yield "radio.links", f"losses on top of {show(radio.model)} {by_signal}", USE_HWSIM
+    elif len(set(losses.values())) > MAX_LOSS_RATES:
+        yield "radio.links", f"over {MAX_LOSS_RATES} different losses {by_signal}", f"round them, or {USE_HWSIM}"
+
+
+def _check_wmediumd_path_loss(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse the settings that need an SNR per link, which wmediumd overwrites whenever the user moves a station."""
+    assert scenario.mininet is not None
+    radio = scenario.radio
+    used = {
+        "radio.model": radio.model != "unit_disk",
+        "radio.loss": bool(radio.loss),
+        "radio.links": bool(radio.links),
+        "radio.delay": bool(radio.delay and scenario.mininet.script),
+        "radio.base_rate": radio.base_rate >= REDUCED_RANGE_RATE and not scenario.mininet.script,
+    }
+    used |= {f"faults[{k}].action": isinstance(fault, LinkFault) for k, fault in enumerate(scenario.faults)}
+    for key in filter(used.get, used):
+        yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
 
 
 def check_mininet_table(scenario: Scenario) -> Iterator[Finding]:

@@ -1,7 +1,7 @@
-"""The carrier of the world mininet: moves the stations, captures their frames and records the radio links.
+"""The carrier of the world mininet: updates wmediumd's links, and captures the stations' frames.
 
-Positions are updated ten times a second, and the lateness of these updates is measured. wmediumd does not report its
-own lateness, but the radios count the frames that it failed to read. Links are computed from the trace and the range.
+Updates are sent ten times a second and whenever a link appears or vanishes, and their lateness is measured. wmediumd
+does not report its own lateness, but the radios count the frames that it failed to read.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import socket
 import struct
 import time
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from functools import partial
 from os import read, write
 from typing import Any
@@ -21,8 +20,6 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.emulation.capture.sniffer import Ring
 from roamcast.emulation.linux import kernel, port
-from roamcast.emulation.radio.medium import propagation_of
-from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.realtime.carrier import BATCH, READ_BYTES, device_drops
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.ipc import Channel
@@ -32,11 +29,10 @@ from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import real_devices, station
 from roamcast.emulation.worlds.mininet.custom import ObservedNetwork
-from roamcast.emulation.worlds.mininet.drops import Drops
 from roamcast.emulation.worlds.mininet.monitors import Monitors
-from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates
+from roamcast.emulation.worlds.mininet.snr import LinkSnrs
 
-STEP = 0.1  # s between position updates
+STEP = 0.1  # s between updates
 DRAIN_TIME = 0.1  # s for a stopping host's last frames to leave its radio
 _RECORD_HEADER = struct.Struct("<IIII")  # of a pcap file's record
 
@@ -46,23 +42,14 @@ class NetworkEnded(kernel.Unsupported):
 
 
 class PlannedLinks:
-    """An `RadioState` that tracks radios and links from the scenario, without carrying frames."""
+    """A `RadioState` whose links follow the scenario. A host that is down has no links."""
 
     def __init__(
         self, scheduler: Scheduler, plan: Plan, record: Callable[..., None], switch: Callable[[int, bool], None]
     ) -> None:
-        """`switch(host, on)` switches a station's radio."""
-        scenario = plan.scenario
-        propagation = propagation_of(scenario.radio, plan.movement, scenario.run.seed)
-        self.neighborhood = Neighborhood(
-            scheduler,
-            plan.movement,
-            propagation,
-            lambda sender, receiver: 0.0,
-            record,
-            scenario.run.duration,
-            plan.late(),
-        )
+        """`switch(host, on)` is called when a host goes on or off the air."""
+        self._snrs = LinkSnrs(scheduler, plan, record)
+        self.neighborhood = self._snrs.neighborhood
         self.receptions = 0
         self._scheduler = scheduler
         self._switch = switch
@@ -86,62 +73,56 @@ class PlannedLinks:
         self._switch(host, False)
         self.neighborhood.down(host)
 
-    def record_traffic(self) -> None:
-        """Do nothing: wmediumd reports no traffic."""
+    def update(self, time: float) -> dict[str, Any]:
+        """Return the request that brings wmediumd to `time` (s)."""
+        return {"snrs": self._snrs.changes(time)}
 
 
 class DriverClient:
-    """Sends requests to the driver. One position update is in flight at a time, and later ones are coalesced."""
+    """Sends updates to the driver. One is in flight at a time, and later ones are coalesced."""
 
-    def __init__(self, plan: Plan, scheduler: RealTimeScheduler, observed: ObservedNetwork | None) -> None:
+    def __init__(self, plan: Plan, scheduler: RealTimeScheduler, update: Callable[[float], dict[str, Any]]) -> None:
+        """`update(time)` returns the next request."""
         assert plan.network is not None  # made by network.begin
         self.channel: Channel = plan.network
-        self._observed = observed
-        self._moves = PositionUpdates(plan.movement)
-        self._moves.moved(0.0)  # the stations already have their initial positions
+        self._update = update
         self._scheduler = scheduler
         self._positions = plan.positions
         self._pending: list[float] = []  # due times of the update in flight, in s
         self._deferred: list[float] = []  # due times of the updates that wait for it
 
     def step(self) -> None:
-        """Move the stations to their current positions, and schedule the next update."""
+        """Request an update now, and again after every STEP."""
+        self.request_update()
+        self._scheduler.call_at(self._scheduler.now() + STEP, self.step)
+
+    def request_update(self) -> None:
+        """Send an update once the current action has finished."""
         now = self._scheduler.now()
-        if self._pending:
+        if now not in self._deferred[-1:]:
             self._deferred.append(now)
-        else:
-            self._send_positions([now])
-        self._scheduler.call_at(now + STEP, self.step)
+            self._scheduler.call_at(now, self._send)
 
-    def switch(self, host: int, on: bool) -> None:
-        """Request a radio switch. A failure surfaces when the reply is read."""
-        self.channel.send({"radio": [host, on]})
-
-    def receive(self) -> int | None:
-        """Process one reply. Return the host whose radio it switched on, if any. Raises NetworkEnded."""
+    def receive(self) -> dict[str, Any]:
+        """Return the reply to the update in flight. Raises NetworkEnded."""
         reply: dict[str, Any] | None = self.channel.receive()
         if reply is None or "failed" in reply:
             raise NetworkEnded((reply or {}).get("failed", "Mininet-WiFi's process was killed"))
-        if reply["done"] is not None:
-            host, on = reply["done"]
-            return int(host) if on else None
-        if self._observed is not None:
-            self._observed.follow(reply["survey"], self._moves.positions)
         self._record_lateness(self._pending)
-        due = self._deferred
         self._pending = []
-        self._deferred = []
-        if due:
-            self._send_positions(due)
-        return None
+        if self._deferred:
+            self._scheduler.call_at(self._scheduler.now(), self._send)
+        return reply
 
     def end(self) -> None:
         """Record the lateness of unfinished updates."""
         self._record_lateness([*self._pending, *self._deferred])
 
-    def _send_positions(self, due: list[float]) -> None:
-        self._pending = due
-        self.channel.send({"at": self._moves.moved(self._scheduler.elapsed())})
+    def _send(self) -> None:
+        if self._deferred and not self._pending:
+            self._pending = self._deferred
+            self._deferred = []
+            self.channel.send(self._update(self._scheduler.elapsed()))
 
     def _record_lateness(self, due: list[float]) -> None:
         for at in due:
@@ -161,10 +142,11 @@ class WmediumdCarrier:
         self._home_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._start_ns = 0  # Unix time; earlier frames are not captured
         self._monitors = Monitors(plan, context.namespaces)
-        self._drops = Drops(self._device_drops)
         self._observed = ObservedNetwork(plan, context.scheduler.now, context.record) if plan.scenario.mininet else None
-        self._network = DriverClient(plan, context.scheduler, self._observed)
-        self.air = self._observed or PlannedLinks(context.scheduler, plan, context.record, self._switch)
+        self._network = DriverClient(plan, context.scheduler, self._update)
+        self.air: ObservedNetwork | PlannedLinks = self._observed or PlannedLinks(
+            context.scheduler, plan, self._record_link, self._monitors.switch
+        )
         self._captures: list[AppendOnlyFile] = []
         if plan.scenario.run.capture:
             header = file_header(ETHERNET)
@@ -187,8 +169,6 @@ class WmediumdCarrier:
         for host, own in plan.interfaces.items():
             self._stations.rename(host, own.name)
             self._stations.set_mac(host, bytes.fromhex(own.mac))
-        for host in () if self._observed else plan.late():
-            self._request_switch(host, False)
 
     def self_check(self, scheduler: RealTimeScheduler) -> None:
         """wmediumd carries the probes."""
@@ -219,6 +199,10 @@ class WmediumdCarrier:
         self._monitors.switch(host, on)
         (self.air.neighborhood.up if on else self.air.neighborhood.down)(host)
 
+    def record_traffic(self) -> None:
+        if self._monitors.hosts:
+            self._monitors.traffic.record(self._context.record)
+
     def end(self) -> None:
         self._network.end()
         if self._observed is not None:
@@ -231,13 +215,8 @@ class WmediumdCarrier:
         return [*self._captures, *self._monitors.files.values()]
 
     def dropped(self, host: int, interface: str) -> int:
-        return self._drops.count(host)
-
-    def _device_drops(self, host: int) -> int:
-        """Enters the host's namespace. Raises OSError."""
-        kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
         # only the radios show overload: bat0 counts the frames for which it has no route
-        devices = self._context.plan.interface(host).radios or [self._stations.name(host)]
+        devices = self._context.plan.interface(host).radios or [interface]
         return sum(device_drops(device) + radio.dropped(device) for device in devices)
 
     def manifest_entries(self) -> dict[str, object]:
@@ -248,26 +227,18 @@ class WmediumdCarrier:
             **(self._observed.manifest_entries() if self._observed else {}),
         }
 
-    def _switch(self, host: int, on: bool) -> None:
-        self._monitors.switch(host, on)
-        self._request_switch(host, on)
+    def _update(self, time: float) -> dict[str, Any]:
+        return self.air.update(time)
 
-    def _request_switch(self, host: int, on: bool) -> None:
-        with suppress(OSError):  # the interface was removed
-            self._drops.switch(host, on)
-        self._network.switch(host, on)
+    def _record_link(self, kind: str, **fields: int) -> None:
+        self._context.record(kind, **fields)
+        self._network.request_update()
 
     # ---- input -----------------------------------------------------------------------------------
     def _from_driver(self) -> None:
-        host = self._network.receive()
-        if host is None:
-            return
-        with suppress(OSError):  # the interface was removed
-            self._drops.went_on(host)
-        if host in self._ports or host in self._stations.unplugged:  # gone, or put down by hand
-            return
-        kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)  # restore the IPv6 addresses lost in the outage
-        station.address(self._context.plan, host)
+        reply = self._network.receive()
+        if self._observed is not None:
+            self._observed.follow(reply["survey"])
 
     def _from_ring(self, host: int, descriptor: int) -> None:
         """Process the frames captured on a station's interface."""

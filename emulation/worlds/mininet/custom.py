@@ -12,7 +12,7 @@ import numpy as np
 from roamcast import mobility
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.mininet.links import Links
-from roamcast.emulation.worlds.mininet.wmediumd import MIN_STEP
+from roamcast.emulation.worlds.mininet.wmediumd import MIN_STEP, PositionUpdates
 from roamcast.mobility.io.trace import MOVEMENTS
 
 MAX_WAYPOINTS = 2_000_000  # of all stations together
@@ -63,6 +63,8 @@ class ObservedNetwork:
         self.receptions = 0
         self._plan = plan
         self._now = now
+        self._moves = PositionUpdates(plan.movement)
+        self._moves.moved(0.0)  # the stations already have their initial positions
         self._tracks = Tracks(plan.hosts) if plan.scenario.mininet.attached else None
         self._hosts = {bytes.fromhex(plan.interface(host).mac): host for host in range(plan.hosts)}
         self._notes: list[str] = []
@@ -79,15 +81,16 @@ class ObservedNetwork:
     def host_down(self, host: int) -> None:
         self.neighborhood.down(host)
 
-    def record_traffic(self) -> None:
-        """Do nothing: wmediumd reports no traffic."""
+    def update(self, time: float) -> dict[str, Any]:
+        """Return the request that moves the stations to their positions at `time` (s)."""
+        return {"at": self._moves.moved(time)}
 
-    def follow(self, survey: Mapping[str, Any], planned: np.ndarray) -> None:
-        """Process a `driver.survey`. `planned` has the scenario's positions, shape (hosts, 3) in meters."""
+    def follow(self, survey: Mapping[str, Any]) -> None:
+        """Process the `driver.survey` that answers an update."""
         self.neighborhood.follow(survey)
         if self._tracks is not None:
             self._tracks.add(self._now(), survey["places"])
-        elif not self._notes and not np.allclose(survey["places"], planned, rtol=0, atol=MIN_STEP):
+        elif not self._notes and not np.allclose(survey["places"], self._moves.positions, rtol=0, atol=MIN_STEP):
             self._notes.append(
                 f"the script or the prompt moved a station at {self._now():.1f} s; the radio links follow such moves, "
                 "but the map and the trace show only the scenario's movement"

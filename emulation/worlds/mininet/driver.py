@@ -1,12 +1,12 @@
-"""The calls into Mininet-WiFi: builds a network, describes it, and moves its stations on request.
+"""The calls into Mininet-WiFi: builds a network, describes it, and updates its links on request.
 
 This file runs in the Python that has Mininet-WiFi, which need not be ours, so it uses only Mininet-WiFi and the
 standard library of Python 3.9. `network.py` starts it as a program; `roamcast.mininet` loads it into a user's script.
 
 It exchanges JSON objects over one socket. It first receives a description of the network, and sends {"station": number}
-with the descriptor of each station's namespace. Then {"at": [[number, x, y, z], ..]} moves stations, and
-{"radio": [number, on]} switches a radio. The answer is {"done": ..}, or {"failed": message}, which ends the exchange.
-In a user's network, each station comes with its "interface", and each answer with a "survey".
+with the descriptor of each station's namespace. Then {"snrs": [[number, number, dB], ..]} sets links or, in a user's
+network, {"at": [[number, x, y, z], ..]} moves stations. The answer is {"survey": ..}, or {"failed": message}, which
+ends the exchange. Only a user's network has surveys, and an "interface" with each station.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ import runpy
 import signal
 import socket
 import struct
+import subprocess
 import sys
 import termios
 import threading
@@ -32,6 +33,11 @@ from typing import Any
 MAX_MESSAGE_BYTES = 1 << 18
 INTERFACE = "wlan0"
 SOCKET = "ROAMCAST_MININET_SOCKET"  # environment variable: where a script that called `attach` listens
+CONFIG = "wmediumd.cfg"  # in the working directory
+ERROR_TABLE = "frame-errors.ax"  # likewise; wmediumd appends "ax" to the name that it is given
+SNR_UPDATE = 1  # wmediumd's message type
+SNR_REQUEST = struct.Struct("!B6s6si")  # type, two MAC addresses, dB
+SNR_REPLY = struct.Struct(f"!{1 + SNR_REQUEST.size}xB")  # type, the request, error code
 PIDFD_GETFD = 438
 SO_RCVBUFFORCE = 33
 RECEIVE_BUFFER = 16 << 20  # bytes
@@ -43,9 +49,10 @@ class Failed(Exception):
 
 
 # ---- building ------------------------------------------------------------------------------------
-def load() -> None:
-    """Import and configure Mininet-WiFi."""
+def load(imports: str) -> None:
+    """Import and configure Mininet-WiFi. `imports` is the text of imports.py."""
     logging.basicConfig(stream=sys.stderr, level=logging.WARNING)  # or Mininet-WiFi writes a file into /tmp
+    exec(imports, {"__name__": "__main__"})
     from mininet.log import lg
     from mn_wifi.net import Mac80211Hwsim
 
@@ -60,18 +67,32 @@ def create(request: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
     from mn_wifi.wmediumdConnector import interference
 
     net = Mininet_wifi(**{"link": wmediumd, "wmediumd_mode": interference, **options})
-    return net, [
-        net.addStation(f"sta{number}", mac=address, ip=ip, position=",".join(map(str, place)))
-        for number, (address, ip, place) in enumerate(request["stations"])
-    ]
+    for number, (address, ip) in enumerate(request["stations"]):
+        place = {"position": ",".join(map(str, request["positions"][number]))} if request["custom"] else {}
+        net.addStation(f"sta{number}", mac=address, ip=ip, **place)
+    return net, list(net.stations)
+
+
+def start_wmediumd() -> None:
+    """Start wmediumd with the scenario's SNRs and error table, for which Mininet-WiFi has no parameters."""
+    from mn_wifi.wmediumdConnector import w_server
+
+    command = ["wmediumd", "-l", "0", "-s", "-c", CONFIG, "-x", ERROR_TABLE.removesuffix("ax")]
+    subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+    w_server.connect()
 
 
 def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
-    """Build one ad hoc network with the scenario's range. Return it and its stations, which may still be joining."""
+    """Build one ad hoc network with the scenario's radio. Return it and its stations, which may still be joining."""
     from mn_wifi.link import adhoc
+    from mn_wifi.wmediumdConnector import snr
 
-    net, stations = create(request, noise_th=request["noise"], mode="g", channel=1)
-    net.setPropagationModel(model="logDistance", exp=request["exponent"])
+    if request["custom"]:
+        net, stations = create(request, noise_th=request["noise"], mode="g", channel=1)
+        net.setPropagationModel(model="logDistance", exp=request["exponent"])
+    else:
+        net, stations = create(request, wmediumd_mode=snr, mode="g", channel=1)
+        net.start_wmediumd = start_wmediumd
     for station in stations:
         station.params["wlan"] = [INTERFACE]  # as in all worlds
     net.configureNodes()
@@ -87,16 +108,25 @@ def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
             channel=1,
             ht_cap="fixed-freq",
             ibss=cell,
+            bitrates="legacy-2.4 " + " ".join(f"{rate:g}" for rate in request["rates"]),
         )
+        if request["delay"]:
+            add_delay(station, request["delay"])
         station.intfs[0].ip = station.wintfs[0].ip  # for the prompt; a side effect of the automatic association
     net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
     net.build()
-    # wmediumd uses an uninitialized frequency for a station that has not sent yet, and recomputes only on a change
-    time.sleep(request["beacons"] * 1.2e-3)
-    stations[0].wintfs[0].setTXPowerWmediumd()
+    time.sleep(request["beacons"] * 1.2e-3)  # wmediumd learns a station's radio and frequency from its first frame
+    stations[0].wintfs[0].setTXPowerWmediumd()  # which makes it recompute its path losses, if it has any
     for number in request["ports"]:
         stations[number].cmd(f"ip addr flush dev {INTERFACE}")  # the device has them
     return net, stations
+
+
+def add_delay(station: Any, seconds: float) -> None:
+    """Delay a station's outgoing frames with netem. Raises Failed."""
+    _, error, code = station.pexec(f"tc qdisc replace dev {INTERFACE} root netem limit 100000 delay {seconds:.6f}s")
+    if code:
+        raise Failed(f"radio.delay needs the kernel's module sch_netem ({error.strip()})")
 
 
 def read_script(path: str) -> dict[str, Any]:
@@ -246,8 +276,8 @@ def unknown_link_reasons(net: Any, stations: list[Any]) -> Iterator[str]:
 
 
 # ---- during the run ------------------------------------------------------------------------------
-def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> None:
-    """Send station positions to wmediumd. Raises Failed."""
+def check_wmediumd() -> None:
+    """Raise Failed if wmediumd has ended."""
     from mn_wifi.wmediumdConnector import w_server
 
     try:
@@ -257,6 +287,10 @@ def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> 
         pass  # still connected
     except OSError as error:
         raise Failed(f"wmediumd has ended ({error.strerror})") from None
+
+
+def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> None:
+    """Send station positions to wmediumd. Raises Failed."""
     for number, x, y, z in places:
         try:
             stations[number].setPosition(f"{x:.3f},{y:.3f},{z:.3f}")
@@ -264,12 +298,21 @@ def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> 
             raise Failed(f"wmediumd refused a position ({error})") from None
 
 
-def switch(stations: list[Any], number: int, on: bool) -> None:
-    """Switch a station's radio off, or on and back into the network."""
-    if on:
-        stations[number].wintfs[0].configureAdhoc()
-    else:
-        stations[number].cmd(f"ip link set {INTERFACE} down")
+def set_snrs(stations: list[Any], links: list[tuple[int, int, int]]) -> None:
+    """Send SNRs to wmediumd in one batch; Mininet-WiFi's own call waits for each reply. Raises Failed."""
+    from mn_wifi.wmediumdConnector import w_server
+
+    macs = [bytes.fromhex(station.wintfs[0].mac.replace(":", "")) for station in stations]
+    size = SNR_REPLY.size * len(links)
+    try:
+        w_server.sock.sendall(b"".join(SNR_REQUEST.pack(SNR_UPDATE, macs[a], macs[b], snr) for a, b, snr in links))
+        replies = w_server.sock.recv(size, socket.MSG_WAITALL)
+    except OSError as error:
+        raise Failed(f"wmediumd has ended ({error.strerror})") from None
+    if len(replies) < size:
+        raise Failed("wmediumd has ended")
+    if code := max(code for (code,) in SNR_REPLY.iter_unpack(replies)):
+        raise Failed(f"wmediumd refused an SNR (error {code})")
 
 
 def receive(channel: socket.socket) -> dict[str, Any]:
@@ -304,11 +347,12 @@ def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool) -
                 socket.send_fds(channel, [json.dumps(message).encode()], [namespace.fileno()])
         while request := receive(channel):
             with _lock:
-                if "at" in request:
+                check_wmediumd()
+                if custom:
                     move(stations, request["at"])
-                else:
-                    switch(stations, *request["radio"])
-                reply = {"done": request.get("radio"), "survey": survey(net, stations) if custom else None}
+                elif request["snrs"]:
+                    set_snrs(stations, request["snrs"])
+                reply = {"survey": survey(net, stations) if custom else None}
             channel.send(json.dumps(reply).encode())
 
 
@@ -350,7 +394,7 @@ def main(*descriptors: int) -> None:
     os.dup2(2, 1)  # what Mininet-WiFi prints goes to the log
     with reporting(channel):
         request = receive(channel)
-        load()
+        load(request["imports"])
         net, stations = build_topology(request) if request["topology"] else build(request)
         serving = threading.Thread(target=serve, args=(channel, net, stations, request["custom"]))
         serving.start()

@@ -12,7 +12,7 @@ from pathlib import Path
 from roamcast.emulation.linux import programs
 
 UPSTREAM = "https://github.com/intrig-unicamp/mininet-wifi"
-INSTALLER_OPTIONS = {"hwsim_mgmt": "W", "wmediumd": "l", "mnexec": "n"}  # of upstream's util/install.sh
+INSTALLER_OPTIONS = {"hwsim_mgmt": "W", "wmediumd": "l"}  # of upstream's util/install.sh
 DEBIAN_PACKAGES = {
     "iw": "iw",
     "rfkill": "rfkill",
@@ -20,19 +20,10 @@ DEBIAN_PACKAGES = {
     "ip": "iproute2",
     "ifconfig": "net-tools",
     "pgrep": "procps",
+    "mnexec": "mininet",
 }
-# Modules that Mininet-WiFi 2.7 imports, and pip's requirement for each.
-REQUIREMENTS = {
-    "numpy": "numpy",
-    "matplotlib": "matplotlib",
-    "requests": "requests",
-    "six": "six",
-    "bitstring": "bitstring",
-    "pkg_resources": "'setuptools<81'",
-    "FlightRadar24": "'FlightRadarAPI<1.6'",
-}
+IMPORTS = Path(__file__).with_name("imports.py")
 _PRINT_ABSENT = "import importlib.util as u, sys; print(*(name for name in sys.argv[1:] if not u.find_spec(name)))"
-_IMPORT = "import logging; logging.basicConfig(); import mn_wifi.net"  # otherwise it creates a log file in /tmp
 
 
 def environment(cwd: Path) -> dict[str, str]:
@@ -49,10 +40,11 @@ def environment(cwd: Path) -> dict[str, str]:
 def find_python(cwd: Path) -> tuple[str, list[str]]:
     """Return the interpreter with the most complete installation, and the modules that it lacks.
 
-    The candidates are this interpreter and every python3 on the PATH of a caller in `cwd`.
+    The candidates are this interpreter, the system's, and every python3 on the PATH of a caller in `cwd`.
     """
-    on_path = (shutil.which("python3", path=folder) for folder in programs.search_folders(cwd)["PATH"])
-    modules = ["mn_wifi", "mininet", *REQUIREMENTS]
+    folders = [*programs.SYSTEM_PATH, *programs.search_folders(cwd)["PATH"]]
+    on_path = (shutil.which("python3", path=folder) for folder in folders)
+    modules = ["mn_wifi", "mininet"]
     absent = {}
     for python in dict.fromkeys([sys.executable, *filter(None, on_path)]):
         result = _run(python, cwd, _PRINT_ABSENT, *modules)
@@ -75,26 +67,18 @@ def missing() -> list[str]:
 
 def _missing_modules(cwd: Path) -> list[str]:
     python, absent = find_python(cwd)
+    problems = []
     if "mn_wifi" in absent:
-        return [
+        problems.append(
             f"Mininet-WiFi is not installed; follow {UPSTREAM}, add an existing copy to PYTHONPATH, or get a complete "
             "machine from Roamcast's Vagrantfile: vagrant up"
-        ]
-    result = _run(python, cwd, _IMPORT)
-    if result.returncode == 0:  # other versions need fewer modules
-        return []
-    problems = []
-    if _run(python, cwd, "from mininet.util import fmtBps").returncode:
-        problems.append(
-            f"Mininet-WiFi needs a Mininet newer than 2.3.0; in a clone of {UPSTREAM}: sudo util/install.sh -n"
         )
-    if modules := [name for name in absent if name in REQUIREMENTS]:
-        problems.append(
-            f"Mininet-WiFi needs the Python modules {', '.join(modules)}; for {python}: "
-            f"pip install {' '.join(REQUIREMENTS[name] for name in modules)}"
-        )
-    error = result.stderr.strip().rpartition("\n")[2]
-    return problems or [f"{python} cannot import Mininet-WiFi ({error}); reinstall it from {UPSTREAM}"]
+    if "mininet" in absent:
+        problems.append("Mininet-WiFi needs Mininet in the same Python; on Debian or Ubuntu: sudo apt install mininet")
+    if not absent and (result := _run(python, cwd, IMPORTS.read_text())).returncode:
+        error = result.stderr.strip().rpartition("\n")[2]
+        problems.append(f"{python} cannot import Mininet-WiFi ({error}); reinstall it from {UPSTREAM}")
+    return problems
 
 
 def _run(python: str, cwd: Path, code: str, *arguments: str) -> subprocess.CompletedProcess[str]:

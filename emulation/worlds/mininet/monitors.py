@@ -20,22 +20,22 @@ from roamcast.emulation.capture.sniffer import Monitor, Ring, SnifferError, open
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.plan import PathLoss, Plan
 from roamcast.emulation.records import AppendOnlyFile
-from roamcast.emulation.worlds.mininet import wmediumd
+from roamcast.emulation.worlds.mininet import snr
+from roamcast.emulation.worlds.mininet.traffic import Traffic
 from roamcast.topologies import Scenario
-from roamcast.topologies.schema.radio import UnitDiskRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio
 
 INTERFACE = "air0"
 BLOCKS = 8  # of 256 KiB, in which a station's frames wait
-FLOOR = -91  # dBm: wmediumd reports the signal-to-noise ratio plus this, whatever noise it was given
 
 
 def path_loss(scenario: Scenario) -> PathLoss | None:
-    """Return wmediumd's path loss model, or None if the user controls the model or the stations."""
-    if scenario.mininet or not isinstance(scenario.radio, UnitDiskRadio):
+    """Return the model of the mean signal, or None if the signal depends on more than a power of the distance."""
+    radio = scenario.radio
+    if not isinstance(radio, LogDistanceRadio) or radio.ground_gain is not None or scenario.radio_overrides:
         return None
-    exponent, noise = wmediumd.path_loss(scenario.radio.range)
-    nearest = wmediumd.loss(exponent, wmediumd.GRID)  # its signal goes on rising below 1 m
-    return PathLoss(wmediumd.TX_POWER + 2 * wmediumd.GAIN - nearest - noise + FLOOR, wmediumd.GRID, exponent)
+    nearest = radio.tx_power - radio.reference_loss + snr.signal_offset(radio)
+    return PathLoss(nearest, radio.reference_distance, radio.exponent)
 
 
 def add(interface: str) -> None:
@@ -45,7 +45,7 @@ def add(interface: str) -> None:
 
 
 class Monitors:
-    """Writes captures/N.air.pcap for each station, unless the scenario disables captures."""
+    """Counts the stations' traffic, and writes captures/N.air.pcap unless the scenario disables captures."""
 
     def __init__(self, plan: Plan, namespaces: list[int]) -> None:
         """`namespaces`: each host's network namespace. Registers the descriptors in `hosts` with `plan.poll`."""
@@ -55,8 +55,7 @@ class Monitors:
         self._rings: dict[int, Ring] = {}
         self._epoch = math.inf  # s since 1970, before which nothing is captured
         self._off: dict[int, tuple[float, float]] = {}  # s since 1970: each host's latest time off the air
-        if not plan.scenario.run.capture:
-            return
+        self.traffic = Traffic()
         home = os.open("/proc/self/ns/net", os.O_RDONLY)
         for host, namespace in enumerate(namespaces):
             kernel.setns(namespace, kernel.CLONE_NEWNET)
@@ -74,9 +73,10 @@ class Monitors:
             return
         self.hosts[sock.fileno()] = host
         self._rings[host] = Ring(sock, BLOCKS)
-        self.files[host] = AppendOnlyFile(
-            plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_limit
-        )
+        if plan.scenario.run.capture:
+            self.files[host] = AppendOnlyFile(
+                plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_limit
+            )
         plan.poll.register(sock, select.EPOLLIN)
 
     @property
@@ -95,7 +95,7 @@ class Monitors:
             self._rings[host].dropped = 0
 
     def switch(self, host: int, on: bool) -> None:
-        """A host went on or off the air. Its monitor keeps listening, but the host does not receive those frames."""
+        """A host went on or off the air. Its radio keeps sending beacons, which reach nobody and are left out."""
         since, until = self._off.get(host, (0.0, 0.0))
         if on:
             self._off[host] = since, min(until, time.time())
@@ -112,4 +112,6 @@ class Monitors:
             seconds, nanoseconds = struct.unpack_from("<II", header)
             at = seconds + nanoseconds * 1e-9
             if at >= self._epoch and not since <= at < until and not radiotap.is_beacon_copy(data):
-                self.files[host].append(header + data)
+                self.traffic.add(data)
+                if self.files:
+                    self.files[host].append(header + data)

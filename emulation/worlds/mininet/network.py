@@ -16,9 +16,10 @@ from roamcast.emulation.linux import kernel, programs
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Interface, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import driver, installation, prompt, real_devices
-from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates, broadcast_rate, path_loss
+from roamcast.emulation.worlds.mininet import driver, installation, prompt, real_devices, snr
+from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates, path_loss, supported_rate
 from roamcast.topologies.schema.radio import UnitDiskRadio
 
 LOCK = Path("/run/lock/roamcast-mininet")
@@ -47,9 +48,7 @@ def begin(plan: Plan) -> None:
         plan.network = _connect_script(custom.attached)
     else:
         interpreter, _ = installation.find_python(plan.cwd)
-        _, plan.network = fork(
-            lambda channel: _exec_driver(interpreter, plan.cwd, channel, bool(custom and custom.cli))
-        )
+        _, plan.network = fork(lambda channel: _exec_driver(interpreter, plan, channel))
         plan.network.send(_build_request(plan))
     timeout = BUILD_TIMEOUT + BUILD_TIMEOUT_PER_HOST * plan.hosts
     for host in range(plan.hosts):
@@ -101,31 +100,38 @@ def _acquire_lock() -> None:
 
 def _build_request(plan: Plan) -> dict[str, object]:
     """Return the driver's first message, which describes the network."""
-    scenario = plan.scenario.radio
-    assert isinstance(scenario, UnitDiskRadio)  # ensured by the scenario's validation
-    exponent, noise = path_loss(scenario.range)
+    table = plan.scenario.radio
     stations = [
-        [addresses.mac(host).hex(":"), f"{addresses.ipv4(host)}/{addresses.IPV4_PREFIX}", position]
-        for host, *position in PositionUpdates(plan.movement).moved(0.0)
+        [addresses.mac(host).hex(":"), f"{addresses.ipv4(host)}/{addresses.IPV4_PREFIX}"] for host in range(plan.hosts)
     ]
-    return {
+    request: dict[str, object] = {
+        "imports": installation.IMPORTS.read_text(),
         "stations": stations,
         "custom": plan.scenario.mininet is not None,
         "topology": plan.scenario.topology,
         "ports": list(plan.ports),
-        "exponent": exponent,
-        "noise": noise,
         "ssid": "roamcast",
         "cell": BSSID,
         "beacons": BEACONS,
-        "rate": broadcast_rate(scenario.base_rate),
+        "rate": supported_rate(table.base_rate),
+        "rates": snr.rates(table),
+        "delay": table.delay,
     }
+    if plan.scenario.mininet:
+        assert isinstance(table, UnitDiskRadio)  # ensured by the scenario's validation
+        request["exponent"], request["noise"] = path_loss(table.range)
+        request["positions"] = [position for _, *position in PositionUpdates(plan.movement).moved(0.0)]
+    return request
 
 
-def _exec_driver(interpreter: str, cwd: Path, channel: Channel, cli: bool) -> None:
+def _exec_driver(interpreter: str, plan: Plan, channel: Channel) -> None:
     """Replace this process with the driver, in new namespaces. Raises kernel.Unsupported and OSError."""
     descriptors = [channel.fileno()]
-    if cli:
+    files = {}
+    if plan.scenario.mininet is None:
+        files[driver.CONFIG] = snr.LinkSnrs(Clock(), plan, lambda kind, **fields: None).config()
+        files[driver.ERROR_TABLE] = snr.error_table(plan.scenario.radio)
+    elif plan.scenario.mininet.cli:
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(prompt.SOCKET)
         os.chmod(prompt.SOCKET, 0o600)  # the prompt runs commands as root
@@ -133,14 +139,16 @@ def _exec_driver(interpreter: str, cwd: Path, channel: Channel, cli: bool) -> No
         descriptors.append(listener.detach())
     kernel.make_network()
     kernel.make_mounts()
-    hidden = {folder: os.open(folder, os.O_PATH) for folder in programs.search_folders_under(cwd, "/run")}
+    hidden = {folder: os.open(folder, os.O_PATH) for folder in programs.search_folders_under(plan.cwd, "/run")}
     for kind, target in MOUNTS:
         kernel.mount(kind, target, kind)
     for folder, descriptor in hidden.items():
         folder.mkdir(parents=True, exist_ok=True)
         kernel.mount(f"/proc/self/fd/{descriptor}", str(folder), "none", kernel.MS_BIND | kernel.MS_REC)
     os.chdir("/run")
+    for name, text in files.items():
+        Path(name).write_text(text)
     for descriptor in descriptors:
         os.set_inheritable(descriptor, True)
-    environment = {**installation.environment(cwd), "TMPDIR": "/run", "HOME": "/run"}
+    environment = {**installation.environment(plan.cwd), "TMPDIR": "/run", "HOME": "/run"}
     os.execve(interpreter, [interpreter, "-c", DRIVER.read_text(), *map(str, descriptors)], environment)

@@ -32,8 +32,7 @@ def make(plan: Plan, host: int) -> int:
         real_devices.switch_on(plan.ports[host])
     elif host not in plan.interfaces:  # a user's network keeps its addresses
         address(plan, host)
-    if plan.scenario.run.capture:
-        monitors.add(interface)
+    monitors.add(interface)
     sock, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
     sock.setblocking(False)
     return sock.detach()

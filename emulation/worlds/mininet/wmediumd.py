@@ -1,4 +1,4 @@
-"""Translating a scenario's positions, range and rate into wmediumd's settings.
+"""wmediumd's own path loss model, for networks whose stations the user can move. Others get an SNR per link (snr.py).
 
 Positions are interpolated from the trace at the time of each update, so a run that falls behind does not drift.
 """
@@ -21,6 +21,8 @@ GRID = 0.1  # m; Mininet-WiFi rounds initial positions to this
 REFERENCE_LOSS = 20.0 * math.log10(4.0 * math.pi * 2.412e9 / 299_792_458.0)
 EXPONENTS = [k / 10 for k in range(20, 51)]
 TX_POWER, GAIN = 14, 5  # dBm, dB at both ends: Mininet-WiFi's defaults
+NOISE = -91  # dBm: wmediumd reports the SNR plus this as the signal, whatever noise it was given
+RANGE_TOLERANCE = 0.01
 MIN_SNR = 1  # dB
 RATES = sorted(rate / 1e6 for rate in (*DSSS, *OFDM))  # Mbit/s, of 802.11g
 
@@ -56,14 +58,17 @@ class PositionUpdates:
 
 
 def path_loss(reach: float) -> tuple[float, int]:
-    """Return the (exponent, noise in dBm) for which wmediumd's range is closest to `reach` meters."""
+    """Return the (exponent, noise in dBm) for which wmediumd's range is about `reach` meters.
+
+    Low exponents are preferred, because high ones give nearby stations signals above 0 dBm.
+    """
     candidates = []
     for exponent in EXPONENTS:
         for last in (math.floor(loss(exponent, reach)), math.ceil(loss(exponent, reach))):
             noise = TX_POWER + 2 * GAIN - MIN_SNR - (last - 1)  # whole dB: a loss below `last` counts as last - 1
-            candidates.append((abs(edge(exponent, noise) - reach), -exponent, noise))
+            candidates.append((max(abs(edge(exponent, noise) / reach - 1), RANGE_TOLERANCE), exponent, noise))
     _, exponent, noise = min(candidates)
-    return -exponent, noise
+    return exponent, noise
 
 
 def loss(exponent: float, distance: float) -> float:
@@ -77,6 +82,6 @@ def edge(exponent: float, noise: int) -> float:
     return math.pow(10.0, (last - REFERENCE_LOSS) / (10.0 * exponent))
 
 
-def broadcast_rate(rate: float) -> float:
+def supported_rate(rate: float) -> float:
     """Return the fastest 802.11g rate up to `rate` bit/s, or else the slowest, in Mbit/s."""
     return max((known for known in RATES if known * 1e6 <= rate), default=RATES[0])

@@ -13,7 +13,7 @@ BACKEND = Backend(
     WmediumdCarrier,
     network.begin,
     moves_ports=True,
-    switches_interfaces=True,
+    wmediumd=True,
     edge=0.03,
     path_loss=monitors.path_loss,
 )

@@ -1,0 +1,52 @@
+"""The traffic on wmediumd's channel, counted from the transmit status that each station's monitor reports."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from roamcast.emulation.capture import radiotap
+from roamcast.node.schema.ieee80211 import Phy
+
+FCS_BYTES = 4
+PHY = Phy(dsss=True)
+COUNTS = ("broadcasts", "unicasts", "retries", "receptions", "gave_up", "collided", "overflowed")
+
+
+class Traffic:
+    """Sums frames for the record `radio_traffic`. wmediumd has no collisions, and does not report lost broadcasts."""
+
+    def __init__(self) -> None:
+        self._reset()
+
+    def _reset(self) -> None:
+        self._counts = dict.fromkeys(COUNTS, 0)
+        self._airtime = 0.0  # s
+        self._retry_airtime = 0.0  # s, part of the airtime
+
+    def add(self, data: bytes) -> None:
+        """Count a monitor's frame. Retries count at the rate of the first attempt, as Linux reports no other."""
+        counts = self._counts
+        if (status := radiotap.transmit_status(data)) is None:
+            counts["receptions"] += 1
+            return
+        airtime = PHY.frame_time(len(status.frame) + FCS_BYTES, status.rate or PHY.base_rate)
+        if status.frame[4] & 1:
+            counts["broadcasts"] += 1
+            self._airtime += airtime
+            return
+        counts["unicasts"] += 1
+        counts["retries"] += status.retries
+        counts["gave_up"] += status.failed
+        self._airtime += airtime * (1 + status.retries)
+        self._retry_airtime += airtime * status.retries
+
+    def record(self, record: Callable[..., None]) -> None:
+        """Record the traffic since the last call."""
+        record(
+            "radio_traffic",
+            **self._counts,
+            lost=self._counts["retries"] + self._counts["gave_up"],
+            airtime=round(self._airtime, 6),
+            retry_airtime=round(self._retry_airtime, 6),
+        )
+        self._reset()
