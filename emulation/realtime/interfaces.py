@@ -62,7 +62,7 @@ class Interfaces:
             self._states[host] = _State(planned & monitor.ip_addresses, monitor.link)
             if host in self._plan.interfaces and monitor.link is not None and not monitor.link.up:
                 self._note(host, f"{self._name(host)} had joined no network when the run began")
-            if not planned <= monitor.ip_addresses and host not in self._plan.interfaces | self._plan.ports:
+            if not planned <= monitor.ip_addresses and host not in (*self._plan.interfaces, *self._plan.ports):
                 self._ipv6_note = "hosts have no IPv6 addresses: this system has no IPv6, or it is switched off"
         return {monitor: host for host, monitor in self._monitors.items()}
 

@@ -17,6 +17,7 @@ import fcntl
 import json
 import logging
 import os
+import resource
 import runpy
 import signal
 import socket
@@ -28,6 +29,7 @@ import threading
 import time
 import traceback
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 MAX_MESSAGE_BYTES = 1 << 18
@@ -67,10 +69,26 @@ def create(request: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
     from mn_wifi.wmediumdConnector import interference
 
     net = Mininet_wifi(**{"link": wmediumd, "wmediumd_mode": interference, **options})
+    # Mininet has just raised this limit, and mnexec makes a system call for every possible descriptor of every station
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft, 1024 + 2 * len(request["stations"])), hard))
     for number, (address, ip) in enumerate(request["stations"]):
         place = {"position": ",".join(map(str, request["positions"][number]))} if request["custom"] else {}
         net.addStation(f"sta{number}", mac=address, ip=ip, **place)
     return net, list(net.stations)
+
+
+def add_radios(nodes: list[Any], **_: Any) -> None:
+    """Give each station a radio with the interface wlan0.
+
+    Mininet-WiFi's own method starts twenty programs per radio, to tell it from the machine's. This namespace has none.
+    """
+    for node in nodes:
+        phy = f"mn{os.stat(f'/proc/{node.pid}/ns/net').st_ino}"  # unique on the machine
+        subprocess.run(["hwsim_mgmt", "-c", "-n", phy], stdout=subprocess.DEVNULL, check=True)
+        for blocked in Path("/sys/class/ieee80211", phy).glob("rfkill*/soft"):
+            blocked.write_text("0")
+        subprocess.run(["iw", "phy", phy, "set", "netns", str(node.pid)], check=True)
 
 
 def start_wmediumd() -> None:
@@ -85,6 +103,7 @@ def start_wmediumd() -> None:
 def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
     """Build one ad hoc network with the scenario's radio. Return it and its stations, which may still be joining."""
     from mn_wifi.link import adhoc
+    from mn_wifi.net import Mac80211Hwsim
     from mn_wifi.wmediumdConnector import snr
 
     if request["custom"]:
@@ -94,11 +113,12 @@ def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
         net, stations = create(request, wmediumd_mode=snr, mode="g", channel=1)
         net.start_wmediumd = start_wmediumd
     for station in stations:
-        station.params["wlan"] = [INTERFACE]  # as in all worlds
+        station.params.update(wlan=[INTERFACE], ip=None, ip6=None)  # the run assigns the addresses
+    Mac80211Hwsim.start = staticmethod(add_radios)
     net.configureNodes()
     # its arguments are those of `iw dev wlan0 ibss join`, in that order
     cell = f"{request['cell']} beacon-interval {request['beacons']} mcast-rate {request['rate']:g}"
-    for station in stations:
+    for station, (_, ip) in zip(stations, request["stations"]):
         net.addLink(
             station,
             cls=adhoc,
@@ -112,13 +132,11 @@ def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
         )
         if request["delay"]:
             add_delay(station, request["delay"])
-        station.intfs[0].ip = station.wintfs[0].ip  # for the prompt; a side effect of the automatic association
+        station.intfs[0].ip = station.wintfs[0].ip = ip.partition("/")[0]  # for the prompt
     net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
     net.build()
     time.sleep(request["beacons"] * 1.2e-3)  # wmediumd learns a station's radio and frequency from its first frame
     stations[0].wintfs[0].setTXPowerWmediumd()  # which makes it recompute its path losses, if it has any
-    for number in request["ports"]:
-        stations[number].cmd(f"ip addr flush dev {INTERFACE}")  # the device has them
     return net, stations
 
 

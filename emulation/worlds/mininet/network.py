@@ -109,7 +109,6 @@ def _build_request(plan: Plan) -> dict[str, object]:
         "stations": stations,
         "custom": plan.scenario.mininet is not None,
         "topology": plan.scenario.topology,
-        "ports": list(plan.ports),
         "ssid": "roamcast",
         "cell": BSSID,
         "beacons": BEACONS,
