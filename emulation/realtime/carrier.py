@@ -13,7 +13,7 @@ from typing import Protocol
 
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Capture, Medium
-from roamcast.emulation.realtime import probe
+from roamcast.emulation.realtime import probe, virtual
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import ProcessStats
 from roamcast.emulation.realtime.frame_log import FrameLog
@@ -123,7 +123,8 @@ class RadioModel:
         self._active = self.air
         if self._captures is not None:
             self._captures.begin(epoch)
-        self._scheduler.call_at(HEARTBEAT, self._heartbeat)
+        if not virtual.in_guest():  # where nothing is late, and every wake-up is expensive
+            self._scheduler.call_at(HEARTBEAT, self._heartbeat)
 
     def discard(self) -> None:
         for descriptor, host in self._hosts.items():

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast.emulation.linux import kernel
+from roamcast.emulation.realtime import virtual
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import NEIGHBORS
 from roamcast.emulation.realtime.ipc import Channel
@@ -28,7 +29,7 @@ MIN_SLEEP_PER_HOST = 2e-6  # s
 MAX_COALESCING = 0.001  # s
 MAX_READY = 32  # devices read between two looks at the timers
 TICK = 1.0  # s between two records of the traffic
-FLUSH = 0.01  # s between flushes, one file at a time
+FLUSH = 0.1 if virtual.in_guest() else 0.01  # s between flushes, one file at a time
 EXIT_TIMEOUT = 60.0  # s that the hosts' programs have to end
 GC_THRESHOLD = 50_000
 

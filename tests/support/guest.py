@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +27,7 @@ def environment(**more: str) -> dict[str, str]:
     return {**os.environ, "PYTHONPATH": path, **more}
 
 
+@functools.cache
 def require_mininet() -> str:
     """Return the interpreter that has Mininet-WiFi, or skip the test."""
     python, absent = installation.find_python(Path.cwd())
@@ -33,27 +36,31 @@ def require_mininet() -> str:
     return python
 
 
-def roamcast(folder: Path, *words: object, **options: Any) -> subprocess.CompletedProcess[str]:
+def roamcast(folder: Path, *words: object, python: str = CLI[0], **options: Any) -> subprocess.CompletedProcess[str]:
     """Run a command in `folder` to completion; `options` are those of subprocess.run."""
     options = {"env": environment(), "input": "", "timeout": TIMEOUT, **options}
-    return subprocess.run([*CLI, *map(str, words)], cwd=folder, capture_output=True, text=True, **options)
+    return subprocess.run([python, *CLI[1:], *map(str, words)], cwd=folder, capture_output=True, text=True, **options)
 
 
 def ordinary_user(folder: Path) -> dict[str, Any]:
     """Return options for `roamcast` that drop root privileges, if any.
 
-    The unprivileged user gets `folder` and a copy of the guest. Skips the test if that user cannot run this Python, for
-    example because it is in root's home directory.
+    The unprivileged user gets `folder` and a copy of the guest. If this Python is in root's home directory, the
+    system's takes its place. Skips the test if that has another version.
     """
     if os.geteuid() != 0:
         return {}
+    variables = environment(XDG_CACHE_HOME=str(folder), HOME=str(folder))
+    python = CLI[0]
     try:
         subprocess.run([CLI[0], "-c", ""], user=NOBODY, group=NOBODY, extra_groups=[], check=True)
     except PermissionError:
-        pytest.skip("only root can start this Python")
+        python = f"/usr/bin/python{sysconfig.get_python_version()}"
+        variables["PYTHONPATH"] += f":{sysconfig.get_path('purelib')}"
+        if not os.path.exists(python):
+            pytest.skip("only root can start this Python")
     built = cache.folder()
     shutil.copytree(built, folder / "roamcast/guest" / built.name, dirs_exist_ok=True)
     for path in (folder, folder / "roamcast/guest"):
         os.chown(path, NOBODY, NOBODY)
-    variables = environment(XDG_CACHE_HOME=str(folder), HOME=str(folder))
-    return {"user": NOBODY, "group": NOBODY, "extra_groups": [], "env": variables}
+    return {"python": python, "user": NOBODY, "group": NOBODY, "extra_groups": [], "env": variables}

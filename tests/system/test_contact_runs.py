@@ -80,7 +80,12 @@ def test_each_window_of_a_trace_is_repeatable_and_has_its_own_hash(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "tables", [{"radio": {"range": 80}}, {"radio": {"model": "log_distance"}}, {"run": RUN | {"world": "mininet"}}]
+    "tables",
+    [
+        {"radio": {"range": 80}},
+        {"radio": {"model": "log_distance"}},
+        {"run": RUN | {"world": "mininet"}, "mininet": {"cli": True}},
+    ],
 )
 def test_settings_that_need_positions_are_refused(tmp_path, tables):
     with pytest.raises(topologies.ScenarioError, match="with a contact trace, which has no positions"):

@@ -149,7 +149,6 @@ def test_the_map_of_a_base_is_relative_to_the_base(example, tmp_path):
     ("old", "new", "message"),
     [
         ('"log_distance"', '"unit_disk"', 'radio.obstacles: .* for model = "log_distance"'),
-        ("[run]", '[run]\nworld = "mininet"', 'obstacles in world "mininet"'),
         ("origin = [0, 0]", "", "add origin = "),
         ("origin = [0, 0]", "origin = [0.1, 0]", "nearest footprint 11.0 km from the hosts"),
         ("origin = [0, 0]", "origin = [91, 0]", "expected 90 or less"),

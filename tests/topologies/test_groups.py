@@ -123,10 +123,11 @@ def test_errors_name_the_key(load, text, message):
         load(text)
 
 
-def test_mininet_takes_positions_but_not_ranges(load):
-    assert positions(load(MODEL + "hosts.0.position = [1, 2]", {"run.world": "mininet"}))[0] == [1, 2]
-    with pytest.raises(topologies.ScenarioError, match='groups.cars.range: .* use run.world = "hwsim"'):
-        load(MODEL + CARS, {"run.world": "mininet"})
+def test_the_mininet_prompt_takes_positions_but_not_ranges(load):
+    prompt = {"run.world": "mininet", "mininet.cli": True}
+    assert positions(load(MODEL + "hosts.0.position = [1, 2]", prompt))[0] == [1, 2]
+    with pytest.raises(topologies.ScenarioError, match="groups.cars.range: .* script or prompt"):
+        load(MODEL + CARS, prompt)
 
 
 @pytest.mark.parametrize(

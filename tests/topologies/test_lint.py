@@ -41,6 +41,7 @@ WARNINGS = [
     ("isolated-hosts", "mobility.positions", FAR, {"hosts.2.position": [200, 0]}),
     ("unusable-radio", "radio.loss", {"radio.loss": 0.95}, {"radio.loss": 0.9}),
     ("unusable-radio", "radio.delay", {"radio.delay": 0.3}, {"radio.delay": 0.01}),
+    ("symmetric-links", "run.world", MININET | {"hosts.1.range": 800}, {"run.world": "hwsim"}),
     ("unsupported-rate", "radio.base_rate", MININET | {"radio.base_rate": 3e6}, {"radio.base_rate": 2e6}),
     ("node-setting", "node.hello_interval", {"node.hello_interval": 60}, {"run.duration": 900}),
     ("node-setting", "node.time_scale", {"node.time_scale": 200}, {"run.duration": 6000, "run.warm_up": 2000}),

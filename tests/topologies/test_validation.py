@@ -172,22 +172,19 @@ ONE_PROBLEM = [
         'run.world: found "moon"; expected "sim", "netns", "hwsim" or "mininet"',
     ),
     (
-        {"run": 'duration = 60\nworld = "mininet"', "radio": 'model = "log_distance"'},
-        'radio.model: found "log_distance" in world "mininet", whose wmediumd has its own model of losses; use '
-        '"unit_disk", or',
+        {"run": 'duration = 60\nworld = "mininet"', "radio": "base_rate = 1e8"},
+        'radio.base_rate: found 1e+08 in world "mininet", whose wmediumd has no rate above 54e6',
     ),
     (
-        {"run": 'duration = 60\nworld = "mininet"', "radio": "base_rate = 9e6"},
-        'radio.base_rate: found 9e+06 in world "mininet", whose wmediumd does not carry such fast frames up to',
+        {"run": 'duration = 60\nworld = "mininet"', "radio": "links = [{from = 0, to = 1, loss = 1}]"},
+        'radio.links: found a one-way loss in world "mininet", whose wmediumd updates both directions',
     ),
     (
-        {"run": 'duration = 60\nworld = "mininet"', "radio": "loss = 0.25"},
-        'radio.loss: found 0.25 in world "mininet", whose wmediumd has none; use run.world = "hwsim", which uses '
-        "our medium",
-    ),
-    (
-        {"run": 'duration = 60\nworld = "mininet"', "tail": '[[faults]]\nat = 5\naction = "cut"\nlink = [0, 1]\n'},
-        'faults[0].action: found "cut" of a link in world "mininet"; use run.world = "hwsim"',
+        {
+            "run": 'duration = 60\nworld = "mininet"',
+            "tail": '[mininet]\ncli = true\n[[faults]]\nat = 5\naction = "cut"\nlink = [0, 1]\n',
+        },
+        "faults[0].action: found a setting with a Mininet-WiFi script or prompt",
     ),
     ({"hosts": 'count = 3\ncommand = ["babeld"]'}, 'hosts.command: found a setting for world "sim"'),
     ({"hosts": "count = 3\n[hosts.1]\nnode = false"}, 'hosts.1.node: found a setting for world "sim"'),

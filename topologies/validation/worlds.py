@@ -25,9 +25,8 @@ def check_wmediumd(scenario: Scenario) -> Iterator[Finding]:
     if scenario.run.world != "mininet":
         return
     radio = scenario.radio
-    for key in ("base_rate", "data_rate"):
-        if (rate := getattr(radio, key)) > max(OFDM):
-            yield f"radio.{key}", f'{rate:g} in world "mininet", whose wmediumd has no rate above 54e6', USE_HWSIM
+    if (rate := radio.base_rate) > max(OFDM):
+        yield "radio.base_rate", f'{rate:g} in world "mininet", whose wmediumd has no rate above 54e6', USE_HWSIM
     if scenario.mininet:
         yield from _check_wmediumd_path_loss(scenario)
         return

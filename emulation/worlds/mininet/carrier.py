@@ -6,6 +6,7 @@ does not report its own lateness, but the radios count the frames that it failed
 
 from __future__ import annotations
 
+import math
 import os
 import select
 import socket
@@ -18,7 +19,7 @@ from typing import Any
 
 from roamcast.emulation import addresses
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
-from roamcast.emulation.capture.sniffer import Ring
+from roamcast.emulation.capture.sniffer import BLOCK_TIMEOUT, Ring
 from roamcast.emulation.linux import kernel, port
 from roamcast.emulation.realtime.carrier import BATCH, READ_BYTES, device_drops
 from roamcast.emulation.realtime.clock import RealTimeScheduler
@@ -141,6 +142,7 @@ class WmediumdCarrier:
         self.refused = 0
         self._home_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._start_ns = 0  # Unix time; earlier frames are not captured
+        self._end_ns = math.inf
         self._monitors = Monitors(plan, context.namespaces)
         self._observed = ObservedNetwork(plan, context.scheduler.now, context.record) if plan.scenario.mininet else None
         self._network = DriverClient(plan, context.scheduler, self._update)
@@ -205,6 +207,7 @@ class WmediumdCarrier:
 
     def end(self) -> None:
         self._network.end()
+        self._read_last_frames()
         if self._observed is not None:
             self._observed.end()
         for host, interface in self._context.plan.ports.items():
@@ -235,6 +238,14 @@ class WmediumdCarrier:
         self._network.request_update()
 
     # ---- input -----------------------------------------------------------------------------------
+    def _read_last_frames(self) -> None:
+        """Wait until the kernel releases the rings' current blocks, which takes up to two timeouts."""
+        self._end_ns = time.time_ns()
+        self._monitors.end()
+        time.sleep(2.5e-3 * max(station.RETIRE, BLOCK_TIMEOUT))
+        for descriptor in (*self._rings, *self._monitors.hosts):
+            self.read(descriptor)
+
     def _from_driver(self) -> None:
         reply = self._network.receive()
         if self._observed is not None:
@@ -251,7 +262,7 @@ class WmediumdCarrier:
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         for header, data in ring.records():
             seconds, nanoseconds = struct.unpack_from("<II", header)
-            if not start_ns or seconds * 1_000_000_000 + nanoseconds < start_ns:
+            if not start_ns or not start_ns <= seconds * 1_000_000_000 + nanoseconds <= self._end_ns:
                 continue
             if file is not None:
                 file.append(header + data)

@@ -54,6 +54,7 @@ class Monitors:
         self.missing: list[int] = []  # hosts without a monitor
         self._rings: dict[int, Ring] = {}
         self._epoch = math.inf  # s since 1970, before which nothing is captured
+        self._end = math.inf
         self._off: dict[int, tuple[float, float]] = {}  # s since 1970: each host's latest time off the air
         self.traffic = Traffic()
         home = os.open("/proc/self/ns/net", os.O_RDONLY)
@@ -88,6 +89,10 @@ class Monitors:
         """Capture from `epoch` (s since 1970) on."""
         self._epoch = epoch
 
+    def end(self) -> None:
+        """Ignore frames that are sent from now on."""
+        self._end = time.time()
+
     def discard(self) -> None:
         """Reset the drop counts at the start of the run."""
         for descriptor, host in self.hosts.items():
@@ -111,7 +116,7 @@ class Monitors:
         for header, data in ring.records():
             seconds, nanoseconds = struct.unpack_from("<II", header)
             at = seconds + nanoseconds * 1e-9
-            if at >= self._epoch and not since <= at < until and not radiotap.is_beacon_copy(data):
+            if self._epoch <= at <= self._end and not since <= at < until and not radiotap.is_beacon_copy(data):
                 self.traffic.add(data)
                 if self.files:
                     self.files[host].append(header + data)

@@ -60,7 +60,7 @@ def test_an_old_java_is_reported(tmp_path, monkeypatch):
 def test_doctor_run_and_build_list_the_same_problems(tmp_path):
     done = here(*DOCTOR, cwd=tmp_path)
     assert done.returncode == 1
-    for fix in ("vagrant up", installation.UPSTREAM, "install.sh -Wln", "install iw rfkill", "install gcc", "--source"):
+    for fix in ("vagrant up", installation.UPSTREAM, "install.sh -Wl", "install iw rfkill", "install gcc", "--source"):
         assert fix in done.stdout
     problems = [line.removeprefix("  - ") for line in done.stdout.splitlines() if line.startswith("  - ")]
     run = here("run", runs.LIBRARY / "chain-5.toml", "--world=mininet", "--virtual-time", "--no-analysis", cwd=tmp_path)
@@ -73,26 +73,23 @@ def test_doctor_run_and_build_list_the_same_problems(tmp_path):
 
 def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
     cache.folder().mkdir(parents=True)
-    install(tmp_path / "lib/mn_wifi/net.py")
+    install(tmp_path / "lib/mn_wifi/net.py", "import bitstring, FlightRadar24; from mininet.util import fmtBps")
+    install(tmp_path / "lib/mininet/util.py")
     for program in (*installation.INSTALLER_OPTIONS, *installation.DEBIAN_PACKAGES):
         install(tmp_path / "bin" / program)
     done = here(*DOCTOR, cwd=tmp_path)
     assert done.returncode == 0, done.stdout
 
 
-def test_missing_modules_and_an_old_mininet_are_listed_together(tmp_path):
-    install(tmp_path / "lib/mn_wifi/net.py", "import bitstring, FlightRadar24")
-    install(tmp_path / "lib/mininet/util.py")
+def test_mininet_is_listed_before_mininet_wifi_is_installed(tmp_path):
     output = here(*DOCTOR, cwd=tmp_path).stdout
-    assert "bitstring" in output
-    assert "'FlightRadarAPI<1.6'" in output
-    assert "newer than 2.3.0" in output
+    assert "Mininet-WiFi is not installed" in output
+    assert "sudo apt install mininet" in output
 
 
 def test_any_other_import_error_is_quoted(tmp_path):
     install(tmp_path / "lib/mn_wifi/net.py", "raise ValueError('broken')")
-    for module in ("mininet/util", *installation.REQUIREMENTS):
-        install(tmp_path / f"lib/{module}.py", "fmtBps = None")
+    install(tmp_path / "lib/mininet/util.py")
     assert "cannot import Mininet-WiFi (ValueError: broken)" in here(*DOCTOR, cwd=tmp_path).stdout
 
 

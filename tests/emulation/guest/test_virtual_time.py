@@ -19,6 +19,7 @@ from roamcast.analysis.io import run as runs
 from roamcast.cli.main import main
 from roamcast.emulation.guest import GuestError, machine
 from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.worlds.mininet import installation
 from tests.support.guest import CLI, NOBODY, TIMEOUT, environment, ordinary_user, require_mininet, roamcast
 
 SCENARIO = """
@@ -50,7 +51,7 @@ def manifest(folder: Path) -> dict:
 
 def recorded(folder: Path, world: str, *words: str, **options) -> dict[str, bytes]:
     """Run SCENARIO, which must be valid; the files of its run directory, except the manifest."""
-    (folder / "s.toml").write_text(SCENARIO.replace("log_distance", "unit_disk") if world == "mininet" else SCENARIO)
+    (folder / "s.toml").write_text(SCENARIO)
     done = roamcast(folder, *RUN, "--world", world, *words, **options)
     assert done.returncode == 0, done.stderr
     assert "expected load" not in done.stderr, done.stderr
@@ -108,17 +109,28 @@ def live(folder: Path, world: str):
 
 @pytest.mark.wifi
 @pytest.mark.parametrize("world", ["netns", "hwsim", "mininet"])
-def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path, world):
+def test_one_seed_gives_the_same_bytes_twice_in_one_environment(tmp_path, world):
     if world == "mininet":
         require_mininet()
     first = recorded(tmp_path, world)
-    with tempfile.TemporaryDirectory(suffix=" ä, b:c") as other:
-        second = recorded(Path(other), world, "--watch", **ordinary_user(Path(other)))
+    shutil.rmtree(tmp_path / "run")
+    second = recorded(tmp_path, world, "--watch")
     assert first.keys() == second.keys() >= {"run/nodes/4.jsonl", "run/captures/4.pcap", "run/world.jsonl"}
     assert [name for name in first if first[name] != second[name]] == []
     fidelity = manifest(tmp_path)["fidelity"]
     assert (fidelity["virtual_time"], fidelity["real_time"]) == ("uml", False)
     assert any("nothing can be late" in note for note in analyse_run(runs.read(tmp_path / "run")).notes)
+
+
+@pytest.mark.wifi
+def test_a_run_needs_no_root():
+    """The guest is the same for all worlds, and mininet asks the most of it."""
+    world = "hwsim" if installation.missing() else "mininet"
+    with tempfile.TemporaryDirectory(suffix=" ä, b:c") as name:
+        folder = Path(name)
+        recorded(folder, world, **ordinary_user(folder))
+        assert manifest(folder)["fidelity"]["valid"]
+        assert (folder / "run/nodes/0.jsonl").stat().st_uid != 0
 
 
 @pytest.mark.wifi
@@ -282,17 +294,25 @@ def test_a_disk_that_fills_up_under_the_run_and_the_guest_keeps_the_records(tmp_
 
 
 @pytest.mark.wifi
-@pytest.mark.parametrize("parent", ["/tmp", "/var/tmp", "/dev/shm"])
-def test_host_commands_use_the_callers_search_paths(tmp_path, parent):
-    (tmp_path / "s.toml").write_text(PAIR.replace("3600", "3\ndeadline = 1") + '[hosts.0]\ncommand = ["greet"]\n')
-    with tempfile.TemporaryDirectory(dir=parent) as folder:
-        Path(folder, "greeting.py").write_text("import os; print(os.environ['PYTHONPATH'])")
-        Path(folder, "greet").symlink_to(tmp_path / "script")  # /dev/shm may be mounted with noexec
-        (tmp_path / "script").write_text(f"#!/bin/sh\ntouch {folder}/written 2>&-\nexec {CLI[0]} -m greeting\n")
-        (tmp_path / "script").chmod(0o755)
-        variables = environment(PATH=f"{folder}:{os.environ['PATH']}")
-        variables["PYTHONPATH"] += f":{folder}"
+def test_host_commands_use_the_callers_search_paths(tmp_path):
+    """The guest treats each of the three parent folders differently."""
+    scenario = PAIR.replace("3600", "3\ndeadline = 1").replace("[9, 0]", "[9, 0], [0, 9]")
+    variables = environment()
+    with contextlib.ExitStack() as stack:
+        parents = "/tmp", "/var/tmp", "/dev/shm"
+        folders = [Path(stack.enter_context(tempfile.TemporaryDirectory(dir=parent))) for parent in parents]
+        for host, folder in enumerate(folders):
+            (folder / f"greeting{host}.py").write_text("import os; print(os.environ['PYTHONPATH'])")
+            script = tmp_path / f"greet{host}"
+            script.write_text(f"#!/bin/sh\ntouch {folder}/written 2>&-\nexec {CLI[0]} -m greeting{host}\n")
+            script.chmod(0o755)
+            (folder / script.name).symlink_to(script)  # /dev/shm may be mounted with noexec
+            variables["PATH"] += f":{folder}"
+            variables["PYTHONPATH"] += f":{folder}"
+            scenario += f'[hosts.{host}]\ncommand = ["{script.name}"]\n'
+        (tmp_path / "s.toml").write_text(scenario)
         done = roamcast(tmp_path, *RUN, "--world", "netns", "--allow-commands", env=variables)
         assert done.returncode == 0, done.stderr
-        assert not Path(folder, "written").exists(), done.stderr
-    assert (tmp_path / "run/programs/0.log").read_text().strip() == variables["PYTHONPATH"]
+        for host, folder in enumerate(folders):
+            assert not (folder / "written").exists()
+            assert (tmp_path / f"run/programs/{host}.log").read_text().strip() == variables["PYTHONPATH"]

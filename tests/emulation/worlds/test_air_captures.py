@@ -37,7 +37,7 @@ def scenario(folder: Path, world: str, **run: object) -> Path:
     tables = {
         "run": {"world": world, "duration": DURATION, "warm_up": 2, "grace": 2, "deadline": 2} | run,
         "mobility": {"trace": "t.movements"},
-        "radio": {"model": "log_distance"} if world == "hwsim" else {"range": 150},
+        "radio": {"model": "log_distance"},
         "node": {"hello_interval": 0.5, "leader_interval": 2},
         "workload": {
             "publish": [{"hosts": [0], "at": 1, "every": 0.2, "event": {"a": 1}}],
@@ -48,9 +48,6 @@ def scenario(folder: Path, world: str, **run: object) -> Path:
         monitor = f'exec "$0" -m roamcast.cli capture wlan0 --monitor --seconds {DURATION - 1}'
         monitor += ' --out "$ROAMCAST_RUN_DIR/kernel.pcap"'
         tables["hosts"] = {"0": {"node": True, "command": ["sh", "-c", monitor, sys.executable]}}
-    else:  # wmediumd acknowledges lost frames just beyond the range, and the node gives up before host 1 is farther
-        unicast = f"sleep 13; echo >/dev/udp/{addresses.ipv4(1)}/9"
-        tables["hosts"] = {"0": {"node": True, "command": ["bash", "-c", unicast]}}
     (folder / "s.toml").write_text(tomli_w.dumps(tables))
     return folder / "s.toml"
 
@@ -154,20 +151,22 @@ def test_hwsim_captures_what_a_monitor_in_the_kernel_sees(hwsim):
     assert ours["retries"].sum() == repeated > 0
 
 
-def test_the_fades_of_hwsim_are_the_shadowing_of_the_model(hwsim):
-    given = topologies.load(hwsim / "scenario.toml")
-    rows = signals(hwsim)
+def test_the_fades_are_the_shadowing_of_the_model(run):
+    given = topologies.load(run / "scenario.toml")
+    rows = signals(run)
     model = propagation_of(given.radio, given.movement(), given.run.seed)
     shadowing = [model.shadowing(row.sender, row.receiver, row.t) for row in rows.itertuples()]
     assert rows["fade"].std() > 1
-    assert (rows["fade"] - shadowing).abs().max() < 0.51  # signals are whole dB
+    # Signals are whole dB, and those of wmediumd are up to 0.16 s old.
+    assert (rows["fade"] - shadowing).abs().max() < (0.51 if given.run.world == "hwsim" else 0.9)
 
 
-def test_the_signals_of_wmediumd_follow_its_path_loss(mininet):
-    rows = signals(mininet)
-    # it rounds the loss down to whole dB, and its positions are up to 0.1 s old
-    assert rows["signal"].nunique() > 10
-    assert rows["fade"].between(-0.1, 1.5).all()
+def test_the_airtime_under_wmediumd_is_that_of_the_captured_attempts(mininet):
+    air = pd.concat(frames(mininet, f"captures/{host}.air.pcap") for host in range(3))
+    numbers = analyse_run(mininet).numbers
+    assert numbers["airtime_share"] * DURATION == pytest.approx((air["airtime"] * (1 + air["retries"])).sum(), rel=1e-3)
+    assert numbers["airtime_share"] > numbers["first_attempt_airtime_share"]
+    assert math.isnan(numbers["energy"])
 
 
 @pytest.mark.parametrize("world", ["hwsim", "mininet"])

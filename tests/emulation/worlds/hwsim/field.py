@@ -124,12 +124,10 @@ def phase(name: str) -> dict[str, object]:
         heard: list[set[tuple[int, int]]] = [set() for _ in clients]
 
         def listen(seconds: float) -> None:
-            end = time.monotonic() + seconds
-            while time.monotonic() < end:
-                for one, found in zip(clients, heard, strict=True):
-                    while (event := one.receive(0.002)) is not None:
-                        found.add((event.attributes["from"], event.attributes["round"]))
-                time.sleep(0.05)
+            time.sleep(seconds)
+            for one, found in zip(clients, heard, strict=True):
+                while (event := one.receive(0.002)) is not None:
+                    found.add((event.attributes["from"], event.attributes["round"]))
 
         begun = time.monotonic()
         settled = {(number, 0) for number in range(NODES)}

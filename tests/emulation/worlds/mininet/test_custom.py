@@ -46,6 +46,7 @@ def test_the_script_of_a_base_is_found_next_to_the_base(scenario, tmp_path):
         ("mininet.topology", "a\0b", "not a readable file"),
         ("mininet.topolgy", "mine.py", "topology"),
         ("mininet.attached", "a.py", "in a scenario for attach"),
+        ("radio.loss", 0.1, "wmediumd computes the links from positions"),
         ("netns.neighbors", "permanent", "staticArp"),
         ("hosts.2.interface", "eth1", "a real device in your own network"),
     ],
@@ -61,7 +62,7 @@ def test_attach_finds_its_driver_and_launcher_with_only_the_standard_library(tmp
     checkout = copy_checkout(tmp_path)
     if links != "intact":
         lose_symlinks(checkout, links)
-    code = "from roamcast import mininet; print(mininet._load_driver().SOCKET, *mininet._command())"
+    code = "from roamcast import mininet; print(mininet._load('driver').SOCKET, *mininet._command())"
     output = subprocess.check_output([sys.executable, "-SE", "-c", code], cwd=checkout / "src", text=True)
     assert output == f"ROAMCAST_MININET_SOCKET {checkout / 'roamcast'}\n"
 

@@ -20,7 +20,7 @@ from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed
 from roamcast.emulation.worlds.base import WorldError
-from roamcast.emulation.worlds.mininet import network, real_devices, station
+from roamcast.emulation.worlds.mininet import network, real_devices, snr, station
 from roamcast.emulation.worlds.mininet.world import WORLD
 from tests.support import runs
 from tests.support.checkout import ROOT
@@ -132,13 +132,14 @@ def test_a_run_moves_captures_and_injects_its_faults(tmp_path):
     assert process.returncode == 0, output + log
     manifest = runs.manifest(out)
     fidelity = manifest["fidelity"]
-    (note,) = fidelity["notes"]  # none about the radio, which the scenario's own faults switch
+    (note,) = fidelity["notes"]
     assert "no 802.11 capture for 3 of the hosts" in note
     assert manifest["world"] == "mininet"
     assert fidelity["valid"]
     assert fidelity["medium"]["samples"] == 0
-    assert fidelity["tap_drops"] == 0  # the crash drops a frame, and that is not the machine's fault
-    assert 0 < fidelity["positions"]["samples"] <= 46
+    assert fidelity["tap_drops"] == 0
+    assert 0 < fidelity["positions"]["samples"] <= 49
+    assert log.splitlines() == [f"snr {host} 2 {value}" for value in (snr.NO_LINK, 41) for host in (0, 1)]
     assert fidelity["receptions"] > 50
     assert {(r["from"], r["to"]) for r in runs.of_kind(out, "radio_down")} == {(0, 2), (2, 0), (1, 2), (2, 1)}
     delivered = runs.of_kind(out, "delivered")

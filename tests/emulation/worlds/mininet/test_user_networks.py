@@ -150,7 +150,7 @@ def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path,
 @pytest.mark.parametrize(
     ("body", "fragment"),
     [
-        ("net.configureNodes(); 1 / 0", "mine.py: line 10: raised ZeroDivisionError"),
+        ("1 / 0", "mine.py: line 10: raised ZeroDivisionError"),
         ("net.configureNodes(); link(a); link(b)", "station sta2 has no ad hoc or mesh link"),
     ],
 )
@@ -179,8 +179,9 @@ def test_the_prompt_runs_commands_and_moves_stations(tmp_path):
 
 EXAMPLE = """
 import threading
+from roamcast.mininet import AttachError, attach, import_mininet_wifi
+import_mininet_wifi()
 from mn_wifi.examples import adhoc
-from roamcast.mininet import AttachError, attach
 
 def meanwhile(net):
     net["sta3"].setPosition("300,10,0")

@@ -63,7 +63,7 @@ def test_wmediumd_delivers_up_to_the_range_and_not_beyond(reach):
 
 
 def test_broadcasts_go_out_at_a_rate_that_the_radio_has():
-    assert [wmediumd.broadcast_rate(rate) for rate in (6e6, 5.9e6, 1e3, 1e9)] == [6.0, 5.5, 1.0, 54.0]
+    assert [wmediumd.supported_rate(rate) for rate in (6e6, 5.9e6, 1e3, 1e9)] == [6.0, 5.5, 1.0, 54.0]
 
 
 def test_reception_near_the_edge_of_the_range_is_undetermined():

@@ -21,6 +21,7 @@ from roamcast.node import wire
 from roamcast.topologies import load
 from tests.support import runs
 from tests.support.external_device import device, node, publish
+from tests.support.guest import environment
 
 TIMEOUT = 300.0  # s: a station takes seconds to make on a slow machine
 RANGE = 150.0
@@ -109,7 +110,7 @@ def started(folder: Path, text: str) -> subprocess.Popen:
         text=True,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
-        env={**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"},
+        env=environment(),
     )
     end = time.monotonic() + TIMEOUT
     while not (folder / "run" / "live.json").exists():

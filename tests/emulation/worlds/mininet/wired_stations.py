@@ -5,7 +5,6 @@ It speaks the driver's protocol, so the real adapter is tested: namespaces, capt
 
 from __future__ import annotations
 
-import contextlib
 import ctypes
 import json
 import os
@@ -57,33 +56,20 @@ def inside(pid: int, *words: str) -> None:
     subprocess.run(["nsenter", "-t", str(pid), "-n", "ip", *words], check=True)
 
 
-def lose_a_frame(number: int) -> None:
-    """Make a station's device count a drop. A frame that meets an interface going down does so only by chance; one
-    that is too long does so every time."""
-    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire, contextlib.suppress(OSError):
-        wire.sendto(b"\xff" * 1900, (f"v{number}", 0))
-
-
 def serve(channel: socket.socket) -> None:
     order = json.loads(channel.recv(1 << 18))
     ip("link", "add", "name", "wire", "type", "bridge")
     ip("link", "set", "wire", "up")
-    pids = [make(number, address, channel) for number, (address, _, _) in enumerate(order["stations"])]
-    if os.environ.get("HOME") != "/run" or os.listdir("/run"):
+    pids = [make(number, address, channel) for number, (address, _) in enumerate(order["stations"])]
+    if os.environ.get("HOME") != "/run" or sorted(os.listdir("/run")) != ["frame-errors.ax", "wmediumd.cfg"]:
         raise SystemExit("not in mounts of its own")
     for number, pid in enumerate(pids):
         space = os.open(f"/proc/{pid}/ns/net", os.O_RDONLY)
         socket.send_fds(channel, [json.dumps({"station": number}).encode()], [space])
     while message := channel.recv(1 << 18):
-        order = json.loads(message)
-        if "radio" in order:
-            number, on = order["radio"]
-            if not on:
-                lose_a_frame(number)
-            inside(pids[number], "link", "set", "wlan0", "up" if on else "down")
-        else:
-            print("at", json.dumps(order["at"]), flush=True)  # into hosts.log
-        channel.send(json.dumps({"done": order.get("radio")}).encode())
+        for link in json.loads(message)["snrs"]:
+            print("snr", *link, file=sys.stderr, flush=True)  # into hosts.log
+        channel.send(b'{"survey": null}')
 
 
 if __name__ == "__main__":
