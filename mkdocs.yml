@@ -58,6 +58,7 @@ nav:
       - how-to/deploy/mqtt.md
       - how-to/deploy/status.md
       - how-to/deploy/live-map.md
+      - how-to/deploy/without-cables.md
       - how-to/deploy/replay-a-walk.md
       - how-to/deploy/desk-replay.md
       - how-to/deploy/gateway.md

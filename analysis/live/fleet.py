@@ -23,6 +23,8 @@ class DeviceReport(NamedTuple):
     status: dict[str, Any] | None  # None if its node did not answer
     error: str | None = None
     time: float | None = None  # s of the scenario
+    age: float | None = None  # s
+    stale: bool = False  # the device is out of reach, and these are its last known values
 
 
 class FleetView:
@@ -36,8 +38,8 @@ class FleetView:
 
     def snapshot(self) -> Snapshot:
         reports = self._poll()
-        answers = {report.node: report.status for report in reports if report.status}
-        now = max((report.time for report in reports if report.time is not None), default=None)
+        answers = {report.node: report.status for report in reports if report.status and not report.stale}
+        now = max((report.time for report in reports if report.time is not None and not report.stale), default=None)
         radio = undirected((node, other["node"]) for node, status in answers.items() for other in status["neighbors"])
         tree = undirected(
             (node, other)
@@ -47,9 +49,15 @@ class FleetView:
         )
         heard = {node for link in radio for node in link}
         hosts = {report.node: _host(report, report.node in heard) for report in reports}
-        for node, host in hosts.items():
-            self._locate(node, answers.get(node, {}).get("position") or {}, now or 0.0)
-            host.position = self._positions.get(node)
+        for report in reports:
+            self._locate(report.node, (report.status or {}).get("position") or {}, now or 0.0)
+            host = hosts[report.node]
+            host.position = self._positions.get(report.node)
+            host.age = report.age
+            host.stale = report.stale
+            if report.status:
+                host.published = report.status["counters"]["published"]
+                host.delivered = report.status["counters"]["delivered_remote"]
         status = f"{len(answers)} of {len(reports)} nodes answer" + ("" if now is None else f" · {now:.0f} s")
         return Snapshot(status, hosts, radio, tree, self._backdrop())
 
@@ -75,7 +83,7 @@ class FleetView:
 
 
 def _host(report: DeviceReport, is_heard: bool) -> Host:
-    if (status := report.status) is None:
+    if (status := report.status) is None or report.stale:
         state = report.error or "stopped"
         return Host(report.name, is_heard, f"heard by its neighbors; {state}" if is_heard else state)
     return Host(
@@ -86,6 +94,4 @@ def _host(report: DeviceReport, is_heard: bool) -> Host:
         parent=status["parent"],
         repairing=bool(status["repairing"]),
         broadcasting=status["mode"] == "broadcast",
-        published=status["counters"]["published"],
-        delivered=status["counters"]["delivered"],
     )

@@ -32,6 +32,8 @@ class Host:
     broadcasting: bool = False  # instead of using its tree
     published: int | None = None
     delivered: int | None = None
+    age: float | None = None  # s since a device reported these values
+    stale: bool = False  # the device is out of reach
 
 
 @dataclass
@@ -84,7 +86,7 @@ class LiveMap:
             "hosts": rows,
             "treeless": self._treeless,
             "end": FOREVER,
-            "names": [host.name for host in hosts],
+            "names": [f"{host.name} ({host.age:.0f} s ago)" if host.stale else host.name for host in hosts],
             "presence": [None] * len(hosts),
             "uptime": [x for k, row in enumerate(rows) if row["up"] for x in (k, 0, FOREVER)],
             "broadcasting": [x for k, row in enumerate(rows) if row["broadcasting"] for x in (k, 0, FOREVER)],

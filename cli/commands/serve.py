@@ -88,11 +88,11 @@ def _open_notebook(options: list[str]) -> NoReturn:
 
 @contextmanager
 def _watch_fleet(path: Path) -> Iterator[LiveMap]:
-    """Yield the live map of a fleet, while its devices are polled over ssh."""
+    """Yield the live map of a fleet, while its devices are polled over SSH and the mesh."""
     from roamcast.analysis.live.fleet import DeviceReport, FleetView
     from roamcast.analysis.live.snapshot import LiveMap
     from roamcast.emulation.fleet import config
-    from roamcast.emulation.fleet.status import Monitor
+    from roamcast.emulation.fleet.status import Monitor, is_stale
 
     fleet = config.load(path)
     monitor = Monitor(fleet)
@@ -102,7 +102,10 @@ def _watch_fleet(path: Path) -> Iterator[LiveMap]:
         print(f"roamcast: {conflict}", file=sys.stderr)
 
     def poll() -> list[DeviceReport]:
-        return [DeviceReport(s.device.id, s.device.host, s.node, s.error, s.time) for s in monitor.latest()]
+        return [
+            DeviceReport(s.device.id, s.device.host, s.node, s.error, s.time, s.age, is_stale(fleet, s))
+            for s in monitor.latest()
+        ]
 
     view = FleetView(poll, fleet.scenario.movement() if fleet.desk else None)
     with monitor:

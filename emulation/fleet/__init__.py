@@ -3,7 +3,7 @@
 input           config, wheelhouse
 sent to devices bundle, workload
 commands        operations, status, download
-transport       session, ssh
+transport       session, ssh; without cables, mesh and management/
 on the devices  device/
 """
 
@@ -12,3 +12,7 @@ from roamcast.errors import RoamcastError
 
 class FleetError(RoamcastError):
     """An operation failed. The message is one line, with the reason and the fix."""
+
+
+class Unreachable(FleetError):
+    """SSH has no connection to a device."""

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
+import os
 from pathlib import Path
+from typing import Any
 
 import tomli_w
 
-from roamcast.emulation.fleet import FleetError, workload
+from roamcast.emulation.fleet import FleetError, wheelhouse, workload
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent, player
+from roamcast.emulation.fleet.management.collection import poll_interval
+from roamcast.emulation.fleet.management.command import Setup
+from roamcast.node.auth import signing
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import keyfile, roster, systemd
+from roamcast.node.host import keyfile, roster, settings, systemd
 from roamcast.node.schema.config import preset_defaults
 
 _CLIENT_UNIT = """\
@@ -50,6 +56,22 @@ RestartSec=30
 [Install]
 WantedBy=multi-user.target
 """
+_MANAGER_UNIT = """\
+[Unit]
+Description=Roamcast status and commands over the mesh
+
+[Service]
+ExecStart={command}
+SyslogIdentifier=roamcast
+Restart=always
+RestartSec=5
+ProtectSystem=yes
+ProtectHome=yes
+NoNewPrivileges=yes
+
+[Install]
+WantedBy=multi-user.target
+"""
 _WAIT_FOR_RADIO = f"ExecStartPre=/bin/sh -c 'until [ -e {agent.RADIO_STATE} ]; do sleep 1; done'"
 # Raspberry Pi OS keeps the journal in memory, and journald's own default syncs only every five minutes.
 _JOURNAL = b"[Journal]\nStorage=persistent\nSystemMaxUse=32M\nSyncIntervalSec=10\n"
@@ -62,11 +84,28 @@ def prepare_keys(fleet: Fleet, create: bool) -> bool:
         raise FleetError(f"{fleet.keys}: no such file; run `roamcast fleet deploy {fleet.path}` first")
     try:
         (keyfile.add if is_new else keyfile.read)(fleet.keys)
+        if create and fleet.management and not _command_key_file(fleet).exists():
+            head = "# Signs the commands of a Roamcast fleet. Copy it to no device."
+            keyfile.write(_command_key_file(fleet), f"{head}\nprivate {os.urandom(signing.KEY_BYTES).hex()}\n", 0o600)
         for device in fleet.devices if fleet.scenario.node.signatures else ():
             roster.enroll(device.id, _signing_key(fleet, device), fleet.keys.with_suffix(".roster"))
     except keyfile.KeyFileError as error:
         raise FleetError(str(error)) from None
     return is_new
+
+
+def command_key(fleet: Fleet) -> bytes:
+    """Return the private key for commands, which never leaves the laptop. Raises FleetError."""
+    if not (path := _command_key_file(fleet)).exists():
+        raise FleetError(f"{path} is missing; restore it, or connect all devices and deploy again")
+    try:
+        return roster.read_private_key(path)
+    except keyfile.KeyFileError as error:
+        raise FleetError(str(error)) from None
+
+
+def _command_key_file(fleet: Fleet) -> Path:
+    return fleet.keys.with_suffix(".command.keys")
 
 
 def _signing_key(fleet: Fleet, device: Device) -> Path:
@@ -75,12 +114,7 @@ def _signing_key(fleet: Fleet, device: Device) -> Path:
 
 def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
     """Return the content of each file, by its path below the device's `root` (see `Connection.root`)."""
-    keys = {"keys": ("group.keys", fleet.keys)}
-    if fleet.scenario.node.signatures:
-        keys["signing_key"] = "signing.key", _signing_key(fleet, device)
-        keys["roster"] = "roster", fleet.keys.with_suffix(".roster")
-    settings = fleet.scenario.node.model_dump(exclude={"secret"})
-    defaults = NodeConfig(**preset_defaults(settings))
+    keys = _key_files(fleet, device)
     node_file = {
         "id": device.id,
         "control": root + str(agent.CONTROL),
@@ -88,7 +122,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         **{key: root + str(agent.CONFIG / name) for key, (name, _) in keys.items()},
         **({"schedule": root + str(agent.SCHEDULE)} if fleet.desk else {}),
         **device.node_file,
-        "node": {key: value for key, value in settings.items() if key == "strategy" or value != getattr(defaults, key)},
+        "node": _node_table(fleet),  # comes last, because device/executor.py replaces it
     }
     return {
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),
@@ -113,6 +147,56 @@ def commands(device: Device, root: str = "") -> dict[str, list[str]]:
         "roamcast-workload.service": [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", player.__name__],
         **({"roamcast-mqtt.service": [roamcast, "mqtt", *device.mqtt]} if device.mqtt else {}),
     }
+
+
+def setup(fleet: Fleet, device: Device) -> Setup:
+    """Return the files that a command carries to a device."""
+    schedule = fleet.schedules[device.id]._asdict() if fleet.desk else None
+    return Setup(
+        _deployment(fleet, device),
+        tomli_w.dumps({"node": _node_table(fleet)}).encode(),
+        fleet.scenario.to_toml().encode(),
+        workload.encode(fleet.scenario, device.id, fleet.desk),
+        json.dumps(schedule).encode(),
+    )
+
+
+def manager(fleet: Fleet, device: Device, root: str = "") -> dict[str, Any]:
+    """Return the configuration of device/manager.py, with its command line and its unit. Raises FleetError."""
+    command = [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", "roamcast.emulation.fleet.device.manager"]
+    keys = settings.parse(fleet.path, device.node_file).keys
+    return {
+        "id": device.id,
+        "network": {key: keys[key] for key in ("interface", "address", "family", "port") if key in keys},
+        "public_key": signing.public_key(command_key(fleet)).hex(),
+        "deployment": _deployment(fleet, device),
+        "poll_interval": poll_interval(len(fleet.devices)),
+        "services": commands(device, root),
+        "command": command,
+        "unit": _MANAGER_UNIT.format(command=" ".join(command)),
+    }
+
+
+def _deployment(fleet: Fleet, device: Device) -> str:
+    """Return a digest of everything on a device that a command cannot change."""
+    keys = [source.read_text() for _, source in _key_files(fleet, device).values()]
+    parts = wheelhouse.build_id(), keys, device.node_file, device.mqtt, fleet.desk
+    return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()[:16]
+
+
+def _key_files(fleet: Fleet, device: Device) -> dict[str, tuple[str, Path]]:
+    """Return the name on the device and the source of each key file, by its key in node.toml."""
+    keys = {"keys": ("group.keys", fleet.keys)}
+    if fleet.scenario.node.signatures:
+        keys["signing_key"] = "signing.key", _signing_key(fleet, device)
+        keys["roster"] = "roster", fleet.keys.with_suffix(".roster")
+    return keys
+
+
+def _node_table(fleet: Fleet) -> dict[str, Any]:
+    values = fleet.scenario.node.model_dump(exclude={"secret"})
+    defaults = NodeConfig(**preset_defaults(values))
+    return {key: value for key, value in values.items() if key == "strategy" or value != getattr(defaults, key)}
 
 
 def _unit(device: Device, name: str, command: list[str]) -> str:

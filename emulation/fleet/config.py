@@ -47,6 +47,7 @@ class _FleetFile(_Options):
     ssh_config: str | None = None
     encryption: bool = True
     desk: bool = False
+    management: bool = True
 
 
 @dataclass(frozen=True, eq=False)
@@ -80,6 +81,7 @@ class Fleet:
     keys: Path
     wheelhouse: Path
     schedules: dict[int, ContactSchedule]  # of a desk replay, by id
+    management: bool  # status and commands travel over the mesh
 
     @property
     def desk(self) -> bool:
@@ -115,7 +117,8 @@ def load(path: Path) -> Fleet:
     except (WorkloadError, desk.DeskError) as error:
         raise ScenarioError(f"{file.scenario}: {line}" for line in str(error).splitlines()) from None
     keys = path.parent / (file.keys or f"{path.stem}.keys")
-    return Fleet(path, *_split_conflicts(path, devices), scenario, keys, path.parent / file.wheelhouse, schedules)
+    wheelhouse = path.parent / file.wheelhouse
+    return Fleet(path, *_split_conflicts(path, devices), scenario, keys, wheelhouse, schedules, file.management)
 
 
 def _pop_node_keys(table: object) -> dict[str, Any]:

@@ -10,7 +10,9 @@ import json
 import shutil
 import tempfile
 import zlib
+from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -73,6 +75,15 @@ def _copy(connection: Connection, source: str, target: Path, size: int) -> int:
     return offset - kept
 
 
+def management_traffic(fleet: Fleet, run: str) -> dict[int, Counter[str]]:
+    """Return the management protocol's counters in the local copies of a run, by device id."""
+    traffic: dict[int, Counter[str]] = {}
+    for path in sorted((records_folder(fleet) / run).glob(f"*/{agent.TRAFFIC.name}")):
+        with suppress(ValueError):  # an interrupted download
+            traffic[int(path.parent.name)] = Counter(json.loads(path.read_text()))
+    return traffic
+
+
 def merge(
     session: Session, run: str, out: Path, tracks: Sequence[Path], walk: int | None, start: float | None
 ) -> CollectResult:
@@ -94,7 +105,8 @@ def merge(
         scenario = fleet.scenario
         notes.append(f"the current scenario is used, because that of the run does not load: {error.problems[0]}")
     texts = {int(path.parent.name): path.read_text() for path in copies.glob("*/run.json")}
-    starts = {node: json.loads(text)["node_started"] for node, text in texts.items() if text}
+    runs = {node: json.loads(text) for node, text in texts.items() if text}
+    starts = {node: times["node_started"] for node, times in runs.items() if "node_started" in times}  # needs SSH
     out.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=".", dir=out.parent) as scratch:
         names = dict(enumerate(scenario.names))
@@ -111,6 +123,8 @@ def merge(
             notes=notes,
         )
         (new / MARKER).write_text(run)
+        if traffic := management_traffic(fleet, run):
+            (new / agent.TRAFFIC.name).write_text(json.dumps(traffic, indent=1))
         if out.exists():
             shutil.move(out, tempfile.mkdtemp(prefix="replaced-", dir=copies))
         new.rename(out)

@@ -10,16 +10,18 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
-from roamcast.emulation.fleet import FleetError, bundle, status, wheelhouse
+from roamcast.emulation.fleet import FleetError, bundle, mesh, status, wheelhouse
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent
 from roamcast.emulation.fleet.download import records_folder
+from roamcast.emulation.fleet.management.command import Run
 from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection
 from roamcast.emulation.fleet.wheelhouse import Platform
 
 LEAD = 2.0  # s until the scenario begins
 DESK_LEAD = 8.0  # on a desk, the tree must first adapt to the trace
+MESH_LEAD = 20.0  # added for a command to spread, and for the other nodes to start
 # A device on its home network leaves it for the cell. The first one creates the cell, and the others follow.
 FIRST_JOIN_DELAY = 3.0  # s
 JOIN_DELAY = 15.0  # s
@@ -63,7 +65,8 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
         outcome = f"installed for {platforms[device]}" if is_outdated else "configured"
         if connection.root:
             outcome += f" in {connection.root}; without systemd, nothing starts at boot"
-        return outcome + ("; its node was stopped for that" if state["enabled"] else "")
+        was_stopped = state["enabled"] and not connection.call(agent.state)["enabled"]
+        return outcome + ("; its node was stopped for that" if was_stopped else "")
 
     outcomes = session.each(step)
     ready = _staggered(session, lambda connection: connection.call(agent.start_radio), list(outcomes))
@@ -76,6 +79,11 @@ def start(session: Session) -> Started:
     states = session.each(lambda connection: _prepare(fleet, connection))
     ongoing = _ongoing_run(states) or _unreachable_run(fleet, states)
     run = ongoing["id"] if ongoing else f"{datetime.now():%Y%m%d-%H%M%S}"
+    mesh.supersede(session)
+    setups = {device: bundle.setup(fleet, device) for device in mesh.remote_devices(session)}
+    if setups and not ongoing:  # or the new nodes would receive the previous run's events
+        session.each(lambda connection: connection.call(agent.stop))
+        mesh.confirm(session, mesh.send(session, None, dict.fromkeys(setups)), setups)
     members = [device for device, state in states.items() if ongoing and state["run"] and state["run"]["id"] == run]
     answers = session.each(lambda connection: connection.call(agent.node_status), members)
     waiting = [device for device in states if not answers.get(device) or (states[device]["radio"] or {}).get("error")]
@@ -88,8 +96,9 @@ def start(session: Session) -> Started:
     at_home = [device for device, radio in radios.items() if radio and radio["network"] == "home"]
     checks = session.each(lambda connection: connection.call(agent.doctor), waiting)
     offsets = session.each(Connection.clock_offset, waiting)
-    lead = (DESK_LEAD if fleet.desk else LEAD) + (SWITCH_TIME if at_home else 0)
+    lead = (DESK_LEAD if fleet.desk else LEAD) + (SWITCH_TIME if at_home else 0) + (MESH_LEAD if setups else 0)
     begins = ongoing["begins"] if ongoing else time.time() + lead
+    sequence = mesh.send(session, Run(run, begins, float(fleet.scenario.run.duration)), setups) if setups else None
 
     def begin(connection: Connection) -> str:
         device = connection.device
@@ -107,6 +116,7 @@ def start(session: Session) -> Started:
         _run_file(fleet).write_text(json.dumps({"id": run, "begins": begins, "duration": fleet.scenario.run.duration}))
     begun = session.each(begin, waiting)
     outcomes = {device: begun.get(device, "already running") for device in states if device not in session.errors}
+    outcomes |= _relayed(session, sequence, list(setups), "running" if ongoing else "started")
     warnings = [
         f"{device}: {check['name']}: {check['found']}; {check['fix']}"
         for device in begun
@@ -119,7 +129,21 @@ def start(session: Session) -> Started:
 def stop(session: Session) -> dict[Device, str]:
     """Stop the nodes, also for later boots, and return each device's outcome."""
     _run_file(session.fleet).unlink(missing_ok=True)
-    return session.each(lambda connection: "stopped" if connection.call(agent.stop) else "was not running")
+    outcomes = session.each(lambda connection: "stopped" if connection.call(agent.stop) else "was not running")
+    if remote := mesh.remote_devices(session):
+        return outcomes | _relayed(session, mesh.send(session, None, dict.fromkeys(remote)), remote, "stopped")
+    mesh.supersede(session)
+    # Without systemd, nothing else would ever end the manager's process.
+    session.each(lambda connection: connection.root and connection.call(agent.stop_manager))
+    return outcomes
+
+
+def _relayed(session: Session, sequence: int | None, devices: list[Device], outcome: str) -> dict[Device, str]:
+    """Wait for a command's confirmations, and withdraw the errors of those devices. This is a session's last step."""
+    followed = mesh.confirm(session, sequence, devices)
+    for device in followed:
+        del session.errors[device]
+    return dict.fromkeys(followed, f"{outcome}, over the mesh")
 
 
 def _staggered(session: Session, step: Callable[[Connection], T], devices: list[Device]) -> dict[Device, T]:
@@ -141,7 +165,15 @@ def _configure(fleet: Fleet, connection: Connection) -> bool:
         connection.call(agent.check_radio, connection.device.radio)
     files = bundle.files(fleet, connection.device, connection.root)
     encoded = {f"{connection.root}{path}": _encode(data) for path, data in files.items()}
-    return bool(connection.call(agent.configure, encoded))
+    has_changed = bool(connection.call(agent.configure, encoded))
+    return _configure_manager(fleet, connection) or has_changed
+
+
+def _configure_manager(fleet: Fleet, connection: Connection) -> bool:
+    if not fleet.management:
+        return bool(connection.call(agent.stop_manager))
+    config = bundle.manager(fleet, connection.device, connection.root)
+    return bool(connection.call(agent.start_manager, config, mesh.timestamp()))
 
 
 def _ongoing_run(states: Mapping[Device, Mapping[str, Any]]) -> Mapping[str, Any] | None:

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import Self, TypeVar
 
-from roamcast.emulation.fleet import FleetError
+from roamcast.emulation.fleet import FleetError, Unreachable
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.ssh import Connection, PasswordSource
 
@@ -21,6 +21,7 @@ class Session:
     def __init__(self, fleet: Fleet, ask_password: PasswordSource = lambda: None) -> None:
         self.fleet = fleet
         self.errors: dict[Device, str] = {}
+        self.unreachable: set[Device] = set()  # of those, the ones without a connection
         self._connections: dict[Device, Connection] = {}
         self._ask_password = cache(ask_password)
         self._prompt_lock = threading.Lock()
@@ -46,6 +47,8 @@ class Session:
                 results[device] = future.result()
             except FleetError as error:
                 self.errors[device] = str(error)
+                if isinstance(error, Unreachable):
+                    self.unreachable.add(device)
         return results
 
     def connect(self, device: Device) -> Connection:

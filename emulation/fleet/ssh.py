@@ -19,7 +19,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from roamcast.emulation.fleet import FleetError
+from roamcast.emulation.fleet import FleetError, Unreachable
 from roamcast.emulation.fleet.config import Device
 from roamcast.emulation.fleet.device import agent
 
@@ -118,7 +118,8 @@ class Connection:
                     return dict(json.loads(reply))
             elif text.strip():
                 self._output.append(text.strip())
-        raise FleetError(self._explain_exit())
+        reason = self._explain_exit()
+        raise (Unreachable if reason.startswith("unreachable") else FleetError)(reason)
 
     def _explain_exit(self) -> str:
         output = "\n".join(self._output)

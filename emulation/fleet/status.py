@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple, Self
 
-from roamcast.emulation.fleet import FleetError, wheelhouse
+from roamcast.emulation.fleet import FleetError, mesh, wheelhouse
 from roamcast.emulation.fleet.config import Device, Fleet
 from roamcast.emulation.fleet.device import agent
 from roamcast.emulation.fleet.session import Session
@@ -18,6 +20,7 @@ from roamcast.node.host.contacts import beacon_interval
 POLL_INTERVAL = 1.0  # s
 RECONNECT_DELAY = 5.0  # s
 DISCOVERY = 10  # beacon intervals in which a new node finds its neighbors
+SSH_SILENCE = 3.0  # s after which the mesh is asked; SSH itself takes much longer to notice a pulled cable
 
 
 class DeviceStatus(NamedTuple):
@@ -29,6 +32,8 @@ class DeviceStatus(NamedTuple):
     run: str | None = None
     time: float | None = None  # s of the scenario
     free: int | None = None  # bytes on the card
+    age: float | None = None  # s since these values were read
+    hops: int | None = None  # from the gateway, if they came over the mesh; `node` is then a `NodeSummary.status`
 
 
 def version_error(state: Mapping[str, Any]) -> str | None:
@@ -52,14 +57,48 @@ def query(connection: Connection, check_services: bool = True) -> DeviceStatus:
     if not error and state["enabled"] and (check_services or not node):
         error = connection.call(agent.failed_service) or (None if node else "the node does not answer yet")
     return DeviceStatus(
-        connection.device, node, error, state["run"] and state["run"]["id"], state["time"], state["free"]
+        connection.device, node, error, state["run"] and state["run"]["id"], state["time"], state["free"], age=0.0
     )
+
+
+def _from_mesh(fleet: Fleet, device: Device, relayed: mesh.Relayed) -> DeviceStatus:
+    report = relayed.report
+    free = report.free * 10**6
+    error = agent.describe_full_card(free) if free < agent.MIN_FREE else report.error
+    node = report.node.status() if report.node else None
+    status = DeviceStatus(device, node, error, report.run, report.time, free, hops=relayed.hops)
+    return _aged(fleet, status, relayed.polled_at)
+
+
+def _aged(fleet: Fleet, status: DeviceStatus, read_at: float) -> DeviceStatus:
+    status = status._replace(age=round(time.monotonic() - read_at, 1))
+    return status._replace(error=_out_of_reach(fleet)) if is_stale(fleet, status) else status
+
+
+def _out_of_reach(fleet: Fleet) -> str:
+    if fleet.management:
+        return "unreachable by SSH and over the mesh; it is out of range or off, or its radio is down"
+    return "unreachable by SSH"
+
+
+def is_stale(fleet: Fleet, status: DeviceStatus) -> bool:
+    """Return whether a status has only the last known values of a device that is now out of reach."""
+    return (status.age or 0.0) > mesh.max_age(fleet)
 
 
 def query_all(session: Session) -> list[DeviceStatus]:
     """Return the state of every device, and add their errors to the session."""
     found = session.each(query)
-    splits = split_cells(found.values())
+    if remote := mesh.remote_devices(session):
+        reports = mesh.gather(session, remote)
+        found = session.each(query)  # again, because the wait may have been long
+        for device in remote:
+            if device in reports:
+                found[device] = _from_mesh(session.fleet, device, reports[device])
+                del session.errors[device]
+            else:
+                session.errors[device] += "; it does not answer over the mesh either"
+    splits = split_cells(status for status in found.values() if not is_stale(session.fleet, status))
     for device, status in found.items():
         if error := status.error or splits.get(device) or radio_error(status, session.fleet):
             session.errors[device] = error
@@ -108,10 +147,13 @@ class Monitor:
     def __init__(self, fleet: Fleet, ask_password: PasswordSource = prompt_for_password) -> None:
         self._session = Session(fleet, ask_password)
         self._closed = threading.Event()
-        self._latest = {device: DeviceStatus(device, error="connecting") for device in fleet.devices}
+        self._errors = dict.fromkeys(fleet.devices, "connecting")  # of SSH
+        self._direct: dict[Device, tuple[DeviceStatus, float]] = {}  # with the monotonic time
+        self._relayed: dict[Device, dict[int, mesh.Relayed]] = {device: {} for device in fleet.devices}  # by gateway
+        self._began = time.monotonic()
 
     def __enter__(self) -> Self:
-        for device in self._latest:
+        for device in self._session.fleet.devices:
             threading.Thread(target=self._poll, args=(device,), daemon=True).start()
         return self
 
@@ -121,16 +163,33 @@ class Monitor:
 
     def latest(self) -> list[DeviceStatus]:
         """Return the most recent state of every device, without waiting."""
-        return list(self._latest.values())
+        relayed = mesh.newest(self._relayed.values())
+        return [self._newest(device, relayed.get(device.id)) for device in self._session.fleet.devices]
+
+    def _newest(self, device: Device, relayed: mesh.Relayed | None) -> DeviceStatus:
+        fleet = self._session.fleet
+        direct = self._direct.get(device)
+        if relayed and (direct is None or relayed.polled_at > direct[1] + SSH_SILENCE):
+            return _from_mesh(fleet, device, relayed)
+        return _aged(fleet, *direct) if direct else DeviceStatus(device, error=self._errors[device])
+
+    def _needs_mesh(self) -> bool:
+        fleet = self._session.fleet
+        oldest = min(self._direct[device][1] if device in self._direct else self._began for device in fleet.devices)
+        return fleet.management and time.monotonic() > oldest + SSH_SILENCE
 
     def _poll(self, device: Device) -> None:
         delay = 0.0
         while not self._closed.wait(delay):
             try:
-                self._latest[device] = query(self._session.connect(device), False)
+                connection = self._session.connect(device)
+                self._direct[device] = query(connection, False), time.monotonic()
+                if self._needs_mesh():
+                    with suppress(FleetError):  # its manager is not running
+                        self._relayed[device] = self._relayed[device] | mesh.fetch(connection)
                 delay = POLL_INTERVAL
             except FleetError as error:
-                self._latest[device] = DeviceStatus(device, error=str(error))
+                self._errors[device] = str(error)
                 delay = RECONNECT_DELAY
                 self._session.disconnect(device)
         self._session.disconnect(device)

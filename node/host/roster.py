@@ -46,7 +46,7 @@ def read(node: NodeId, key: Path, roster: Path) -> SigningKeys:
     Raises KeyFileError, also if the roster lacks this node's key, and PluginError if `cryptography` is not installed.
     """
     signing.require_library()
-    found = SigningKeys(_read_private_key(key), _parse_roster(roster, _read_text(roster, 0o644)))
+    found = SigningKeys(read_private_key(key), _parse_roster(roster, _read_text(roster, 0o644)))
     if signing.public_key(found.private) not in found.keys_of(node):
         raise KeyFileError(
             f"{roster}: found no line for node {node} with the key of {key}; add it with "
@@ -66,7 +66,7 @@ def enroll(node: NodeId, key: Path, roster: Path) -> tuple[bool, int]:
     new = not os.path.lexists(key)
     text = _read_text(roster, 0o644) if os.path.lexists(roster) else _ROSTER_HEAD
     before = _parse_roster(roster, text).get(node, ())
-    private = _generate_key(before) if new else _read_private_key(key)
+    private = _generate_key(before) if new else read_private_key(key)
     public = signing.public_key(private)
     if public in before:
         return False, len(before)
@@ -98,7 +98,8 @@ def _lines(text: str) -> list[tuple[int, str]]:
     return [(number, line) for number, line in enumerate(lines, 1) if line]
 
 
-def _read_private_key(path: Path) -> bytes:
+def read_private_key(path: Path) -> bytes:
+    """Return the key in a signing key's file. Raises KeyFileError."""
     lines = _lines(_read_text(path, 0o600))
     if len(lines) != 1 or not (found := _KEY.fullmatch(lines[0][1])):
         raise KeyFileError(f"{path}: not a signing key; {_ADVICE}")

@@ -88,6 +88,7 @@ class Device:
     """One container. `root` is its SD card, which survives a power cut."""
 
     def __init__(self, bed: Bed, number: int) -> None:
+        self._bed = bed
         self.number = number
         self.host = f"roam-{number}.local"
         self.root = bed.folder / "devices" / str(number)
@@ -157,7 +158,7 @@ class Device:
 
     def start_gps(self, elapsed: float) -> None:
         """Feed gpsd with the rest of the walk."""
-        places = (walk_position(self.number, elapsed + second) for second in range(1800))
+        places = (self._bed.position(self.number, elapsed + second) for second in range(1800))
         gpsd.write_nmea(
             self.root / "etc/track.nmea", [(48 + y / 111_190, 11 + x / 74_625) for x, y in places], time.time()
         )
@@ -175,6 +176,8 @@ class Bed(ExitStack):
         self.namespace = f"roamcast-{os.getpid()}-{os.urandom(2).hex()}"
         self.environment = MACOS_ENVIRONMENT | {"PATH": f"{self.folder}/ssh:{os.environ['PATH']}"}
         self.air = bytearray()  # the first 50 MB of frames
+        self.position = walk_position
+        self.on_frame = lambda sender, frame: None
         self._walk_began: float | None = None
         self._taps: list[int] = []
         try:
@@ -201,6 +204,10 @@ class Bed(ExitStack):
 
     def cable(self, number: int, plugged: bool) -> None:
         self._ip(self.namespace, f"link set port{number} {'up' if plugged else 'down'}", "neigh flush all")
+
+    def inject(self, number: int, frame: bytes) -> None:
+        """Make a device's radio receive an Ethernet frame."""
+        os.write(self._taps[number], frame)
 
     def begin_walk(self) -> None:
         self._walk_began = time.monotonic()
@@ -262,9 +269,10 @@ class Bed(ExitStack):
     def _forward_frames(self, closed: threading.Event) -> None:
         while not closed.is_set():
             ready = select.select(self._taps, [], [], 0.2)[0]
-            places = {tap: walk_position(n, self.elapsed()) for n, tap in enumerate(self._taps)}
+            places = {tap: self.position(n, self.elapsed()) for n, tap in enumerate(self._taps)}
             for sender in ready:
                 frame = os.read(sender, 65536)
+                self.on_frame(self._taps.index(sender), frame)
                 if len(self.air) < 50e6:
                     self.air += frame
                 for tap, device in zip(self._taps, self.devices, strict=True):

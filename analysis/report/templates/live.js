@@ -33,11 +33,14 @@
   function fillTable() {
     const neighbors = data.hosts.map(() => 0);
     for (let k = 0; k < data.radio.length; k += 4) for (const end of data.radio.slice(k, k + 2)) neighbors[end]++;
+    $("age").hidden = data.hosts.every((host) => host.age === null);
     data.hosts.forEach((host, k) => {
+      const age = host.age === null ? null : `${Math.round(host.age)} s`;
       const row = $("hosts").rows[k] ?? $("hosts").insertRow();
-      [host.name, neighbors[k], data.names[host.parent], host.published, host.delivered, host.state].forEach(
+      [host.name, neighbors[k], data.names[host.parent], host.published, host.delivered, age, host.state].forEach(
         (value, column) => ((row.cells[column] ?? row.insertCell()).textContent = value?.toLocaleString("en") ?? "–"),
       );
+      row.cells[$("age").cellIndex].hidden = $("age").hidden;
       row.lastChild.className = `text state ${host.state === "up" ? "good" : "warn"}`;
     });
   }

@@ -152,7 +152,7 @@ def _status(args: Arguments, session: Session) -> None:
         for item in statuses:
             print(json.dumps({"id": item.device.id, **item._asdict(), "device": item.device.host}))
         return
-    header = "id device state time neighbors parent published delivered position free".split()
+    header = "id device state time neighbors parent published delivered position free via age".split()
     rows = [header, *([str(_cells(item, session.fleet).get(name, "-")) for name in header] for item in statuses)]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
@@ -163,6 +163,9 @@ def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
     is_over = (status.time or 0) >= fleet.scenario.run.duration
     state = "error" if status.error else "stopped" if not status.node else "finished" if is_over else "running"
     cells: dict[str, object] = {"id": status.device.id, "device": status.device.host, "state": state}
+    if status.age is not None:
+        via = "ssh" if status.hops is None else f"{status.hops} hop{'s' * (status.hops > 1)}"
+        cells |= {"via": via, "age": f"{status.age:.0f} s"}
     if status.free is not None:
         cells["free"] = f"{status.free / 1e6:,.0f} MB"
     if node := status.node:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from collections import Counter
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -131,6 +132,11 @@ def from_devices(args: Arguments, session: Session) -> int:
         raise UserError(
             f"cannot store the records on this machine ({error}); fix that, and repeat the command"
         ) from None
+    if total := sum(download.management_traffic(session.fleet, chosen).values(), Counter[str]()):
+        print(
+            f"Management traffic, not counted in the results: {total['status_bytes'] / 1e3:,.1f} kB of status, "
+            f"{total['command_bytes'] / 1e3:,.1f} kB of commands"
+        )
     return _report(args, result)
 
 

@@ -54,11 +54,16 @@ CURRENT_RUN = ROOT / "var/lib/roamcast/current"  # links to a run
 CONTROL = ROOT / "run/roamcast/control.sock"
 RADIO_STATE = ROOT / "run/roamcast-radio/state.json"
 RADIO_UNIT = "roamcast-radio.service"  # also runs between runs
+MANAGER_UNIT = "roamcast-manager.service"
+MANAGER_FILE = CONFIG / "manager.json"
+MANAGER_SOCKET = ROOT / "run/roamcast-manager/control.sock"
+SEQUENCE = CONFIG / "sequence"  # the number of the latest command
+TRAFFIC = CURRENT_RUN / "management.json"
 UNITS = ROOT / "etc/systemd/system"
 ENABLED = UNITS / "multi-user.target.wants"
 JOURNAL_CONFIG = ROOT / "etc/systemd/journald.conf.d/roamcast.conf"
 RUN_ID = re.compile(r"\d{8}-\d{6}")
-RUN_FILES = re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|run\.json")
+RUN_FILES = re.compile(r"\d+\.jsonl(\.\d+)?|scenario\.toml|(run|management)\.json")
 USER = "roamcast"
 GROUP = "netdev"
 LOGIN_UID, LOGIN_GID = (int(os.environ.get(name, 0)) for name in ("SUDO_UID", "SUDO_GID"))  # used without systemd
@@ -69,6 +74,7 @@ CHUNK = 1 << 20  # bytes
 # Proves that the wheels fit, and caches the bytecode, which the services may not write.
 _IMPORTS = (
     "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, roamcast.node.host.startup, "
+    "roamcast.emulation.fleet.device.manager, "
     "roamcast.emulation.fleet.device.radio, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
 )
 
@@ -139,6 +145,7 @@ def install(release: str, wheels: list[str]) -> None:
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)
         raise
+    stop_manager()
     stop()
     _link(SOFTWARE, folder)
     _link(COMMAND, SOFTWARE / "bin/roamcast")
@@ -263,6 +270,63 @@ def stop() -> bool:
     return bool(units)
 
 
+def start_manager(config: dict[str, Any], now: int) -> bool:
+    """Run the manager with the configuration of `bundle.manager`, and return whether that is new.
+
+    `now` is as in `advance_sequence`, so that a rewritten card accepts no earlier command.
+    """
+    text = json.dumps(config).encode()
+    if is_new := not MANAGER_FILE.exists() or MANAGER_FILE.read_bytes() != text:
+        stop_manager()
+        advance_sequence(now)
+        if HAS_SYSTEMD:
+            _write(UNITS / MANAGER_UNIT, config["unit"].encode())
+            _run("systemctl", "enable", MANAGER_UNIT)
+            _sync(ENABLED)
+        _write(MANAGER_FILE, text)
+    if HAS_SYSTEMD:
+        _run("systemctl", "start", "--no-block", MANAGER_UNIT)
+    elif not (ROOT / f"{MANAGER_UNIT}.pid").exists() or not _running_pid(MANAGER_UNIT):
+        _spawn(MANAGER_UNIT, config["command"], as_root=True)
+    return is_new
+
+
+def stop_manager() -> bool:
+    """Stop the manager, also for later boots. Return whether there was one."""
+    if not MANAGER_FILE.exists():
+        return False
+    if HAS_SYSTEMD:
+        _run("systemctl", "disable", "--now", "--no-reload", MANAGER_UNIT)
+    elif (ROOT / f"{MANAGER_UNIT}.pid").exists():
+        _terminate(MANAGER_UNIT)
+    MANAGER_FILE.unlink()
+    return True
+
+
+def ask_manager(request: dict[str, Any], patience: float) -> Any:
+    """Return the manager's reply, after waiting up to `patience` s for the manager to start."""
+    deadline = time.monotonic() + patience
+    while True:
+        with suppress(OSError, ValueError), socket.socket(socket.AF_UNIX) as manager:
+            manager.settimeout(30)
+            manager.connect(str(MANAGER_SOCKET))
+            manager.sendall(json.dumps(request).encode())
+            manager.shutdown(socket.SHUT_WR)
+            with manager.makefile("rb") as reply:
+                return json.load(reply)
+        if not MANAGER_FILE.exists() or time.monotonic() > deadline:
+            raise AgentError(f"{MANAGER_UNIT} does not answer; `roamcast fleet start` starts it")
+        time.sleep(0.5)
+
+
+def advance_sequence(now: int) -> int:
+    """Supersede all commands so far, and return the new sequence number. `now` is the laptop's Unix time in ms."""
+    with suppress(FileNotFoundError, ValueError):
+        now = max(now, int(SEQUENCE.read_text()) + 1)
+    _write(SEQUENCE, b"%d" % now)
+    return now
+
+
 def node_status() -> dict[str, Any] | None:
     """Return the node's status (docs/reference/control-protocol.md), or None if the node does not answer."""
     with suppress(OSError, ValueError, KeyError), socket.socket(socket.AF_UNIX) as control:
@@ -331,7 +395,7 @@ def _radio_state() -> dict[str, Any] | None:
     return None
 
 
-def _spawn(unit: str, command: list[str]) -> None:
+def _spawn(unit: str, command: list[str], as_root: bool = False) -> None:
     """Start a service without systemd. Its pid file stays locked for as long as the process lives."""
     with (ROOT / f"{unit}.pid").open("w") as pid_file, (ROOT / f"{unit}.log").open("w") as log:
         fcntl.flock(pid_file, fcntl.LOCK_EX)
@@ -342,7 +406,7 @@ def _spawn(unit: str, command: list[str]) -> None:
             stderr=log,
             pass_fds=[pid_file.fileno()],
             env=dict(os.environ, ROAMCAST_DEVICE_ROOT=str(ROOT), XDG_STATE_HOME=str(ROOT / "var/lib")),
-            user=LOGIN_UID,
+            user=0 if as_root else LOGIN_UID,
             group=LOGIN_GID,
             extra_groups=[] if LOGIN_UID else None,
             start_new_session=True,
@@ -371,7 +435,7 @@ def _terminate(unit: str) -> None:
 
 def _enabled_units() -> list[str]:
     paths = ENABLED.glob("roamcast*.service") if HAS_SYSTEMD else ROOT.glob("*.pid")
-    names = (path.name.removesuffix(".pid") for path in paths if path.name != RADIO_UNIT)
+    names = {path.name.removesuffix(".pid") for path in paths} - {RADIO_UNIT, MANAGER_UNIT}
     return sorted(names, key=len)  # the node comes first
 
 

@@ -82,7 +82,7 @@ def test_a_fleet_is_drawn_before_and_after_its_first_fixes(browser, tmp_path):
         reports[1:4] = device(1, [0, 2], 0, north=0), device(2, [0, 1], 0, north=50), device(3, [], north=200)
         wait(browser, "text('place').includes('48.00000° N') && text('count-partitions') == 2")
         assert not browser.execute_script("return stroked.has(player.theme.good)")
-        reports[3].status["counters"]["delivered"] += 5
+        reports[3].status["counters"]["delivered_remote"] += 5
         wait(browser, "stroked.has(player.theme.good) && text('status').includes('5 delivered')")
         browser.save_screenshot(tmp_path / "located.png")
     wait(browser, "!document.getElementById('offline').hidden")

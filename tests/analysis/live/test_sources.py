@@ -63,6 +63,14 @@ def test_a_device_that_stops_answering_keeps_its_place_and_the_links_that_others
     assert after["hosts"][1]["state"] == "heard by its neighbors; no route to host"
 
 
+def test_a_device_out_of_reach_shows_its_last_position_with_the_age_but_not_its_old_links():
+    reports = [device(3, [], north=0), device(7, [3], parent=3, north=80)._replace(age=41.0, stale=True)]
+    data = LiveMap("walk", FleetView(lambda: reports).snapshot, False).data()
+    assert math.dist(*data["waypoints"]) == pytest.approx(800, abs=2)
+    assert data["names"] == ["roam-3", "roam-7 (41 s ago)"]
+    assert data["radio"] == data["tree"] == []
+
+
 def test_the_layout_stretches_a_chain_and_keeps_hosts_apart():
     chain = stress_layout(5, [(0, 3), (1, 3), (1, 4), (2, 4)])
     assert math.dist(chain[0], chain[2]) > 3.5

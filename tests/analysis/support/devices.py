@@ -15,6 +15,6 @@ def device(node: int, neighbors: list[int], parent: int | None = None, north: fl
         "children": [],
         "mode": "tree",
         "repairing": False,
-        "counters": {"published": 0, "delivered": 0},
+        "counters": {"published": 0, "delivered_remote": 0},
     }
     return DeviceReport(node, f"roam-{node}", status)

@@ -191,6 +191,20 @@ def test_plain_sshd_in_namespaces_that_share_a_file_system(bed):
     assert len(list(bed.folder.glob("plain/nodes/*.jsonl"))) == 2
 
 
+def test_a_device_without_its_cable_starts_and_reports_over_the_mesh(bed):
+    assert fleet(bed, "deploy").returncode == 0
+    bed.cable(1, False)
+    try:
+        with edited(bed.folder / "walk.toml", "[run]", 'node.strategy = "mpl"\n[run]'):
+            assert f"{FAULTY}: started, over the mesh" in fleet(bed, "start").stdout
+        first, second = map(json.loads, fleet(bed, "status", "--json").stdout.splitlines())
+    finally:
+        bed.cable(1, True)
+    assert (second["run"], second["hops"], second["node"]["node"]) == (first["run"], 1, 1)
+    assert second["node"]["interfaces"] == first["node"]["interfaces"]
+    assert '"mpl"' in bed.devices[1].shell(f"cat {agent.NODE_FILE}")
+
+
 def test_serve_shows_the_fleet(bed, monkeypatch):
     assert fleet(bed, "start").returncode == 0
     monkeypatch.setitem(ENVIRONMENT, "PATH", bed.environment["PATH"])

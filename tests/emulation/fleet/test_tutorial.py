@@ -48,10 +48,11 @@ def test_from_fresh_devices_to_an_analysed_walk(tmp_path, monkeypatch, container
         assert laptop(status).count("running") == 8
         walk(bed)
         bed.cable(UNREACHABLE, False)
-        assert laptop(stop, unreachable=True).count("stopped") == 7
+        assert laptop(stop).count("stopped") == 8
+        assert f"(id {UNREACHABLE}): stopped, over the mesh" in printed[-1]
         assert "7 nodes" in laptop([*collect, "--no-analysis"], unreachable=True)
         bed.cable(UNREACHABLE, True)
-        assert laptop(stop).count("stopped") == 1
+        assert laptop(stop).count("was not running") == 8
 
         cards = {path: path.read_bytes() for path in tmp_path.glob("devices/*/var/lib/roamcast/runs/*/*")}
         monkeypatch.setenv("PATH", bed.environment["PATH"])
