@@ -18,7 +18,6 @@ from tests.bench.papers.pages import PAGES, Page, restrict
 
 @pytest.mark.parametrize("name", PAPERS)
 def test_a_page_names_existing_panels_and_all_its_figures(name):
-    figures = set()
     page = PAGES[name]
     panels = restrict(papers.load(name), page).panels
     assert all(panel.sweep[1] for panel in panels)
@@ -26,8 +25,7 @@ def test_a_page_names_existing_panels_and_all_its_figures(name):
     assert set(page.figures) <= {panel.name for panel in panels if panel.drawn}
     for parameter, values in page.points.items():
         assert set(values) == {x for panel in panels if panel.sweep[0] == parameter for x in panel.sweep[1]}
-    figures.update(page.figures)
-    assert figures == {path.stem for path in ROOT.glob(f"docs/results/figures/{name}/*.svg")}
+    assert set(page.figures) == {path.stem for path in ROOT.glob(f"docs/results/figures/{name}/*.svg")}
 
 
 @pytest.mark.parametrize("name", PAPERS)
