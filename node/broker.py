@@ -6,7 +6,7 @@ so a callback must not re-enter the broker.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -20,7 +20,7 @@ from roamcast.node.core import OPTIMIZERS, RoutingCore
 from roamcast.node.environment import Environment
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.faults import Injection, Injector
-from roamcast.node.filters import Attributes, Filter
+from roamcast.node.filters import Attributes, Filter, Index
 from roamcast.node.interfaces import (
     Digest,
     HopHandlers,
@@ -46,6 +46,7 @@ from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.overlay.tree import Tree, TreeClass
 from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
+from roamcast.node.routing.catch_up import CatchUp
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.outages import Outages
 from roamcast.node.routing.overhearing import Overhearing
@@ -137,9 +138,13 @@ class Broker:
             endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.signatures
         )
         self.overhearing = self._create_overhearing(core.seen)
+        self.catch_up = CatchUp(endpoint, self.links, self.routing, self._subscriptions)
+        self.sessions.on_catch_up = self._catch_up
 
         self._injector: Injector | None = None
-        core.add(self.settings_check, self.sessions, self.outages, self.optimizer, self.make_before_break)
+        core.add(
+            self.settings_check, self.sessions, self.outages, self.catch_up, self.optimizer, self.make_before_break
+        )
         self._register_handlers()
         if config.carry != "none":
             self._require_carrier()
@@ -253,7 +258,7 @@ class Broker:
 
     def _renew_leases(self) -> None:
         self.clients.advertising.refresh()
-        self.routing.refresh(self.clients.subscriptions() + self.sessions.subscriptions())
+        self.routing.refresh(self._subscriptions())
 
     def stop(self) -> None:
         """Shut down and reset all links, so that neighbors repair at once. The world must run no timer afterwards."""
@@ -329,8 +334,13 @@ class Broker:
         if self.carrier is not None:
             self.carrier.retained.remove_client(client)
 
-    def subscribe(self, client: str, subscription: Filter | str) -> Filter:
-        parsed = self.clients.subscribe(client, subscription)
+    def resume(self, client: str, received: Collection[str]) -> None:
+        self.clients.resume(client, received)
+
+    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
+        parsed = self.clients.subscribe(client, subscription, since)
+        if since:
+            self._catch_up(client, [parsed], self.endpoint.env.now() - since / self.config.time_scale)
         self._subscribed(client, [parsed])
         return parsed
 
@@ -353,6 +363,9 @@ class Broker:
         """Return whether the node is a two-way neighbor or an attached device."""
         session = self.sessions.by_device.get(node)
         return node in self.neighbors.two_way or (session is not None and session.link is not None)
+
+    def _subscriptions(self) -> list[tuple[str, Filter]]:
+        return self.clients.subscriptions() + self.sessions.subscriptions()
 
     def _is_idle(self) -> bool:
         """Return whether no protocol needs to learn quickly of new and broken links."""
@@ -438,7 +451,8 @@ class Broker:
         if subscribed_by is not None and not self.clients.was_subscribed(client, event.attributes, subscribed_by):
             self.clients.report_tombstone(client, event)
             return False
-        if self.overhearing and self.overhearing.was_delivered(event, published_at) and not options_of(event).key:
+        was_overheard = self.overhearing is not None and self.overhearing.was_delivered(event, published_at)
+        if was_overheard and not options_of(event).key and not self.clients.has_resumed(client):
             return False
         self.clients.deliver(client, untagged(event), recovered=published_at is not None)
         return True
@@ -459,6 +473,26 @@ class Broker:
         for client in self.clients.subscribers(event.attributes, published_at):
             if self._is_due(client, event, published_at):
                 self.clients.deliver(client, event, recovered=True)
+
+    def _catch_up(self, client: str, filters: list[Filter], since: float) -> None:
+        """Get a client or device the events published from `since` (s) on, from this node's store and the others'."""
+        self.catch_up.request(filters, since)
+        self.env.call_later(0.0, partial(self._deliver_stored, client, filters, since))  # after the client's reply
+
+    def _deliver_stored(self, client: str, filters: list[Filter], since: float) -> None:
+        index = Index()
+        for subscription in filters:
+            index.add(subscription, client)
+        session = self.sessions.hops.get(client)
+        self.store.check_complete(max(since, self.endpoint.env.now() - self.config.replay_window))
+        for entry in self.store.added_since(since):
+            options = options_of(entry.event)
+            if entry.published_at < since or options.is_value or not index.match(entry.event.attributes):
+                continue
+            if session is None or options.key:
+                self.deliver(client, entry.event, entry.published_at)
+            else:
+                session.deliver_stored(untagged(entry.event), entry.published_at)
 
     # ---- lifetimes, carried events and retained values -------------------------------------------------------------
     def _observe(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
@@ -481,6 +515,8 @@ class Broker:
         lifetime = self.store.lifetime(event)
         if lifetime and published_at is not None and published_at + lifetime < self.endpoint.env.now():
             return False
+        if self.clients.has_resumed(client) and not options_of(event).key:
+            return True
         # A device has its own duplicate filter.
         return self.carrier is None or self.carrier.admit(
             client if client in self.clients else None, event, published_at

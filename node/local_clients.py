@@ -6,6 +6,7 @@ client needs its own queue.
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from textwrap import shorten
@@ -25,8 +26,9 @@ from roamcast.node.filters import (
 )
 from roamcast.node.interfaces import PUBLISHERS, Advertiser, FilterObserver, LocalNode, Router
 from roamcast.node.location.locator import Locator
+from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.types import DEVICE_PREFIX, EventId
-from roamcast.node.wire.events import AnyEvent, id_text, record_fields, untagged
+from roamcast.node.wire.events import AnyEvent, id_text, key_of, record_fields, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, options_of
 
 MAX_SEQUENCE = 2**32 - 1
@@ -40,6 +42,20 @@ Deliver = Callable[[wire.Event], object]  # returns False if the client's queue 
 
 class RequestError(ValueError):
     """A client's request was refused. The message gives the reason and a remedy."""
+
+
+class _Receipts:
+    """The events that a resumed client has: the ids from before its restart, and all deliveries since."""
+
+    def __init__(self, earlier: Collection[str], delivered: SeenEvents) -> None:
+        self._earlier = frozenset(earlier)
+        self._delivered = delivered
+
+    def add_if_new(self, event: wire.Event, recovered: bool) -> bool:
+        if options_of(event).is_value:  # a restarted program needs the current state again
+            return True
+        published_at = -math.inf if recovered else None  # a stored event below the window may be a repeat
+        return id_text(event) not in self._earlier and self._delivered.add_if_new(*key_of(event), published_at)
 
 
 class LocalClients:
@@ -72,6 +88,7 @@ class LocalClients:
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
         self._tombstone_watchers: dict[str, Deliver] = {}
+        self._receipts: dict[str, _Receipts] = {}
         self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
 
     def __contains__(self, client: str) -> bool:
@@ -105,9 +122,27 @@ class LocalClients:
             self.unadvertise(client, advertisement)
         del self._filters[client], self._callbacks[client], self._time_index[client]
         self._tombstone_watchers.pop(client, None)
+        self._receipts.pop(client, None)
 
-    def subscribe(self, client: str, subscription: Filter | str) -> Filter:
-        """Add a subscription unless the client has it already. Return the parsed filter."""
+    def resume(self, client: str, received: Collection[str]) -> None:
+        """Let a client catch up. The events with the `received` ids are not delivered again, except retained values."""
+        if self._subscriptions_of(client) or self.has_resumed(client):
+            raise RequestError(
+                "found resume after a subscription or another resume; send it once, as the first request"
+            )
+        self._receipts[client] = _Receipts(received, SeenEvents(self._env.now))
+
+    def has_resumed(self, client: str) -> bool:
+        """Return whether the client catches up, and so has a duplicate filter of its own."""
+        return client in self._receipts
+
+    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
+        """Add a subscription unless the client has it already. Return the parsed filter.
+
+        The subscription counts as made `since` real seconds ago. That requires `resume`.
+        """
+        if since and not self.has_resumed(client):
+            raise RequestError("since: found a client that has not resumed; send resume first")
         if isinstance(subscription, str):
             subscription = parse(subscription)
         filters = self._subscriptions_of(client)
@@ -120,14 +155,15 @@ class LocalClients:
             self._raise_limit("client_filters", f"{unit} of all clients", limit)
         self._quota.add(subscription)
         filters[subscription.hash] = subscription
-        self._subscribed_at[client, subscription.hash] = now = self._env.now()
-        self._time_index[client].add(subscription, now)
+        self._subscribed_at[client, subscription.hash] = start = self._env.now() - since / self._time_scale
+        self._time_index[client].add(subscription, start)
         self._env.record(
             "subscribed",
             client=client,
             filter=str(subscription),
             hash=subscription.hash.hex(),
             constraints=subscription.as_record(),
+            **({"since": round(float(since), 6)} if since else {}),
         )
         self._routing.subscribe(client, subscription)
         return subscription
@@ -254,6 +290,8 @@ class LocalClients:
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Pass an event to the client's callback and record the outcome, unless this node is outside its area."""
         if not self.locator.is_addressed(event.attributes):
+            return
+        if client in self._receipts and not self._receipts[client].add_if_new(event, recovered):
             return
         if self._callbacks[client][recovered](event) is False:
             self._env.record("undelivered", client=client, **record_fields(event))

@@ -217,7 +217,7 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
     counts = totals.counts
     publications = len(event.records("published"))
     counts["repeats_after_restart"] += totals.safety.check_repeats(
-        event, state.uptime, event.id in state.retained_until
+        event, state.uptime, event.id in state.retained_until, subscribers
     )
     totals.safety.check_publication(event, state.publications)
     if subscribers is not None:

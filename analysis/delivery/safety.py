@@ -14,6 +14,7 @@ from typing import NamedTuple
 from roamcast.analysis.delivery.areas import PositionIndex
 from roamcast.analysis.delivery.event import Client, Event, PublishedEvent
 from roamcast.analysis.delivery.expected import Subscribers, UptimeIndex
+from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 
 MAX_EXAMPLES = 5
 PROPERTIES = {
@@ -57,17 +58,23 @@ class SafetyLog:
         self.counts: Counter[str] = Counter()  # violating deliveries, by property
         self._examples: dict[str, list[_Example]] = {name: [] for name in PROPERTIES}
 
-    def check_repeats(self, event: Event, uptime: UptimeIndex, retained: bool = False) -> int:
+    def check_repeats(
+        self, event: Event, uptime: UptimeIndex, retained: bool = False, subscribers: Subscribers | None = None
+    ) -> int:
         """Check (a). Return the number of repeats that followed a restart of the subscriber's host.
 
-        A `retained` value is meant to reach each incarnation.
+        A `retained` value is meant to reach each incarnation. A program that catches up asks again for the events
+        that its previous connection left unread, although the node has recorded them as delivered.
         """
         after_restart = 0
         for client, deliveries in event.deliveries.items():
             if len(deliveries) > 1:
                 times = [t for t, _, _ in deliveries]
-                restarts = sum(uptime.restarted(client[0], *pair) for pair in pairwise(times))
-                if repeats := len(times) - 1 - (restarts if retained else 0):
+                pairs = list(pairwise(times))
+                if client[1].startswith(RESUMING_CLIENT_PREFIX):
+                    pairs = [pair for pair in pairs if subscribers and subscribers.is_subscribed(client, *pair)]
+                restarts = sum(uptime.restarted(client[0], *pair) for pair in pairs)
+                if repeats := len(pairs) - (restarts if retained else 0):
                     self._add("twice", [(times[-1], client, event.id)], repeats)
                 after_restart += 0 if retained else restarts
         return after_restart

@@ -103,10 +103,11 @@ def delivery_facts(row: Mapping[str, Any], radio_known: bool) -> Delivered:
     )
 
 
-def all_pairs(classes: pd.DataFrame) -> AllPairs:
+def all_pairs(classes: pd.DataFrame, radio_known: bool) -> AllPairs:
     """Count the remote pairs in `Breakdown.classes`, whether or not the subscriber's host stayed up."""
     remote = classes[classes["class"].isin(["counted", "node_down"])]
-    return AllPairs(int(remote["expected"].sum()), int(remote["delivered"].sum()))
+    reachable = int(remote["reachable"].sum()) if radio_known else math.nan
+    return AllPairs(int(remote["expected"].sum()), int(remote["delivered"].sum()), reachable)
 
 
 def bin_width(window: tuple[float, float]) -> float:

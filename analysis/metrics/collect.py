@@ -29,7 +29,7 @@ def _delivery(result: RunResult) -> Iterator[object]:
         aggregate.class_totals(classes, name) for name in ("counted", "local", "node_down", "local_down")
     )
     yield aggregate.delivery_facts(counted, result.run.radio_known)
-    yield aggregate.all_pairs(classes)
+    yield aggregate.all_pairs(classes, result.run.radio_known)
     yield result.breakdown.flows
     yield facts.Excluded(
         local_expected=local["expected"],

@@ -52,6 +52,7 @@ class AllPairs(NamedTuple):
 
     pairs: int
     delivered: int  # in time
+    reachable: float  # within the physical bound; NaN if the radio links are unknown
 
 
 class Churn(NamedTuple):

@@ -142,7 +142,7 @@ class MetricsCollector:
         sent, cost = self._overhead(totals, skip_warm_up=False)
         facts: list[object] = [
             aggregate.delivery_facts(aggregate.class_totals(classes, "counted"), radio_known=True),
-            aggregate.all_pairs(classes),
+            aggregate.all_pairs(classes, radio_known=True),
             flows.flow_facts(flows.samples(outcomes), self._window, self._run.grace),
             measure_churn(
                 self._intervals.uptime,

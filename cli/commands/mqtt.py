@@ -30,6 +30,7 @@ class Arguments(NodeArguments):
     key: Path | None
     username: str | None
     password_file: Path | None
+    catch_up: Path | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -58,6 +59,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--cafile", type=Path, metavar="FILE", help="use TLS, and trust only these CA certificates")
     parser.add_argument("--cert", type=Path, metavar="FILE", help="use TLS, with this client certificate")
     parser.add_argument("--key", type=Path, metavar="FILE", help="the certificate's private key, if it is separate")
+    parser.add_argument(
+        "--catch-up",
+        type=Path,
+        metavar="FILE",
+        help="keep the progress in FILE, and fetch the messages missed while the bridge or its node was down",
+    )
     parser.epilog = (
         "The bridge waits for a broker or node that is not running. Exit codes: 0 ended by Ctrl-C or SIGTERM; 2 the "
         "broker or the node refuses it. See docs/how-to/deploy/mqtt.md."
@@ -75,7 +82,7 @@ def run(args: Arguments) -> int:
     host, port, secure = args.broker
     tls = _tls_context(args) if secure or args.cafile or args.cert or args.key else None
     address = BrokerAddress(host, port or (TLS_PORT if tls else DEFAULT_PORT), args.username, _read_password(args), tls)
-    trio.run(bridge.run, control_of(args), address, both + args.outbound, both + args.inbound, info)
+    trio.run(bridge.run, control_of(args), address, both + args.outbound, both + args.inbound, info, args.catch_up)
     return 0
 
 

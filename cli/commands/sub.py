@@ -9,6 +9,7 @@ import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli import signals
@@ -31,6 +32,7 @@ class Arguments(LocationArguments):
     seconds: float | None
     raw: bool = False
     reconnect: bool = True
+    catch_up: Path | None = None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -48,6 +50,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--no-reconnect", dest="reconnect", action="store_false", help="exit if the node goes away, instead of waiting"
+    )
+    parser.add_argument(
+        "--catch-up",
+        type=Path,
+        metavar="FILE",
+        help="keep the progress in FILE, and also print the events missed while this command or its node was down",
     )
     add_location_options(parser, "receive only events that are published in this rectangle")
     parser.epilog = (
@@ -78,7 +86,9 @@ def run(args: Arguments) -> int:
         print(f"{_pluralize_events(events)} lost here: read too slowly ({lost:,} in all)", file=sys.stderr, flush=True)
 
     try:
-        with Client(control_of(args), on_lost=report_loss, reconnect=args.reconnect) as client:
+        with Client(
+            control_of(args), on_lost=report_loss, reconnect=args.reconnect, catch_up=args.catch_up or False
+        ) as client:
             apply_location(client, args)
             for text in args.filters:
                 normalized = client.subscribe(text, args.area)
@@ -88,8 +98,9 @@ def run(args: Arguments) -> int:
             received = 0
             deadline = math.inf if args.seconds is None else time.monotonic() + args.seconds
             while has_reader() and (args.count is None or received < args.count):
-                event = _receive(client, deadline, args)
-                if event is None or time.monotonic() > deadline:
+                # A checkpoint counts an event as printed, so unread events must stay for the next start.
+                event = None if args.catch_up and time.monotonic() > deadline else _receive(client, deadline, args)
+                if event is None or (time.monotonic() > deadline and not args.catch_up):
                     expired = True
                     if event is not None:
                         unread = _pluralize_events(1 + _count_unread(client, args.filters, args.area))

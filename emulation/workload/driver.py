@@ -14,7 +14,10 @@ from roamcast.emulation.workload import advertisements, flows, schedule
 from roamcast.emulation.workload.plan import Event, flow_events, generate, kind_names, logged_event, table_events
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
+from roamcast.node import wire
+from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.filters import Filter, parse
+from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import NO_OPTIONS
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.publications import Publication
@@ -42,7 +45,8 @@ class LocalCounts:
 class Driver:
     """Drives the clients of one run.
 
-    A host that is down publishes nothing. Its client subscribes again when the host returns.
+    A host that is down publishes nothing. Its client subscribes again when the host returns. With `catch_up`, the
+    client's checkpoint survives, like a file.
     """
 
     def __init__(
@@ -74,6 +78,8 @@ class Driver:
         self._broker_of = broker_of
         driven = range(hosts) if only is None else only
         self._filters: dict[int, dict[Filter, tuple[str, float]]] = {host: {} for host in driven}  # text, start time
+        self._catches_up = workload.catch_up
+        self._checkpoints: dict[int, Checkpoint] = {}  # of the hosts that have started
         self._advertising = advertise
         self._advertised: dict[int, Counter[Filter]] = {host: Counter() for host in driven}  # reference counts
         self._positions = {
@@ -118,9 +124,15 @@ class Driver:
         """Attach the client to a broker that has just started, and renew subscriptions and advertisements."""
         if self._positions:
             self._positions[host].update(broker)
-        broker.attach(CLIENT, self._deliver)
+        if self._catches_up:
+            checkpoint = self._checkpoints.setdefault(host, Checkpoint())
+            deliver = partial(self._deliver_with_checkpoint, broker, checkpoint)
+            broker.attach(CLIENT, partial(deliver, False), partial(deliver, True))
+            broker.resume(CLIENT, checkpoint.resume())
+        else:
+            broker.attach(CLIENT, self._deliver)
         for text, _ in self._filters[host].values():
-            broker.subscribe(CLIENT, text)
+            self._register(host, broker, text)
         for advertisement in +self._advertised[host]:
             broker.advertise(CLIENT, advertisement)
 
@@ -173,10 +185,21 @@ class Driver:
         self._filters[host][_parse(text)] = text, self._clock.now()
         broker = self._broker_of(host)
         if broker is not None:
+            self._register(host, broker, text)
+
+    def _register(self, host: int, broker: Any, text: str) -> None:
+        if (checkpoint := self._checkpoints.get(host)) is None:
             broker.subscribe(CLIENT, text)
+            return
+        key = str(_parse(text))
+        now = _run_time(broker)
+        broker.subscribe(CLIENT, text, checkpoint.since(key, now))
+        checkpoint.subscribed(key, now)
 
     def _unsubscribe(self, host: int, text: str) -> None:
         self._filters[host].pop(_parse(text), None)
+        if host in self._checkpoints:
+            self._checkpoints[host].unsubscribed(str(_parse(text)))
         broker = self._broker_of(host)
         if broker is not None:
             broker.unsubscribe(CLIENT, text)
@@ -199,6 +222,15 @@ class Driver:
 
     def _deliver(self, event: object) -> None:
         self.counts.delivered += 1
+
+    def _deliver_with_checkpoint(self, broker: Any, checkpoint: Checkpoint, recovered: bool, event: wire.Event) -> None:
+        self._deliver(event)
+        checkpoint.received(id_text(event), _run_time(broker), event.hop_count > 0 and not recovered)
+
+
+def _run_time(broker: Any) -> float:
+    """Return the node's time (s). In real time, the driver's own clock stands still between its actions."""
+    return float(broker.endpoint.env.now() * broker.config.time_scale)
 
 
 def _group_by_host(log: Sequence[Publication], driven: Collection[int]) -> dict[int, list[Publication]]:

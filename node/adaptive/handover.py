@@ -37,7 +37,7 @@ class MplWithHandover(Mpl):
 
     def __init__(self, ctx: Context, started_at: float, deliver: Callable[[AnyEvent, float | None], None]) -> None:
         super().__init__(ctx)
-        self._started_at = self._summaries.started_at = started_at
+        self._started_at = self._summaries.wanted_since = started_at
         self._deliver = deliver
         self._budget = AirtimeBudget(ctx.endpoint, HANDOVER_SHARE)
         self._cursor = self.now()
@@ -57,7 +57,9 @@ class MplWithHandover(Mpl):
         self._waiting.clear()
 
     def on_event(self, event: Event, sender: int | None, header: Header | None) -> None:
-        if event.published_at < self.now() - LATE_AFTER:
+        # Catching up must not hold back the events that this node published before it began to broadcast.
+        is_catch_up = header is not None and header.is_repair and self._summaries.wanted_since < self._started_at
+        if event.published_at < self.now() - LATE_AFTER and not is_catch_up:
             self._budget.sent(wire_size(event))
         super().on_event(event, sender, header)
 

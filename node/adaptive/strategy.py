@@ -9,6 +9,8 @@ of its tree and broadcasts them, and it passes the broadcast events to its tree.
 
 from __future__ import annotations
 
+import math
+
 from roamcast.node import wire
 from roamcast.node.adaptive.conditions import ConditionEstimator
 from roamcast.node.adaptive.handover import MplWithHandover
@@ -40,6 +42,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self.modes = ModeSelector(ctx.endpoint, self._estimator, self._mode_changed)
         self._mpl: MplWithHandover | None = None
         self._mpl_timer: Timer | None = None
+        self._repair_since = math.inf  # s; for an instance of `mpl` that starts later
         self.hop_handlers[wire.Mode] = self.modes.report_received
         for kind in MPL_MESSAGES:
             self.hop_handlers[kind] = self._mpl_message_received
@@ -94,6 +97,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
             self._mpl_timer.cancel()
         if self._mpl is None:
             self._mpl = MplWithHandover(self._ctx, self._started_at, self._broadcast_received)
+            self._mpl.extend_repair(self._repair_since)
 
     def _stop_mpl(self) -> None:
         if self._mpl is not None:
@@ -101,6 +105,11 @@ class AdaptiveForwarding(SubscriptionForwarding):
         self._mpl = None
 
     # ---- events
+    def extend_repair(self, since: float) -> None:
+        self._repair_since = min(self._repair_since, since)
+        if self._mpl is not None:
+            self._mpl.extend_repair(since)
+
     def _mpl_message_received(self, sender: Peer, message: wire.Message) -> None:
         if self._mpl is not None:
             self._mpl.hop_handlers[type(message)](sender, message)

@@ -8,6 +8,7 @@ roaming        `RoamingClient`, which needs no node on its host and attaches to 
 """
 
 from roamcast.node.client.blocking import Client
-from roamcast.node.client.core import ClientError, Received
+from roamcast.node.client.core import Received
+from roamcast.node.client.errors import ClientError
 
 __all__ = ["Client", "ClientError", "Received"]

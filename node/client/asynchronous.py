@@ -10,7 +10,8 @@ from typing import Any, Self
 
 import trio
 
-from roamcast.node.client.core import BaseClient, ClientError, Received, publication
+from roamcast.node.client.core import BaseClient, Received, publication
+from roamcast.node.client.errors import CheckpointError, ClientError
 from roamcast.node.client.transport import RETRY_DELAY, Transport
 
 
@@ -27,8 +28,9 @@ class AsyncClient(BaseClient):
         timeout: float = 10.0,
         on_lost: Callable[[int], object] | None = None,
         reconnect: bool = True,
+        catch_up: bool | str | Path = False,
     ) -> None:
-        super().__init__(path, timeout, on_lost, reconnect)
+        super().__init__(path, timeout, on_lost, reconnect, catch_up)
         self._transport = Transport(self._session, before_close=trio.lowlevel.notify_closing)
         self._polling: trio.CancelScope | None = None  # of the task that waits for the socket
         self._polled = trio.Event()  # wakes the other tasks
@@ -122,6 +124,8 @@ class AsyncClient(BaseClient):
     async def __anext__(self) -> Received:
         try:
             event = await self.receive()
+        except CheckpointError:
+            raise
         except ClientError:
             raise StopAsyncIteration from None
         assert event is not None

@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from roamcast.node.client.core import BaseClient, ClientError, Received, publication
+from roamcast.node.client.core import BaseClient, Received, publication
+from roamcast.node.client.errors import CheckpointError, ClientError
 from roamcast.node.client.transport import RETRY_DELAY, Transport
 
 POLL_INTERVAL = 1.0  # s; the longest blocking call, so that signal handlers get to run
@@ -24,14 +25,18 @@ class Client(BaseClient):
         timeout: float = 10.0,
         on_lost: Callable[[int], object] | None = None,
         reconnect: bool = True,
+        catch_up: bool | str | Path = False,
     ) -> None:
         """Connect to the control socket at `path`, where a node must be running.
 
         `timeout` (s) applies to connecting and to each request. `on_lost` is called with each count of lost events.
         With `reconnect`, calls wait for a node that has gone away, and restore the subscriptions and advertisements
         when it returns. Events published in between do not arrive, unless they are retained.
+
+        With `catch_up`, they arrive too, as far as the nodes still store them. Give True, or a file in which the client
+        keeps its progress. With a file, a restarted program that repeats a subscription also gets the events it missed.
         """
-        super().__init__(path, timeout, on_lost, reconnect)
+        super().__init__(path, timeout, on_lost, reconnect, catch_up)
         self._transport = Transport(self._session)
         try:
             self._run_until(lambda: self.connected, timeout)
@@ -152,6 +157,8 @@ class Client(BaseClient):
         while True:
             try:
                 event = self.receive()
+            except CheckpointError:
+                raise
             except ClientError:
                 return
             if event is not None:

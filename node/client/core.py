@@ -12,21 +12,15 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcast.errors import RoamcastError
+from roamcast.node.client.checkpoint import Checkpoint
+from roamcast.node.client.errors import ClientError, OutcomeUnknownError
 from roamcast.node.host.control import protocol
 
 MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 4096, 64 << 20  # buffered while the program waits for a reply
-MAX_QUEUED_VALUES = 1 << 17  # the limit for retained events, of which a subscription may bring a whole store
+MAX_QUEUED_VALUES = 1 << 17  # the limit for stored events, of which a subscription may bring a whole store
+MAX_RESUMED_IDS = 3 * protocol.MAX_RECEIVED  # with those of the buffered events; they fit a line
 
 log = logging.getLogger("roamcast")
-
-
-class ClientError(RoamcastError):
-    """The node is unreachable, has disconnected, or refused a request; the message says which and why."""
-
-
-class OutcomeUnknownError(ClientError):
-    """The node went away before it answered a publication."""
 
 
 class Received(NamedTuple):
@@ -62,6 +56,19 @@ def report_denied(denied: list[str], filter: str) -> None:
         )
 
 
+def open_checkpoint(catch_up: bool | str | Path) -> Checkpoint | None:
+    """Return the checkpoint for a client's argument `catch_up`. Raises ClientError."""
+    if catch_up is True or not catch_up:
+        return Checkpoint() if catch_up else None
+    from roamcast.node.client.checkpoint_file import CheckpointFile  # other programs need no SQLite
+
+    return CheckpointFile(catch_up)
+
+
+def _checkpoint_key(subscription: Mapping[str, Any]) -> str:
+    return f"{subscription['filter']!r} {list(subscription.get('area') or ())}"
+
+
 def publication(attributes: Mapping[str, object], payload: bytes, **options: object) -> dict[str, object]:
     """Return a publish request, without the options that are None or False. Raises ClientError."""
     for name in (name for name in attributes if not isinstance(name, str)):
@@ -95,7 +102,9 @@ class Request:
 class Session:
     """The state of a client, which outlasts its connections."""
 
-    def __init__(self, path: str, reconnect: bool, on_lost: Callable[[int], object] | None) -> None:
+    def __init__(
+        self, path: str, reconnect: bool, on_lost: Callable[[int], object] | None, checkpoint: Checkpoint | None = None
+    ) -> None:
         self.path = path
         self.greeting: dict[str, Any] = {}  # of the latest connection
         self.connected = False
@@ -105,7 +114,9 @@ class Session:
         self.denied: list[str] = []
         self._reconnect = reconnect
         self._on_lost = on_lost
-        self._events: deque[Received] = deque()
+        self._checkpoint = checkpoint
+        self._sent_at = 0.0  # s, of the subscription in flight
+        self._events: deque[tuple[Received, float | None]] = deque()  # with the field `arrived`
         self._event_bytes = 0
         self._state: dict[tuple[str, str], Mapping[str, Any]] = {}  # requests to repeat, by operation and filter
         self._waiting: deque[Request] = deque()
@@ -139,12 +150,20 @@ class Session:
     def next_event(self) -> Received | None:
         if not self._events:
             return None
-        self._event_bytes -= len(self._events[0].payload)
-        return self._events.popleft()
+        event, arrived_at = self._events[0]
+        if self._checkpoint is not None:
+            is_fresh = arrived_at is not None and event.hops > 0
+            self._checkpoint.received(event.id, arrived_at or protocol.host_time(), is_fresh)
+        self._events.popleft()
+        self._event_bytes -= len(event.payload)
+        return event
 
     def close(self) -> None:
         self.connected = False
         self.ended = "the client is closed"
+        if self._checkpoint is not None:
+            self._events.clear()  # the next client catches up on them
+            self._checkpoint.close()
 
     # ---- the socket's side -----------------------------------------------------------------------------------------
     def check_open(self) -> None:
@@ -165,8 +184,15 @@ class Session:
             return b""
         if self._in_flight is None and self._waiting:
             self._in_flight = self._waiting.popleft()
-            self._outgoing = self._in_flight.line
+            self._outgoing = self._encode(self._in_flight)
         return self._outgoing
+
+    def _encode(self, request: Request) -> bytes:
+        if self._checkpoint is None or request.fields["do"] != "subscribe":
+            return request.line
+        self._sent_at = protocol.host_time()
+        since = self._checkpoint.since(_checkpoint_key(request.fields), self._sent_at)
+        return protocol.encode({**request.fields, "since": since})
 
     def data_sent(self, count: int) -> None:
         self._outgoing = self._outgoing[count:]
@@ -228,6 +254,10 @@ class Session:
             self.reconnects += bool(self.greeting)
             self.greeting = line
             self.connected = True
+            if self._checkpoint is not None:
+                received = self._checkpoint.resume() + [event.id for event, _ in self._events]
+                fields = {"do": "resume", "name": self._checkpoint.name, "received": received[-MAX_RESUMED_IDS:]}
+                self._waiting.appendleft(Request(fields, restores=True))
 
     def _on_reply(self, reply: dict[str, Any]) -> None:
         request = self._in_flight
@@ -236,6 +266,8 @@ class Session:
             return
         request.reply = reply
         operation = request.fields["do"]
+        if reply["ok"] and self._checkpoint is not None:
+            self._update_checkpoint(self._checkpoint, request.fields, reply)
         if not reply["ok"]:
             if request.restores:
                 log.warning("%s failed after reconnecting: %s", request.fields, reply["error"])
@@ -249,8 +281,17 @@ class Session:
             self.unrecorded += not reply.get("recorded", True)
             self.congested = reply.get("congested", False)
 
+    def _update_checkpoint(self, checkpoint: Checkpoint, request: Mapping[str, Any], reply: dict[str, Any]) -> None:
+        if request["do"] == "resume":
+            self.greeting["client"] = reply["client"]
+        elif request["do"] == "subscribe":
+            checkpoint.subscribed(_checkpoint_key(request), self._sent_at)
+        elif request["do"] == "unsubscribe":  # perhaps in another spelling
+            checkpoint.unsubscribed(_checkpoint_key(self._state.get(("subscribe", reply["filter"]), request)))
+
     def _on_event(self, line: dict[str, Any]) -> None:
-        limit = MAX_QUEUED_VALUES if "retain" in line else MAX_QUEUED_EVENTS
+        is_stored = "retain" in line or (self._checkpoint is not None and line["recovered"])
+        limit = MAX_QUEUED_VALUES if is_stored else MAX_QUEUED_EVENTS
         if len(self._events) >= limit or self._event_bytes >= MAX_QUEUED_BYTES:
             self._count_lost(1)
             return
@@ -263,7 +304,8 @@ class Session:
         }
         flags |= {name: tuple(line[name]) for name in ("position", "area") if name in line}
         self._event_bytes += len(payload)
-        self._events.append(Received(line["event"], attributes, payload, line["hops"], line["published"], **flags))
+        event = Received(line["event"], attributes, payload, line["hops"], line["published"], **flags)
+        self._events.append((event, line.get("arrived")))
 
     def _count_lost(self, events: int) -> None:
         self.lost += events
@@ -275,9 +317,14 @@ class BaseClient:
     """The properties that both clients share."""
 
     def __init__(
-        self, path: str | Path, timeout: float, on_lost: Callable[[int], object] | None, reconnect: bool
+        self,
+        path: str | Path,
+        timeout: float,
+        on_lost: Callable[[int], object] | None,
+        reconnect: bool,
+        catch_up: bool | str | Path,
     ) -> None:
-        self._session = Session(str(path), reconnect, on_lost)
+        self._session = Session(str(path), reconnect, on_lost, open_checkpoint(catch_up))
         self._timeout = timeout
 
     @property

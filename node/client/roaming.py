@@ -35,15 +35,17 @@ from roamcast.node.client.blocking import POLL_INTERVAL
 from roamcast.node.client.core import (
     MAX_QUEUED_EVENTS,
     MAX_QUEUED_VALUES,
-    ClientError,
     Received,
     as_payload,
+    open_checkpoint,
     report_denied,
 )
+from roamcast.node.client.errors import CheckpointError, ClientError
 from roamcast.node.config import NodeConfig
-from roamcast.node.filters import FilterError, parse
+from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.host import DaemonError, credentials
+from roamcast.node.host.control.protocol import host_time
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import next_epoch, random_epoch
 from roamcast.node.host.files import lock_files
@@ -55,6 +57,7 @@ from roamcast.node.location.attributes import destination_attributes, parse_poin
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.schema import config_warnings
+from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import EventOptions, options_of
@@ -84,6 +87,7 @@ class RoamingClient:
         records: str | Path | None = None,
         signing_key: str | Path | None = None,
         roster: str | Path | None = None,
+        catch_up: str | Path | None = None,
     ) -> None:
         """Select the interface by name (`interface`) or by its IPv4 `address`.
 
@@ -92,6 +96,7 @@ class RoamingClient:
         `state` is a file that stores the epoch and the session token, so that a restarted program is the same
         device. `records` is a file for the device's records (JSON Lines), rotated within a node's default disk budget.
         With `config.signatures`, give `id`, and the files `signing_key` and `roster` from `roamcast key sign`.
+        `catch_up` is a file for the client's progress, with which a restarted program gets the events that it missed.
         """
         if interface is not None and address is not None:
             raise ClientError("address: found together with interface; give only one of the two")
@@ -106,7 +111,8 @@ class RoamingClient:
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self.denied: list[str] = []
-        self._events: queue.Queue[Received | None] = queue.Queue()
+        self._events: queue.Queue[tuple[Received, float] | None] = queue.Queue()  # with the time of arrival
+        self._checkpoint_lock = threading.Lock()
         files = {name: None if path is None else Path(path) for name, path in paths.items()}
         settings = Settings(
             self.id,
@@ -129,12 +135,15 @@ class RoamingClient:
             self._epoch, self._session_token = _load_identity(self.id, state)
             if self._settings.keyed:
                 self._epoch = random_epoch()
+            self._checkpoint = open_checkpoint(catch_up or False)
+            self._resources.callback(self._close_checkpoint)
             self._transport = UdpTransport(self._settings)
             self._resources.callback(self._transport.close)
         except (RoamcastError, OSError) as error:
             self._resources.close()
             raise ClientError(str(error)) from None
         self._transport.warn()
+        self._name = CLIENT_NAME if self._checkpoint is None else RESUMING_CLIENT_PREFIX + self._checkpoint.name
         self._thread = threading.Thread(target=self._run, name=f"device {self.id}", daemon=True)
         self._thread.start()
         self._started.wait()
@@ -146,10 +155,10 @@ class RoamingClient:
         Events arrive after the subscription has reached their publishers. It goes to the broker when the device is
         attached, and spreads from there hop by hop.
         """
-        return str(self._call(lambda: self._device.subscribe(CLIENT_NAME, restrict(parse(filter), area))))
+        return str(self._call(lambda: self._subscribe(restrict(parse(filter), area))))
 
     def unsubscribe(self, filter: str, area: Sequence[float] | None = None) -> None:
-        self._call(lambda: self._device.unsubscribe(CLIENT_NAME, restrict(parse(filter), area)))
+        self._call(lambda: self._unsubscribe(restrict(parse(filter), area)))
 
     def publish(
         self,
@@ -167,7 +176,7 @@ class RoamingClient:
 
         def publish_and_flush() -> str:
             addressed = flatten(attributes) | destination_attributes(area, radius)
-            name = self._device.publish(CLIENT_NAME, addressed, payload, EventOptions(lifetime, retain, clear))
+            name = self._device.publish(self._name, addressed, payload, EventOptions(lifetime, retain, clear))
             self._env.records.flush()
             return str(name)
 
@@ -183,16 +192,20 @@ class RoamingClient:
         while True:  # in short waits, so that signal handlers run
             remaining = deadline - time.monotonic()
             try:
-                event = self._events.get(timeout=min(max(remaining, 0.0), POLL_INTERVAL))
+                arrival = self._events.get(timeout=min(max(remaining, 0.0), POLL_INTERVAL))
                 break
             except queue.Empty:
                 if remaining <= POLL_INTERVAL:
                     self._raise_if_failed()
                     return None
-        if event is None:
+        if arrival is None or (self._checkpoint is not None and not self._thread.is_alive()):  # its file is closed
             self._events.put(None)  # for the next caller
             self._raise_if_failed()
             raise ClientError("the client is closed")
+        event, arrived_at = arrival
+        with self._checkpoint_lock:
+            if self._checkpoint is not None:
+                self._checkpoint.received(event.id, arrived_at, event.hops > 0 and not event.recovered)
         return event
 
     def __iter__(self) -> Iterator[Received]:
@@ -200,6 +213,8 @@ class RoamingClient:
         while True:
             try:
                 event = self.receive()
+            except CheckpointError:
+                raise
             except ClientError:
                 self._raise_if_failed()
                 return
@@ -260,7 +275,9 @@ class RoamingClient:
         self._trio_token = trio.lowlevel.current_trio_token()
         env.tick()
         self._device.start()
-        self._device.attach(CLIENT_NAME, self._deliver, partial(self._deliver, recovered=True))
+        self._device.attach(self._name, self._deliver, partial(self._deliver, recovered=True))
+        if self._checkpoint is not None:
+            self._device.resume(self._name, self._checkpoint.resume())
         async with trio.open_nursery() as nursery:
             self._cancel_scope = nursery.cancel_scope
             nursery.start_soon(env.run, self._device)
@@ -273,14 +290,36 @@ class RoamingClient:
         self._device.stop()
         env.records.close()
 
+    def _subscribe(self, subscription: Filter) -> Filter:
+        if self._checkpoint is None:
+            return self._device.subscribe(self._name, subscription)
+        now = host_time()
+        with self._checkpoint_lock:
+            self._device.subscribe(self._name, subscription, self._checkpoint.since(str(subscription), now))
+            self._checkpoint.subscribed(str(subscription), now)
+        return subscription
+
+    def _unsubscribe(self, subscription: Filter) -> None:
+        self._device.unsubscribe(self._name, subscription)
+        if self._checkpoint is not None:
+            with self._checkpoint_lock:
+                self._checkpoint.unsubscribed(str(subscription))
+
+    def _close_checkpoint(self) -> None:
+        if self._checkpoint is not None:
+            with self._checkpoint_lock:
+                self._checkpoint.close()
+
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
         attributes, location = split_location(event.attributes)
         content = unflatten(attributes), event.payload, event.hop_count, event.published
         options = options_of(event)
-        if self._events.qsize() >= (MAX_QUEUED_VALUES if options.key else MAX_QUEUED_EVENTS):
+        is_stored = options.key or (recovered and self._checkpoint is not None)
+        if self._events.qsize() >= (MAX_QUEUED_VALUES if is_stored else MAX_QUEUED_EVENTS):
             self.lost += 1
             return False
-        self._events.put(Received(str(id_of(event)), *content, recovered, options.key, options.clear, **location))
+        received = Received(str(id_of(event)), *content, recovered, options.key, options.clear, **location)
+        self._events.put((received, host_time()))
         return True
 
     def _call(self, action: Callable[[], T]) -> T:

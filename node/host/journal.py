@@ -6,7 +6,7 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
     start, stop, flush, inject, rekey, signing, position
     datagram   data and source in base64, signal in dBm
     timer      its number, in the order in which timers were set
-    attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish
+    attach, detach, resume, subscribe, unsubscribe, advertise, unadvertise, publish
     untaken    follows an input during which a slow client dropped an event
     junk       counts of datagrams that failed the MAC check, which would otherwise let an outsider fill the journal
 
@@ -20,7 +20,7 @@ import hmac
 import json
 import os
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import asdict
 from functools import cache
 from itertools import count
@@ -210,9 +210,13 @@ class JournaledBroker(Broker):
         self._input("detach", client=client)
         super().detach(client)
 
-    def subscribe(self, client: str, subscription: Filter | str) -> Filter:
-        self._input("subscribe", client=client, filter=str(subscription))
-        return super().subscribe(client, subscription)
+    def resume(self, client: str, received: Collection[str]) -> None:
+        self._input("resume", client=client, received=list(received))
+        super().resume(client, received)
+
+    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
+        self._input("subscribe", client=client, filter=str(subscription), **({"since": since} if since else {}))
+        return super().subscribe(client, subscription, since)
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
         self._input("unsubscribe", client=client, filter=str(subscription))

@@ -255,7 +255,11 @@ class _Incarnation:
                 return _request(broker.attach, client, lambda event: (client, str(id_of(event))) not in self._untaken)
             case "detach":
                 return _request(broker.detach, line["client"])
-            case "subscribe" | "unsubscribe" | "advertise" | "unadvertise":
+            case "resume":
+                return _request(broker.resume, line["client"], list(map(str, line["received"])))
+            case "subscribe":
+                return _request(broker.subscribe, line["client"], line["filter"], float(line.get("since", 0)))
+            case "unsubscribe" | "advertise" | "unadvertise":
                 return _request(getattr(broker, kind), line["client"], line["filter"])
             case "publish":
                 attributes = {

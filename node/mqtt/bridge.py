@@ -17,7 +17,8 @@ from pathlib import Path
 import trio
 
 from roamcast.node.client.asynchronous import AsyncClient
-from roamcast.node.client.core import ClientError, Received
+from roamcast.node.client.core import Received
+from roamcast.node.client.errors import ClientError
 from roamcast.node.host import DaemonError
 from roamcast.node.mqtt import presence
 from roamcast.node.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
@@ -41,13 +42,18 @@ MAX_WARNINGS = 64  # distinct ones remembered
 
 
 async def run(
-    control: Path, address: BrokerAddress, outbound: Sequence[str], inbound: Sequence[str], log: Callable[[str], None]
+    control: Path,
+    address: BrokerAddress,
+    outbound: Sequence[str],
+    inbound: Sequence[str],
+    log: Callable[[str], None],
+    catch_up: Path | None = None,
 ) -> None:
     """Run a `Bridge` until SIGTERM or SIGINT. Raises DaemonError if the broker or the node refuses it."""
     warn = _throttled(log)
 
     async def serve() -> None:
-        with contextlib.closing(await _wait_for_node(control, warn)) as node:
+        with contextlib.closing(await _wait_for_node(control, catch_up, warn)) as node:
             await Bridge(node, address, outbound, inbound, log).serve()
 
     try:
@@ -63,12 +69,13 @@ async def run(
     raise DaemonError(str(error))
 
 
-async def _wait_for_node(control: Path, warn: Callable[[str], None]) -> AsyncClient:
+async def _wait_for_node(control: Path, catch_up: Path | None, warn: Callable[[str], None]) -> AsyncClient:
     while True:
         node = AsyncClient(
             control,
             timeout=math.inf,
             on_lost=lambda _: warn("dropped events, because the MQTT broker was away or slow"),
+            catch_up=catch_up or False,
         )
         try:
             await node.connect()

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import trio
 
 from roamcast.node.client.asynchronous import AsyncClient
-from roamcast.node.client.core import ClientError, OutcomeUnknownError
+from roamcast.node.client.errors import ClientError, OutcomeUnknownError
 from roamcast.node.mqtt.message import Message, attributes_of
 from roamcast.node.wire.options import MAX_LIFETIME
 

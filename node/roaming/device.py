@@ -6,7 +6,7 @@ Like `Broker`, a `Device` does no I/O and has the same inputs, so it runs in eve
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from enum import auto
 from typing import Any
@@ -205,8 +205,14 @@ class Device:
     def detach(self, client: str) -> None:
         self.clients.detach(client)
 
-    def subscribe(self, client: str, subscription: Filter | str) -> Filter:
-        return self.clients.subscribe(client, subscription)
+    def resume(self, client: str, received: Collection[str]) -> None:
+        self.clients.resume(client, received)
+
+    def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
+        parsed = self.clients.subscribe(client, subscription, since)
+        if since:
+            self.uplink.catch_up(parsed, self.env.now() - since / self.config.time_scale)
+        return parsed
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
         self.clients.unsubscribe(client, subscription)
@@ -273,6 +279,9 @@ class Device:
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         return self.clients.was_subscribed(client, attributes, published_at)
+
+    def has_resumed(self, client: str) -> bool:
+        return self.clients.has_resumed(client)
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         self.clients.deliver(client, event, recovered)

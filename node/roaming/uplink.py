@@ -6,6 +6,7 @@ broker's capacity are denied locally, because requesting them could overflow the
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
@@ -15,10 +16,11 @@ from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.roaming.keepalive import state_digest
+from roamcast.node.routing.catch_up import REQUEST_TIME
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId
-from roamcast.node.wire.events import BufferedEvent, id_of, key_of
+from roamcast.node.wire.events import BufferedEvent, age_of, id_of, key_of
 from roamcast.node.wire.options import options_of
 
 FRAMING_BYTES = 8  # upper bound on the overhead of WANT per filter
@@ -27,6 +29,7 @@ RETRY_BEACONS = 10  # beacon intervals between requests for denied filters
 
 class Delivery(Protocol):
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool: ...
+    def has_resumed(self, client: str) -> bool: ...
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None: ...
     def denied(self, keys: Iterable[bytes]) -> None: ...
 
@@ -51,6 +54,8 @@ class Uplink:
         self._requested: dict[bytes, int] = {}  # hash -> bytes, of the filters that the broker should have
         self._excess: list[bytes] = []  # not sent; denied by the next timer
         self._announced_position = 0  # of the channel, after the last change of filters
+        self._missed_since: dict[bytes, float] = {}  # s, by the hash of a filter that is catching up
+        self._caught_up_at = math.inf  # s; if the device moves earlier, it asks its next broker too
 
     @property
     def unsent(self) -> int:
@@ -73,6 +78,7 @@ class Uplink:
         for batch in batches(filters):
             self._announce(link, wire.Want(batch))
         self._announce(link, wire.MoveIn(len(filters)))
+        self._request_missed(filters)
 
     def digest(self) -> bytes:
         """Return the digest for ALIVE, or no bytes while a change of filters is unacknowledged."""
@@ -90,6 +96,8 @@ class Uplink:
         self._link = None
         self._serving = False
         self._outbox.rewind()
+        if self._env.now() >= self._caught_up_at:
+            self._missed_since.clear()
 
     def acknowledged(self) -> None:
         """Handle an acknowledgement on the channel."""
@@ -135,11 +143,27 @@ class Uplink:
         if is_new and self._link is not None and self._admit([subscription]):
             self._announce(self._link, wire.Want((subscription,)))
 
+    def catch_up(self, subscription: Filter, since: float) -> None:
+        """Request the events of a subscribed filter that were published from `since` (s) on."""
+        self._missed_since[subscription.hash] = min(since, self._missed_since.get(subscription.hash, since))
+        if subscription.hash in self._requested:
+            self._request_missed([subscription])
+
+    def _request_missed(self, filters: Iterable[Filter]) -> None:
+        if self._link is None:
+            return
+        now = self._env.now()
+        for batch in batches(subscription for subscription in filters if subscription.hash in self._missed_since):
+            since = min(self._missed_since[subscription.hash] for subscription in batch)
+            self._channels.send([self._link], wire.CatchUp(batch, age_of(since, now), 0))
+            self._caught_up_at = now + REQUEST_TIME
+
     def unsubscribe(self, client: str, key: bytes) -> None:
         self._table.remove(client, key)
         if self._table.hops_of(key):
             return
         self._denied.pop(key, None)
+        self._missed_since.pop(key, None)
         if self._requested.pop(key, None) and self._link is not None:
             self._announce(self._link, wire.Unwant((key,)))
 
@@ -156,17 +180,19 @@ class Uplink:
     def receive(self, buffered: BufferedEvent, late: bool = False) -> bool:
         """Deliver an event to the matching clients. Return False for a duplicate.
 
-        A delayed event goes only to clients that had subscribed when it was published.
+        A delayed event goes only to clients that had subscribed when it was published. A client that catches up may
+        lack an event that the device has seen.
         """
         event, published_at = buffered
-        if not self._seen.add_if_new(*key_of(event), published_at):
-            return False
+        is_new = self._seen.add_if_new(*key_of(event), published_at)
         if event.options and options_of(event).is_value:
             published_at = None  # also for later subscribers
         for client in self._table.match(event.attributes)[1]:
+            if not is_new and (published_at is None or not self._delivery.has_resumed(client)):
+                continue
             if published_at is None or self._delivery.was_subscribed(client, event.attributes, published_at):
                 self._delivery.deliver(client, event, late)
-        return True
+        return is_new
 
     def _announce(self, link: LinkId, message: wire.Message) -> None:
         self._channels.send([link], message)

@@ -73,7 +73,6 @@ class PropagatingStrategy(TreeStrategy):
         self._extensions.put(link, (max(since, now - self._window), now + EXTENSION_TIME))
 
     def backfill(self, link: LinkId, filters: Collection[Filter], since: float | None) -> None:
-        """Send the link the cached events since `since` (s) that match these filters. None sends nothing."""
         if self._backfill is not None and since is not None and filters:
             self._backfill.start(link, filters, since)
 

@@ -19,6 +19,7 @@ ID = (0, 2**32 - 1)
 EPOCH = (1, 2**32 - 1)
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)  # default ranges of integers and floats
 WORLD_KIND_PREFIXES = ("radio_", "host_")  # of the kinds that no node writes
+RESUMING_CLIENT_PREFIX = "resuming-"  # of a program that catches up, whose name outlasts its connections
 HOST_FIELDS = frozenset(
     (
         "from",

@@ -57,6 +57,7 @@ LIMITS: Mapping[str, Limit] = {
     "scout_replies": Limit(total=Rate(20, 20)),
     "discovery_requests": Limit(per_neighbor=Rate(16, 4)),
     # Recovery
+    "catch_up_requests": Limit(per_neighbor=Rate(64, 16)),  # each is a search of the store
     "gossip_reply_bytes": Limit(total=Rate(307200, 131072)),
 }
 

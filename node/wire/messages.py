@@ -30,6 +30,7 @@ __all__ = [
     "BackfillRequest",
     "History",
     "Outage",
+    "CatchUp",
     "Contact",
     "CarryOffer",
     "CarryRequest",
@@ -532,6 +533,27 @@ class Outage(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.duration, self.hop_count)
+
+
+@final
+class CatchUp(Message):
+    """Requests the stored events that a subscriber missed while it was down. Spreads through the tree, or goes from a device to its broker."""
+
+    __slots__ = ("filters", "since", "hop_count")
+    _fields: ClassVar = ("filters", "since", "hop_count")
+    code: ClassVar = 207
+    name: ClassVar = "CATCH_UP"
+    family: ClassVar = "recovery"
+    scope: ClassVar = "link"
+
+    def __init__(self, filters: tuple[Filter, ...], since: int, hop_count: int) -> None:
+        self.filters: Final = filters  # the subscriber's filters
+        self.since: Final = since  # ms: age of the oldest events wanted
+        self.hop_count: Final = hop_count  # tree links crossed so far
+        self.encoded = b""
+
+    def astuple(self) -> tuple[Any, ...]:
+        return (self.filters, self.since, self.hop_count)
 
 
 @final

@@ -1,8 +1,13 @@
-"""Retained events that wait for a slow client. A new subscriber gets more of them at once than its queue holds."""
+"""Stored events that wait for a slow client. A new subscriber can get more of them at once than its queue holds."""
 
 from __future__ import annotations
 
-from roamcast.node.wire.events import BufferedEvent, size_of
+from roamcast.node.wire.events import AnyEvent, BufferedEvent, id_text, size_of
+
+
+def unique_key(event: AnyEvent) -> str:
+    """Return a key for an event that is not retained, and so replaces no other."""
+    return f"\0{id_text(event)}"
 
 
 class PendingValues:

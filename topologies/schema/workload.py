@@ -231,6 +231,9 @@ class Workload(Section):
     roam: Annotated[tuple[Host, ...], AsTuple] = Field(
         (), description="roaming clients without a broker, by id or name"
     )
+    catch_up: bool = Field(
+        False, description="subscribers ask for the events that they missed while their host was down"
+    )
     subscribe: Annotated[tuple[Subscribe, ...], AsTuple] = Field((), description="explicit subscriptions")
     publish: Annotated[tuple[Publish, ...], AsTuple] = Field((), description="explicit events")
     flows: Flows | None = Field(None, description="one-to-one flows, or messages to random hosts")

@@ -92,7 +92,11 @@ def check_middleware(scenario: Scenario) -> Iterator[Finding]:
     system = show(scenario.middleware.system)
     if scenario.run.world not in ("netns", "hwsim"):
         yield "middleware.system", f'{system} in world "{scenario.run.world}"', 'use the world "netns" or "hwsim"'
-    used = {"workload.roam": bool(scenario.workload.roam), "run.journal": scenario.run.journal}
+    used = {
+        "workload.roam": bool(scenario.workload.roam),
+        "workload.catch_up": scenario.workload.catch_up,
+        "run.journal": scenario.run.journal,
+    }
     used |= {f"faults[{k}]": isinstance(fault, Corruption) for k, fault in enumerate(scenario.faults)}
     for source, table in scenario.workload.sources.items():
         used |= {f"{source}.{key}": bool(getattr(table, key, None)) for key in ("lifetime", "retain", "clear")}

@@ -6,6 +6,7 @@ import json
 import math
 import os
 import time
+import tomllib
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import chain
@@ -16,6 +17,7 @@ import cbor2
 
 from roamcast.emulation.fleet.device import agent
 from roamcast.node.client import Client, ClientError
+from roamcast.node.client.errors import CheckpointError
 from roamcast.node.host import print_status
 
 WORKLOAD = agent.CONFIG / "workload.cbor"
@@ -95,14 +97,26 @@ def _play(client: Client, clock: ScenarioClock) -> None:
             print_status(f"{method} at {due:.1f} s: {error}")
 
 
+def checkpoint_file() -> Path | None:
+    """Return the client's checkpoint for the current run, if the scenario's subscribers catch up."""
+    scenario = tomllib.loads(agent.SCENARIO.read_text("utf-8"))
+    return agent.CURRENT_RUN / "checkpoint.db" if scenario.get("workload", {}).get("catch_up") else None
+
+
 def main() -> None:
     while not agent.RUN_FILE.exists():
         time.sleep(RETRY_DELAY)
     clock = ScenarioClock(json.loads(agent.RUN_FILE.read_text()), agent.CURRENT_RUN / "progress.json")
+    catch_up: Path | bool = checkpoint_file() or False
     while True:
-        with suppress(ClientError), Client(agent.CONTROL, reconnect=False) as client:
-            _play(client, clock)
-        time.sleep(RETRY_DELAY)
+        try:
+            with Client(agent.CONTROL, reconnect=False, catch_up=catch_up) as client:
+                _play(client, clock)
+        except CheckpointError as error:  # the workload continues on a full card
+            print_status(f"no longer catching up: {error}")
+            catch_up = False
+        except ClientError:
+            time.sleep(RETRY_DELAY)
 
 
 if __name__ == "__main__":

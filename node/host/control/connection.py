@@ -25,18 +25,19 @@ from roamcast.node.local_clients import RequestError
 from roamcast.node.location.attributes import destination_attributes, parse_point, restrict, split_location
 from roamcast.node.location.geometry import Position
 from roamcast.node.roaming.device import Device
+from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import BufferedEvent, id_text
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
-from roamcast.node.wire.pending_values import PendingValues
+from roamcast.node.wire.pending_values import PendingValues, unique_key
 
 if TYPE_CHECKING:
     from roamcast.node.carry.retained import RetainedValues
 
 MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
 MIN_QUEUED_EVENTS, HARD_QUEUE_BYTES = 8, 3 << 20  # a burst of large events may exceed it, up to this size
-DEFER_BYTES = MAX_QUEUED_BYTES // 2  # in a longer queue, retained events take no room until their turn
+DEFER_BYTES = MAX_QUEUED_BYTES // 2  # in a longer queue, stored events take no room until their turn
 BATCH_BYTES = 65536  # read or written at a time
 MAX_ERROR_LENGTH = 1000  # characters; an error quotes the request, which escapes can make five times as long
 UNSUBSCRIBE_BATCH = 16
@@ -86,6 +87,8 @@ class Connection:
         self._lost = 0  # events, since the connection began
         self._closing = False  # the program takes no more events
         self._closed = False
+        self._is_first_request = True
+        self._catches_up = False
         self._filters: dict[Filter, None] = {}  # subscribed
         self._broker.attach(name, self._deliver, partial(self._deliver, recovered=True))
         local = self._broker.local
@@ -180,6 +183,7 @@ class Connection:
             self._refuse(_abridged(str(error)))
 
     def _reply(self, fields: dict[str, Any]) -> None:
+        self._is_first_request = False
         self._reply_pending = False
         self._enqueue(encode({"ok": True, **fields}))
 
@@ -190,7 +194,7 @@ class Connection:
         """Pass a request to the broker, and return the fields of the reply."""
         operation = request["do"]
         if operation == "subscribe":
-            subscription = self._broker.subscribe(self._name, request["filter"])
+            subscription = self._broker.subscribe(self._name, request["filter"], request.get("since", 0.0))
             self._filters[subscription] = None
             if request.get("cleared"):
                 self._watch_tombstones(subscription)
@@ -206,7 +210,25 @@ class Connection:
         if operation == "position":
             self._broker.set_position(Position(*parse_point([request["x"], request["y"]])))
             return {}
+        if operation == "resume":
+            self._resume(RESUMING_CLIENT_PREFIX + request["name"], request["received"])
+            return {"client": self._name}
         return self._control.status()
+
+    def _resume(self, name: str, received: list[str]) -> None:
+        """Take the program's lasting name, unless its previous connection is still open."""
+        if not self._is_first_request:
+            raise RequestError('found "resume" after another request; send it first')
+        if not name.isprintable():
+            raise RequestError("name: found a control character; expected printable text")
+        connections = self._control.connections
+        if name not in connections:
+            self._broker.detach(self._name)
+            connections[name] = connections.pop(self._name)
+            self._name = name
+            self._broker.attach(name, self._deliver, partial(self._deliver, recovered=True))
+        self._broker.resume(self._name, received)
+        self._catches_up = True
 
     def _watch_tombstones(self, subscription: Filter) -> None:
         clients = self._broker.clients
@@ -268,6 +290,8 @@ class Connection:
         if self._closing:
             return False
         key = options_of(event).key if event.options else None
+        if key is None and recovered and self._catches_up:
+            key = unique_key(event)
         if key is not None and (self._queued_bytes > DEFER_BYTES or key in self._values.events):
             return self._defer(key, event, recovered)
         raw = self._event_line(event, recovered)
@@ -279,7 +303,7 @@ class Connection:
         return True
 
     def _defer(self, key: str, event: wire.Event, recovered: bool) -> bool:
-        """Queue a retained event by its key. It takes the place of an older value that still waits."""
+        """Queue a stored event by its key. It takes the place of an older value that still waits."""
         if replaces := key in self._values.events:
             self._count_lost()
         if not self._values.put(key, BufferedEvent(event)):
@@ -304,6 +328,8 @@ class Connection:
             if (retained := self._retained()) is not None and (value := retained.get(options.key)) is not None:
                 age = self._broker.endpoint.env.now() - value.entry.published_at
                 line["age"] = round(age * self._broker.config.time_scale, 3)
+        elif self._catches_up and not recovered:
+            line["arrived"] = round(protocol.host_time(), 3)
         return encode(line | location if location else line)
 
     def _retained(self) -> RetainedValues | None:

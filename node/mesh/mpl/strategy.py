@@ -19,6 +19,7 @@ MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragme
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
 UNICAST_HOLD = 30.0  # s after an event that exceeds a datagram, for which unicasts need a current neighbor table
 RESTART_MARGIN = 1.0  # s by which an age can be too low, since it leaves out queues and retransmissions
+AGE_RESOLUTION = 1.0  # s, of the ages in a summary
 REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
 
@@ -75,7 +76,9 @@ class Mpl(MeshStrategy):
 
     def _deliver_received(self, event: Event, header: Header) -> None:
         is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
-        if event.published_at <= self._started_at + (RESTART_MARGIN if is_late else 0.0):
+        if self._summaries.wanted_since < event.published_at < self._started_at:  # for a client that catches up
+            self._deliver_locally(event.message, event.published_at)
+        elif event.published_at <= self._started_at + (RESTART_MARGIN if is_late else 0.0):
             # The previous incarnation may have delivered the event, so date it before all subscriptions.
             self._deliver_locally(event.message, event.published_at - RESTART_MARGIN)
         else:
@@ -85,6 +88,11 @@ class Mpl(MeshStrategy):
         self._broadcast_together(events, Header(is_repair))
 
     # ---- repair
+    def extend_repair(self, since: float) -> None:
+        if since - AGE_RESOLUTION < self._summaries.wanted_since:
+            self._summaries.wanted_since = since - AGE_RESOLUTION
+            self._summaries.trickle.reset()
+
     def on_neighbor_up(self, neighbor: int) -> None:
         self._summaries.trickle.reset()
 
@@ -97,10 +105,10 @@ class Mpl(MeshStrategy):
     def _summary_received(self, sender: Peer, summary: wire.MplSummary) -> None:
         tags = split_tags(summary.tags)
         self._summaries.received(summary.span / 1000, tags)
-        uptime = self.now() - self._started_at  # no client here was subscribed to older events
+        max_age = self.now() - self._summaries.wanted_since
         known = self._history.by_tag
         listed = zip(tags, summary.ages, strict=False)
-        missing = {tag: age for tag, age in listed if tag not in known and age <= uptime}
+        missing = {tag: age for tag, age in listed if tag not in known and age <= max_age}
         self._requests.add(sender.node, missing, SETTLING_TIME if summary.span else 0.0)
 
     def _request_received(self, sender: Peer, request: wire.MplRequest) -> None:

@@ -28,6 +28,7 @@ def churn_scenario(seed):
         "churn": {"uptime": 3 + seed, "downtime": 1 + seed % 5, "crash_share": 0.5},
         "faults": [{"at": 15, "host": 5, "action": action} for action in ("stop", "start")],
         "workload": {
+            "catch_up": seed % 2 == 1,
             "subscribe": [
                 {"hosts": [0, 5], "filter": 'kind = "temp"'},
                 {"filters": filters[:2], "pick": 1, "on": 4, "off": 3},

@@ -47,3 +47,10 @@ def test_the_scenario_clock(tmp_path, rebooted, wall, expected):
     clock.save()
     restarted = player.ScenarioClock(run | {"start": time.time() - 1000}, path)
     assert restarted.now() == pytest.approx(expected, abs=20)
+
+
+@pytest.mark.parametrize("catch_up", [False, True])
+def test_a_device_keeps_a_checkpoint_if_the_scenario_says_so(tmp_path, monkeypatch, catch_up):
+    monkeypatch.setattr(agent, "SCENARIO", tmp_path / "scenario.toml")
+    agent.SCENARIO.write_text(topologies.load(LIBRARY / "park-12.toml", {"workload.catch_up": catch_up}).to_toml())
+    assert (player.checkpoint_file() is not None) == catch_up

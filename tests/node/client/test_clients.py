@@ -64,6 +64,32 @@ def test_pub_retains_and_clears(node, tmp_path):
     assert command("sub", "-W", 0.2, 'kind = "valve"').returncode == 1
 
 
+def test_sub_continues_where_it_stopped(node, tmp_path):
+    def sub(*limits):
+        result = here("sub", "--control", node.socket, "--catch-up", "sub.db", *limits, "page exists", cwd=tmp_path)
+        return [json.loads(line)["attributes"]["page"] for line in result.stdout.splitlines()]
+
+    with Client(node.socket) as writer:
+        writer.publish({"page": 0})
+        assert sub("-W", 0.05) == []
+        for page in (1, 2, 3):
+            writer.publish({"page": page})
+    assert sub("-C", 1, "-W", WAIT) == [1]
+    assert sub("-C", 2, "-W", WAIT) == [2, 3]
+    assert sub("-W", 0.05) == []
+
+
+def test_more_missed_events_than_the_queue_holds_reach_a_client_under_its_old_name(node, tmp_path):
+    with Client(node.socket, catch_up=tmp_path / "file") as first:
+        first.subscribe("part exists")
+    with Client(node.socket) as writer:
+        sent = [writer.publish({"part": part}, LARGEST[:30_000]) for part in range(32)]
+    with Client(node.socket, catch_up=tmp_path / "file") as second:
+        second.subscribe("part exists")
+        assert [second.receive(WAIT).id for _ in sent] == sent
+    assert second.name == first.name
+
+
 def test_pub_refuses_bad_payloads(tmp_path):
     (tmp_path / "large").write_bytes(LARGEST + b"x")
     for words, error in (("-f large", "more than 262,144"), ("-f absent", "No such file"), ("-s -l", "cannot both")):

@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from roamcast.node.client.core import ClientError, Session
+from roamcast.node.client.core import Session
+from roamcast.node.client.errors import ClientError
 from roamcast.node.host.control.protocol import encode
 
 GREETING = {"roamcast": 1, "node": 1, "epoch": 1, "client": "a"}

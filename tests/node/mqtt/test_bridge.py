@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 import trio
 
-from roamcast.node.client.core import OutcomeUnknownError
+from roamcast.node.client.errors import OutcomeUnknownError
 from roamcast.node.host.control.protocol import MAX_PAYLOAD
 from roamcast.node.mqtt import bridge, outbox, presence
 from tests.node.support.mqtt_world import NodeClient, mesh

@@ -252,6 +252,22 @@ def test_the_session_and_the_versions_survive_a_persistent_brokers_restart(sites
     until(lambda: sum("meter" in line for line in b.received()) == 50)
 
 
+def test_a_restarted_bridge_catches_up(node, sites):
+    site = sites[0]
+    options = "--catch-up", site.folder / "checkpoint"
+    site.start_broker()
+    site.start_bridge(*options)
+    site.subscribe()
+    with Client(node.socket) as client:
+        client.publish({"topic": "meter"}, b"1")
+        until(site.received)
+        site.stop("bridge", signal.SIGKILL)
+        client.publish({"topic": "meter"}, b"2")
+    site.start_bridge(*options)
+    until(lambda: "meter 2" in site.received())
+    assert site.received() == ["meter 1", "meter 2"]
+
+
 def test_mqtt_5_properties_cross(sites):
     a, b = sites
     for site in sites:

@@ -1,0 +1,15 @@
+"""The errors of the clients."""
+
+from roamcast.errors import RoamcastError
+
+
+class ClientError(RoamcastError):
+    """The node is unreachable, has disconnected, or refused a request; the message says which and why."""
+
+
+class OutcomeUnknownError(ClientError):
+    """The node went away before it answered a publication."""
+
+
+class CheckpointError(ClientError):
+    """The file of a client that catches up cannot be read or written."""

@@ -1,0 +1,103 @@
+"""Catching up after restarts: in scenarios, in the analysis, and with real nodes."""
+
+import signal
+import time
+
+import pytest
+
+from roamcast import Client, topologies
+from roamcast.analysis.driver import analyse_run
+from roamcast.emulation import runner
+from roamcast.emulation.studies.backends import measure_scenario
+from roamcast.node.host.journal_replay import replay
+from tests.analysis.support.rundirs import Log
+from tests.node.support.loopback_node import nodes
+from tests.support import runs
+from tests.support.runs import LIBRARY
+
+__all__ = ["nodes"]  # a fixture
+pytestmark = pytest.mark.extended
+
+WAIT = 60.0  # s; only a failing test waits this long
+
+
+def two_restarts(catch_up):
+    """Return a chain whose last host misses the events of 11 to 25 s, and later crashes again."""
+    faults = [(10.5, "crash"), (25.5, "start"), (32.5, "crash"), (33.5, "start")]
+    return {
+        "run": {"duration": 40, "warm_up": 6, "deadline": 10, "capture": False, "journal": True},
+        "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]},
+        "radio": {"range": 110},
+        "faults": [{"at": at, "host": 2, "action": action} for at, action in faults],
+        "workload": {
+            "catch_up": catch_up,
+            "subscribe": [{"hosts": [2], "filter": "n = 1"}],
+            "publish": [{"hosts": [0], "at": 9, "every": 5, "event": {"n": 1}}],
+        },
+    }
+
+
+@pytest.mark.parametrize(("catch_up", "delivered"), [(False, 2), (True, 4)])
+def test_the_bound_holds_the_events_whose_subscriber_returns_before_the_deadline(tmp_path, catch_up, delivered):
+    numbers = analyse_run(runner.run(topologies.build(two_restarts(catch_up)), tmp_path / "run")).numbers
+    assert numbers["ratio_all"] == delivered / 5
+    journal = sorted((tmp_path / "run").glob("journal*/*"))[2]
+    assert [record for record in replay(journal) if record["kind"] == "delivered"] == runs.of_kind(
+        tmp_path / "run", "delivered"
+    )
+    assert numbers["ratio_all_to_bound"] == delivered / 4
+    assert numbers["twice"] + numbers["unsubscribed"] == 0
+
+
+@pytest.mark.parametrize(("client", "twice"), [("app", 2), ("resuming-1", 1)])
+def test_only_a_program_that_resumes_may_get_an_event_again_on_its_next_connection(tmp_path, client, twice):
+    log = Log(2, 30.0, deadline=2.0)
+    log.up(0, 1)
+    log.publish(0, 10.0, "0.1.1", {})
+    log.subscribe(1, 0.0, client, [], "a" * 16)
+    log.deliver(1, 10.1, "0.1.1", 1, 10.0, client)
+    log.add(1, 11.0, "unsubscribed", client=client, hash="a" * 16)
+    log.subscribe(1, 12.0, client, [], "a" * 16)
+    for t in (12.1, 12.2):
+        log.deliver(1, t, "0.1.1", 1, 10.0, client)
+    assert analyse_run(log.write(tmp_path / "run")).numbers["twice"] == twice
+
+
+@pytest.mark.parametrize(
+    ("node", "warns"), [({}, False), ({"strategy": "flood"}, True), ({"preset": "published"}, True)]
+)
+def test_catching_up_without_stores_gives_a_warning(node, warns):
+    warnings = runner.warnings(topologies.build(two_restarts(True) | {"node": node}))
+    assert any(item.code == "unused-key" and "workload.catch_up" in str(item) for item in warnings) == warns
+
+
+def test_a_client_catches_up_after_its_node_was_killed(nodes, tmp_path):
+    far = nodes("far", 1)
+    near = nodes("near", 2)
+    (tmp_path / "node.toml").write_text(f'[node]\ntree = "fixed"\nseeds = ["127.0.0.1:{far.bare[-1]}"]\n')
+    for node in (far, near):
+        node.start("--config", str(tmp_path / "node.toml"))
+        node.ready()
+    with Client(far.socket, WAIT) as writer, Client(near.socket, WAIT, catch_up=True) as reader:
+        reader.subscribe("n exists")
+        time.sleep(1)  # beyond the error of ages
+        assert writer.publish({"n": 1}) == reader.receive(WAIT).id
+        near.end(signal.SIGKILL)
+        missed = writer.publish({"n": 2})
+        near.start("--config", str(tmp_path / "node.toml"))
+        assert reader.receive(WAIT).id == missed
+        assert reader.receive(0.5) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("seed", "settings"),
+    [(101, {}), (102, {}), (103, {}), (104, {"node.secret": "emulated"}), (105, {"node.strategy": "mpl"})],
+)
+def test_park_churn_delivers_nearly_all_that_is_possible_to_all_subscribers(seed, settings):
+    keys = {"workload.catch_up": True, "run.deadline": 30, "run.seed": seed}
+    scenario = topologies.load(LIBRARY / "park-churn.toml", keys | settings)
+    numbers = measure_scenario(scenario)["numbers"]
+    print(numbers["ratio_all_to_bound"], numbers["ratio_all"], numbers["ratio_to_bound"])
+    assert numbers["ratio_all_to_bound"] >= 0.97
+    assert numbers["twice"] + numbers["unsubscribed"] == 0
