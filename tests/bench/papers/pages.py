@@ -158,7 +158,7 @@ RADIO_NODES = {
 }
 RADIO_COLUMNS = {  # heading -> metric, factor, decimals
     "delivered, % of what was reachable": ("ratio_to_bound", 100, 1),
-    "tree links lost": ("losses", 1, 1),
+    "tree links lost": ("links_lost", 1, 1),
     "bytes per host and second": ("bytes_per_host_second", 1, 0),
 }
 
