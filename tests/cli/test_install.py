@@ -167,7 +167,7 @@ def test_examples_are_run_and_copied_in_an_empty_folder_with_the_lab_extra(insta
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    assert "delivery ratio" in output("run park-30 --set run.duration=40 --out run")
+    assert "delivery ratio" in output("run park-30 --set run.duration=20 --set run.warm_up=5 --out run")
     assert "roamcast sweep churn.toml" in output("example churn")
     assert output("check park-churn.toml split-and-merge").count(": OK: ") == 2
     assert (tmp_path / "run/report.html").is_file()
