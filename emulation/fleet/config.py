@@ -137,7 +137,7 @@ def _device(path: Path, file: _FleetFile, table: _DeviceTable, node_file: dict[s
     try:
         settings.parse(path, node_file)
     except settings.SettingsError as error:
-        raise ScenarioError([str(error)]) from None
+        raise ScenarioError(str(error).splitlines()) from None
     topics = table.mqtt if "mqtt" in table.model_fields_set else file.mqtt
     for topic in topics:
         if not is_pattern(topic):

@@ -8,7 +8,8 @@ from __future__ import annotations
 import ipaddress
 import os
 import tomllib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -102,23 +103,51 @@ def read(path: Path) -> NodeFile:
 
 
 def parse(path: Path, document: Mapping[str, Any]) -> NodeFile:
-    """Validate the tables of a node.toml or a scenario. Raises SettingsError, which names `path`."""
-    config = _config(path, _table(path, document, "node"))
+    """Validate the tables of a node.toml or a scenario. Raises SettingsError, with one line for each problem."""
     if isinstance(document.get("run"), dict) or isinstance(document.get("hosts"), dict):
-        return _from_scenario(path, document, config)
-    keys = {key: value for key, value in document.items() if key not in _SECTIONS}
-    interfaces = (
-        split_interfaces(keys.pop("interface"), f"{path}: interface") if type(keys.get("interface")) is list else {}
-    )
-    _check_table(path, "", keys, TOP_LEVEL_KEYS | _SECTIONS)
-    keys |= interfaces
-    if (problem := value_error(keys)) is not None:
-        raise SettingsError(f"{path}: {problem[0]}: found {problem[1]}; expected {problem[2]}")
-    if "interface" in keys and "address" in keys:
-        raise SettingsError(f"{path}: address: found together with interface; give only one of the two")
-    keys = {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
-    network = _network(path, _table(path, document, "radio")) if "radio" in document else None
+        return _from_scenario(path, document, _config(path, _table(path, document, "node")))
+    errors: list[str] = []
+    with _collect(errors):
+        keys = _top_level(path, {key: value for key, value in document.items() if key not in _SECTIONS})
+    with _collect(errors):
+        config = _config(path, _table(path, document, "node"))
+    with _collect(errors):
+        network = _network(path, _table(path, document, "radio")) if "radio" in document else None
+    _raise_all("", errors)
     return NodeFile(keys, network, config, tuple(_table(path, document, "node")))
+
+
+@contextmanager
+def _collect(errors: list[str]) -> Iterator[None]:
+    try:
+        yield
+    except SettingsError as error:
+        errors.append(str(error))
+
+
+def _raise_all(prefix: str, problems: Iterable[str]) -> None:
+    if lines := [prefix + problem for problem in problems]:
+        raise SettingsError("\n".join(lines))
+
+
+def _top_level(path: Path, table: dict[str, Any]) -> dict[str, Any]:
+    """Return the values outside the sections, under their names in `Settings`."""
+    problems: list[str] = []
+    if "interface" in table and "address" in table:
+        problems.append("address: found together with interface; give only one of the two")
+    keys: dict[str, Any] = {}
+    if type(table.get("interface")) is list:
+        with _collect(problems):
+            keys = split_interfaces(table.pop("interface"), "interface")
+    problems += table_errors(TOP_LEVEL_KEYS | _SECTIONS, table)
+    keys |= _valid_values(TOP_LEVEL_KEYS, table)
+    problems += ["{}: found {}; expected {}".format(*finding) for finding in _value_errors(keys)]
+    _raise_all(f"{path}: ", problems)
+    return {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
+
+
+def _valid_values(keys: Mapping[str, Key], table: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in table.items() if name in keys and keys[name].error(value) is None}
 
 
 def split_interfaces(names: Sequence[object], where: str) -> dict[str, Any]:
@@ -157,32 +186,36 @@ def value_error(keys: Mapping[str, Any]) -> Finding | None:
     for key, definition in TOP_LEVEL_KEYS.items():
         if key not in PATHS and keys.get(key) is not None and (error := definition.error(keys[key])):
             return error
+    return next(_value_errors(keys), None)
+
+
+def _value_errors(keys: Mapping[str, Any]) -> Iterator[Finding]:
+    """Yield the errors of top-level values that have the right types."""
     for key in ("address", "broadcast"):
         try:
             if keys.get(key) is not None:
                 ipaddress.IPv4Address(keys[key])
         except ValueError:
-            return key, repr(keys[key]), "an IPv4 address such as 10.77.0.1"
+            yield key, repr(keys[key]), "an IPv4 address such as 10.77.0.1"
     for key, meaning in PAIRS.items():
         if (pair := keys.get(key)) is not None:
             malformed = isinstance(pair, str) or coordinates(pair, 2) is None
             if malformed or (key == "origin" and (abs(pair[0]) > 90 or abs(pair[1]) > 180)):
-                return key, repr(pair), f"two numbers: {meaning}"
+                yield key, repr(pair), f"two numbers: {meaning}"
     if keys.get("gpsd") is not None and gpsd.parse_address(keys["gpsd"]) is None:
-        return "gpsd", repr(keys["gpsd"]), 'gpsd\'s HOST or HOST:PORT, such as "localhost"'
+        yield "gpsd", repr(keys["gpsd"]), 'gpsd\'s HOST or HOST:PORT, such as "localhost"'
     if keys.get("more_interfaces") and keys.get("broadcast") not in (None, "255.255.255.255"):
-        return "broadcast", repr(keys["broadcast"]), "255.255.255.255 or no value with several interfaces"
+        yield "broadcast", repr(keys["broadcast"]), "255.255.255.255 or no value with several interfaces"
     if keys.get("family") == "ipv6":
         for key in ("address", "broadcast"):
             if keys.get(key) is not None:
-                return key, repr(keys[key]), "no value with family ipv6, which uses link-local addresses and multicast"
+                yield key, repr(keys[key]), "no value with family ipv6, which uses link-local addresses and multicast"
     for key in ("interface", *PATHS):
         if keys.get(key) == "":
-            return key, "''", "a name"
+            yield key, "''", "a name"
     for key in PATHS:
         if str(keys.get(key) or "").startswith(("~", "$")):
-            return key, repr(keys[key]), "a literal path; no shell expands it"
-    return None
+            yield key, repr(keys[key]), "a literal path; no shell expands it"
 
 
 def path_error(keys: Mapping[str, Any]) -> Finding | None:
@@ -208,23 +241,17 @@ def _table(path: Path, document: Mapping[str, Any], name: str) -> dict[str, Any]
     return table
 
 
-def _check_table(path: Path, prefix: str, table: Mapping[str, Any], keys: Mapping[str, Key]) -> None:
-    for problem in table_errors(keys, table):
-        raise SettingsError(f"{path}: {prefix}{problem}")
-
-
 def _network(path: Path, table: Mapping[str, Any]) -> wifi_setup.Network:
     modes = [mode for mode in wifi_setup.MODES if mode in table]
+    problems = []
     if len(modes) != 1:
         found = "both ibss and mesh" if modes else "neither ibss nor mesh"
-        raise SettingsError(f"{path}: radio: found {found}; give exactly one, to name the network")
-    _check_table(path, "radio.", table, RADIO_KEYS)
+        problems.append(f"radio: found {found}; give exactly one, to name the network")
+    problems += [f"radio.{problem}" for problem in table_errors(RADIO_KEYS, table)]
+    _raise_all(f"{path}: ", problems)
     options = tuple(table.get("addresses", ())), table.get("bssid"), table.get("country")
     network = wifi_setup.Network(modes[0], table[modes[0]], table["channel"], *options)
-    try:
-        wifi_setup.check(network)
-    except wifi_setup.WirelessError as error:
-        raise SettingsError(f"{path}: radio: {error}") from None
+    _raise_all(f"{path}: radio: ", wifi_setup.network_errors(network))
     return network
 
 
@@ -234,11 +261,11 @@ def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> Node
     if isinstance(values.get("seeds"), list):
         values["seeds"] = seeds.join(values["seeds"])
     keys = known_keys() | {"parameters": Key("parameters", "table")}
-    _check_table(path, f"{section}.", values, keys)
-    values |= {name: float(value) for name, value in values.items() if keys[name].kind == "float"}
-    config = NodeConfig(**values)
-    for name, found, advice in config.errors():
-        raise SettingsError(f"{path}: {section}.{name}: found {found}; expected {advice}")
-    for name, found, advice in config.conflicts():
-        raise SettingsError(f"{path}: {section}.{name}: found {found}; {advice}")
+    problems = list(table_errors(keys, values))
+    valid = _valid_values(keys, values)
+    config = NodeConfig(**valid | {name: float(value) for name, value in valid.items() if keys[name].kind == "float"})
+    if valid.keys() == values.keys() & keys.keys():  # a default in place of an invalid value would cause false errors
+        problems += ["{}: found {}; expected {}".format(*finding) for finding in config.errors()]
+    _raise_all(f"{path}: {section}.", problems)
+    _raise_all(f"{path}: {section}.", ("{}: found {}; {}".format(*finding) for finding in config.conflicts()))
     return config

@@ -91,7 +91,7 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
         assert settings.read(folder / "node.toml").config == NodeConfig(**table)
         return problems, ""
     except settings.SettingsError as error:
-        return problems, str(error).removeprefix(f"{folder}/node.toml: ")
+        return problems, str(error).splitlines()[0].removeprefix(f"{folder}/node.toml: ")
 
 
 @pytest.mark.parametrize(

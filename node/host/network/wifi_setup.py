@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import ipaddress
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
@@ -143,19 +143,25 @@ def find_interface(found: Sequence[Interface], name: str, others: Sequence[str])
 
 def check(network: Network) -> None:
     """Validate the settings that do not depend on the radio. Raises WirelessError."""
+    if errors := list(network_errors(network)):
+        raise WirelessError("\n".join(errors))
+
+
+def network_errors(network: Network) -> Iterator[str]:
+    """Yield the problems of the settings that do not depend on the radio."""
     if not 1 <= len(network.name.encode()) <= NAME_BYTES:
-        raise WirelessError(
+        yield (
             f"the network's name {network.name!r} has {len(network.name.encode())} bytes; "
             f"a name takes 1 to {NAME_BYTES}"
         )
     if network.country is not None and not re.fullmatch("[A-Z]{2}", network.country):
-        raise WirelessError(f"country {network.country!r}: expected two capital letters, such as DE or US")
+        yield f"country {network.country!r}: expected two capital letters, such as DE or US"
     if network.bssid is not None:
         if network.mode != "ibss":
-            raise WirelessError("a mesh has no BSSID; leave it out")
+            yield "a mesh has no BSSID; leave it out"
         match = re.fullmatch("(?i)([0-9a-f]{2})(:[0-9a-f]{2}){5}", network.bssid)
         if match is None or int(match[1], 16) & 3 != 2:
-            raise WirelessError(
+            yield (
                 f"BSSID {network.bssid}: an ad hoc cell needs a locally administered unicast address, such as "
                 "02:ca:fe:00:00:01"
             )
@@ -167,7 +173,7 @@ def check(network: Network) -> None:
             if found.version == 4 and found.network.num_addresses > 2 and found.ip == found.network.broadcast_address:
                 raise ValueError("it is its network's broadcast address, so unicasts to it would go to all neighbors")
         except ValueError as error:
-            raise WirelessError(f"address {address}: {error}; write it as 10.77.0.1/24 or fd77::1/64") from None
+            yield f"address {address}: {error}; write it as 10.77.0.1/24 or fd77::1/64"
 
 
 def frequency(network: Network, radio: Phy, domain: str) -> int:

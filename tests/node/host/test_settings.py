@@ -25,6 +25,19 @@ def test_an_invalid_rate_names_its_table(tmp_path, line, reported):
         settings.read(tmp_path / "s.toml")
 
 
+def test_all_errors_are_reported_at_once(tmp_path):
+    path = tmp_path / "node.toml"
+    path.write_text(
+        'id = "one"\nrecrods = "a"\naddress = "10.0.0"\nstate = "~/state"\n'
+        '[node]\nstrategy = "best"\nhello_interval = -1\n'
+        '[radio]\nibss = "walk"\nchannel = 1\ncountry = "de"\naddresses = ["10.7.0.1"]\n'
+    )
+    with pytest.raises(SettingsError) as raised:
+        read(path)
+    keys = ["id", "recrods", "address", "state", "node.strategy", "node.hello_interval", "radio", "radio"]
+    assert [line.split(": ")[:2] for line in str(raised.value).splitlines()] == [[str(path), key] for key in keys]
+
+
 def test_byte_order_mark_and_crlf(tmp_path):
     (tmp_path / "node.toml").write_bytes(b"\xef\xbb\xbfid = 1\r\ninterface = 'lo'\r\n")
     assert read(tmp_path / "node.toml").keys == {"node": 1, "interface": "lo"}
