@@ -1,4 +1,4 @@
-"""Writes the README's churn figure, and the outputs of the churn tutorial's queries over the shipped study.
+"""Writes the churn tutorial's figure, and the outputs of its queries over the shipped study.
 
     python -m tests.bench.protocols.bench_churn [figure | losses | airtime ...] [--study DIR]
 
