@@ -15,6 +15,7 @@ import pandas as pd
 
 from roamcast.analysis.metrics.facts import Churn
 from roamcast.analysis.network.intervals import iter_rows
+from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
@@ -96,7 +97,7 @@ def truncated_logs(run: Run, records: RecordSummary, uptime: pd.DataFrame, trunc
     `truncated` is from `truncated_incarnations`.
     """
     stopped = dict(sorted(iter_rows(uptime, "node", "down")))
-    tolerance = MAX_FINAL_GAP * traffic_interval(run)
+    tolerance = MAX_FINAL_GAP * _longest_interval(run)
     return {
         host: records.last_by_node[host]
         for host in sorted(_reporting_hosts(run, records) - set(truncated["node"]))
@@ -116,6 +117,14 @@ def traffic_interval(run: Run) -> float:
     return max((float(node[key]) * scale for key, scale in scales.items() if node.get(key)), default=1.0)
 
 
+def _longest_interval(run: Run) -> float:
+    """Return `traffic_interval` for an isolated host, which sends fewer beacons if it carries events."""
+    node = run.scenario.get("node", {})
+    if node.get("carry", "none") == "none":
+        return traffic_interval(run)
+    return max(traffic_interval(run), MAX_BEACON_INTERVAL * float(node.get("time_scale", 1)))
+
+
 def max_report_gap(run: Run) -> float:
     """Return the longest normal time (s) between traffic records. `fleet collect` has checked field runs already."""
-    return math.inf if run.world == "field" else MAX_GAP * traffic_interval(run) + 1.0
+    return math.inf if run.world == "field" else MAX_GAP * _longest_interval(run) + 1.0

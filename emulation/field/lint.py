@@ -16,6 +16,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.host.files import LOCK_SUFFIX
 from roamcast.node.host.logs import rotated_files
 from roamcast.node.schema.config import as_text, keys
+from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 from roamcast.node.types import NodeId
 
 MAX_LISTED = 6  # items in one warning
@@ -112,7 +113,8 @@ def check_folders(sources: Sequence[Path], logs: Sequence[NodeLog]) -> Iterator[
 def check_ends(logs: Sequence[NodeLog], ends: Mapping[IncarnationId, float], config: NodeConfig) -> Iterator[str]:
     """Report logs that end early without a clean shutdown. `ends` holds the run time (s) of each last record."""
     duration = max(ends.values())
-    max_silence = 2 * max(config.traffic_interval, config.hello_interval * config.time_scale)
+    beacon_interval = max(config.hello_interval, 0.0 if config.carry == "none" else MAX_BEACON_INTERVAL)
+    max_silence = 2 * max(config.traffic_interval, beacon_interval * config.time_scale)
     for log in logs:
         last = next((incarnation for incarnation in reversed(log.incarnations) if incarnation.id in ends), None)
         if last and not last.stopped and ends[last.id] < duration - max_silence:

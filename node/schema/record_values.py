@@ -15,6 +15,7 @@ from roamcast.node.schema import messages
 
 MAX_UPTIME = 1e8  # s, three years; the packet counter of an incarnation runs out sooner
 TABLE_POLL = 0.1  # s between checks of a watched table, and so the delay of `table_changed`
+MAX_BEACON_INTERVAL = 4.0  # s, of a backoff; replies on a beacon must arrive within auth/challenge.py's NONCE_LIFETIME
 ID = (0, 2**32 - 1)
 EPOCH = (1, 2**32 - 1)
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)  # default ranges of integers and floats

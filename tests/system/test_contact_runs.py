@@ -134,3 +134,14 @@ def test_waiting_events_use_the_whole_contact(tmp_path, carry):
         workload={"subscribe": [{"hosts": ["bus"], "filter": 'kind = "file"'}], "publish": [files]},
     )
     assert backends.measure_scenario(scenario)["records"]["delivered"] == 16
+
+
+@pytest.mark.extended
+def test_the_rare_reports_of_isolated_carriers_cause_no_warning(tmp_path):
+    def warnings(backoff: bool) -> set[str]:
+        node = {"carry": "epidemic", "beacon_backoff": backoff}
+        scenario = contact_scenario(tmp_path, "0 1 0 10\n1 2 190 200\n", node=node, run=RUN | {"duration": 200})
+        result = analyse_run(analysed.read(runner.run(scenario, tmp_path / str(backoff))))
+        return {item.code for item in result.diagnostics}
+
+    assert warnings(backoff=True) == warnings(backoff=False)

@@ -122,6 +122,8 @@ class Neighbors(Component):
 
     def heard(self, sender: Peer, counter: int, source: bytes = b"") -> bool:
         """Register a datagram. Return False to drop it: it is a duplicate, or its id belongs to another sender."""
+        if self._backoff.silence and sender.node != self._local.node:
+            self._end_silence()
         entry = self._table.get(sender.node)
         if entry is None or entry.peer != sender or (entry.source != source and not self._endpoint.keyed):
             return self._add_entry(entry, sender, counter, source)
@@ -232,6 +234,8 @@ class Neighbors(Component):
         if self._early_beacons:
             self._early_beacons -= 1
         spacing = TRIGGER_DELAY * self._interval if self._early_beacons else self._interval
+        if self._backoff.isolated:
+            spacing *= self._backoff.factor
         delay = self._schedule.next_delay(spacing * self._env.random.uniform(0.9, 1.1))
         self._timer = self._env.call_later(delay, self._on_beacon_timer)
         if due:
@@ -384,9 +388,18 @@ class Neighbors(Component):
         """Send the next beacons early, like the triggered HELLOs of RFC 6130, so that the link comes up sooner."""
         if self._timer is not None and not self._early_beacons and self._triggers.try_consume(1, self._env.now()):
             self._early_beacons = self._config.hello_up
+            self._advance_beacon()
+
+    def _end_silence(self) -> None:
+        if self._backoff.isolated:  # the other node may be isolated too, and waits for a beacon
+            self._advance_beacon()
+        self._backoff.end_silence()
+
+    def _advance_beacon(self) -> None:
+        if self._timer is not None:
             self._timer.cancel()
-            delay = TRIGGER_DELAY * self._interval * self._env.random.uniform(0.5, 1.0)
-            self._timer = self._env.call_later(self._schedule.first_delay(delay), self._on_beacon_timer)
+        delay = TRIGGER_DELAY * self._interval * self._env.random.uniform(0.5, 1.0)
+        self._timer = self._env.call_later(self._schedule.first_delay(delay), self._on_beacon_timer)
 
     def _lists_us(self, heard: HeardList) -> bool:
         local_node, local_epoch = self._local

@@ -40,6 +40,16 @@ def test_interference_adds_up():
     assert heard_at_origin(wanted, first, second, carrier_sense=False) == [1]
 
 
+@pytest.mark.parametrize(("senders", "defers"), [([2], False), ([2, 3], True)])
+def test_frames_below_the_sensitivity_are_sensed_together(senders, defers):
+    air = Air(standing((0, 0), (10, 0), (0, 220), (0, -220)), **STEADY)
+    for sender in senders:
+        air.at(1, sender, None, bytes(1000))
+    air.at(1.0002, 0, None)
+    ((arrival, *_),) = air.run().got
+    assert (arrival > 1.001) == defers
+
+
 def test_a_transmitting_host_receives_nothing():
     air = Air(line(2, 10), **STEADY)
     air.at(1, 0, None)

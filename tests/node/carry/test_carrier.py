@@ -43,6 +43,16 @@ def test_a_carrier_delivers_once_and_only_to_earlier_subscribers(carry, config):
     assert world.numbers(3) == [40]
 
 
+@pytest.mark.parametrize("config", [{}, {"secret": "emulated"}, {"strategy": "flood", "tree": "none"}], ids=str)
+def test_two_isolated_carriers_find_each_other(config):
+    world = apart(2, [1], **config)
+    world.publish(0, 1)
+    world.run(30.0)
+    world.link(0, 1)
+    world.run(6.0)
+    assert world.numbers(1) == [1]
+
+
 def test_spraying_halves_the_copies_and_then_waits_for_subscribers():
     world = apart(6, [4, 5], "spray_and_wait", spray_copies=4)
     world.publish(0, 1)

@@ -74,3 +74,23 @@ def test_a_break_is_noticed_quickly_once_the_link_is_needed(needed_at):
     leaver.neighbors.stop()
     air.run(needed_at + 1.25)
     assert observer.suspicions
+
+
+@pytest.mark.parametrize(
+    ("config", "alone"),
+    [({}, 0.5), ({"carry": "epidemic"}, 4.0), ({"carry": "epidemic", "beacon_backoff": False}, 0.5)],
+    ids=str,
+)
+def test_an_isolated_carrier_backs_off_until_it_hears_a_node(config, alone):
+    air = Air()
+    (host,) = cell(air, 1, **config)
+    air.run(30.0)
+    assert interval(host) == pytest.approx(alone, rel=0.1)
+    (newcomer,) = cell(air, 2)
+    air.run(32.0)
+    assert 1 in newcomer.two_way()
+    air.run(50.0)
+    assert interval(host) == pytest.approx(0.5, rel=0.1)
+    newcomer.running = False
+    air.run(70.0)
+    assert interval(host) == pytest.approx(alone, rel=0.1)
