@@ -21,7 +21,6 @@ PAGE = ROOT / "docs/results/exchange.md"
 COMMAND = "tests/bench/papers/bench_underlay.py --write FILE.brite ..."
 SEEDS = 50
 BROKERS = 100
-DEGREES = {"2": (2, 2), "3": (3, 3), "4 or 5": (4, 5), "6 to 9": (6, 9), "10 or more": (10, np.inf)}
 PERCENTILES = (10, 50, 90)
 
 
@@ -40,22 +39,11 @@ def read(path: Path) -> Underlay:
 
 def describe(underlay: Underlay, chance: np.random.Generator) -> dict[str, float]:
     """The rows of the table for one underlay."""
-    degrees = np.bincount(underlay.links.ravel())
-    brokers = chance.choice(len(degrees), BROKERS, replace=False)
+    brokers = chance.choice(underlay.links.max() + 1, BROKERS, replace=False)
     paths = underlay.distances(brokers)[np.triu_indices(BROKERS, 1)]
     return {
-        "links": len(underlay.links),
-        **{
-            f"routers of degree {name}, %": 100 * ((low <= degrees) & (degrees <= high)).mean()
-            for name, (low, high) in DEGREES.items()
-        },
-        "highest degree": degrees.max(),
-        **{f"link length, {share}th percentile": np.percentile(underlay.lengths, share) for share in PERCENTILES},
-        "longest path between two brokers, scaled to 100 ms below": paths.max(),
-        **{
-            f"delay between brokers, {share}th percentile, ms": np.percentile(100 * paths / paths.max(), share)
-            for share in PERCENTILES
-        },
+        f"delay between brokers, {share}th percentile, ms": np.percentile(100 * paths / paths.max(), share)
+        for share in PERCENTILES
     }
 
 

@@ -11,15 +11,12 @@ from __future__ import annotations
 import argparse
 import random
 import sys
-from collections import Counter
 from pathlib import Path
-from typing import Any
 
 from roamcast import topologies
 from roamcast.analysis.metrics.streaming import MetricsCollector
 from roamcast.analysis.stats import confidence
 from roamcast.emulation.observe import observe
-from roamcast.node import schema
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -39,16 +36,7 @@ ROWS = {  # name -> label, speeds in m/s
 }
 # A group publishes 45 events in the 30 s that a cache holds. The default filter, eight times as large, would be unfair.
 SMALL_CACHE = {"optimize_cache": 64, "optimize_filter": 96}
-CONTROL = {"COST_BROADCAST", "COST_REQUEST", "ZONE", "DREQ", "PREP", "NREP"} | {
-    name for name, message in schema.messages().items() if message.family == "exchange"
-}
-COMPARED = {  # heading -> decimals
-    "delivered, % of the bound": 1,
-    "hops": 2,
-    "links crossed per delivery": 2,
-    "bytes per delivery": 0,
-}
-PLAIN = ("control, B/s per host", "exchanges in the warm-up", "exchanges after it")
+COMPARED = {"delivered, % of the bound": 1, "hops": 2, "bytes per delivery": 0}  # heading -> decimals
 Numbers = dict[str, float]
 
 
@@ -86,35 +74,16 @@ def scenario(row: str, optimize: str, seed: int) -> topologies.Scenario:
 def measure(given: topologies.Scenario) -> Numbers:
     """Return the columns of one run, and `breaches`: duplicate, unpublished or unsubscribed deliveries."""
     collector = MetricsCollector(given)
-    counts = Counter[str]()
-
-    def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
-        collector.record(t, node, kind, fields)
-        if kind == "exchange_ended" and fields["initiator"] and fields["outcome"] == "done":
-            counts["late" if t > WARM_UP else "early"] += 1
-        elif kind == "traffic" and t > WARM_UP:
-            counts["control"] += sum(row["bytes"] for row in fields["sent"] if row["type"] in CONTROL)
-        elif kind == "forwarded" and t > WARM_UP:
-            counts["crossed"] += len(fields["to"])
-        elif kind == "delivered" and t > WARM_UP:
-            counts["delivered"] += fields["hops"] > 0
-
-    observe(given, record)
+    observe(given, collector.record)
     found = collector.metrics()
-    compared = (
-        100 * found["ratio_to_bound"],
-        found["hops_mean"],
-        counts["crossed"] / counts["delivered"],
-        found["bytes_per_delivery_after_warm_up"],
-    )
-    plain = counts["control"] / HOSTS / (DURATION - WARM_UP), counts["early"], counts["late"]
+    compared = (100 * found["ratio_to_bound"], found["hops_mean"], found["bytes_per_delivery_after_warm_up"])
     breaches = sum(found[key] for key in ("twice", "unpublished", "unsubscribed"))
-    return dict(zip((*COMPARED, *PLAIN), (*compared, *plain), strict=True)) | {"breaches": breaches}
+    return dict(zip(COMPARED, compared, strict=True)) | {"breaches": breaches}
 
 
 def line(label: str, optimize: str, runs: dict[int, Numbers], base: dict[int, Numbers]) -> str:
     """Means for `none`; for the others the difference from it, bold if its 95 % interval excludes zero."""
-    cells = [label, f"`{optimize}`"]
+    cells = [label if runs is base else "", f"`{optimize}`"]
     for key, decimals in COMPARED.items():
         left, right = ({seed: one[key] for seed, one in side.items()} for side in (base, runs))
         if runs is base:
@@ -123,12 +92,11 @@ def line(label: str, optimize: str, runs: dict[int, Numbers], base: dict[int, Nu
         change = confidence.difference(left, right, paired=True)
         text = f"{change.mean:+.{decimals}f} ± {change.high - change.mean:.{decimals}f}"
         cells.append(f"**{text}**" if change.low > 0 or change.high < 0 else text)
-    cells += [f"{confidence.estimate(one[key] for one in runs.values()).mean:.0f}" for key in PLAIN]
     return f"| {' | '.join(cells)} |"
 
 
 def table(rows: list[str], seeds: range) -> str:
-    headings = ("hosts", "`optimize`", *COMPARED, *PLAIN)
+    headings = ("hosts", "`optimize`", *COMPARED)
     lines = [f"| {' | '.join(headings)} |", "|---" * len(headings) + "|"]
     breaches = 0.0
     for row in rows:
