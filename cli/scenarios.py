@@ -1,4 +1,4 @@
-"""Loading and describing a scenario for `run` and `check`."""
+"""Loading and describing a scenario for `run`, `sweep` and `check`."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.arguments import assignments
+from roamcast.cli.bootstrap import extras
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 MAX_LINES = 20  # of errors or commands
 MAX_LISTED_HOSTS = 8
 MAX_COMMAND_LENGTH = 2000
+ADAPTER_EXTRAS = {"mqtt": "mqtt", "zenoh": "middleware"}
 
 
 def add_set(parser: argparse.ArgumentParser) -> None:
@@ -31,6 +33,21 @@ def add_set(parser: argparse.ArgumentParser) -> None:
         metavar="KEY=VALUE",
         help="override a scenario value, such as node.reconcile=path or mobility.speed=[1,2]; paths are relative to "
         "the scenario; may be repeated",
+    )
+
+
+def add_emulation_options(parser: argparse.ArgumentParser) -> None:
+    """Add --virtual-time and --allow-commands."""
+    parser.add_argument(
+        "--virtual-time",
+        action="store_true",
+        help="run netns, hwsim or mininet in a guest kernel whose clock waits for the nodes (see `roamcast guest`); "
+        "automatic for hwsim and mininet if mac80211_hwsim cannot be loaded",
+    )
+    parser.add_argument(
+        "--allow-commands",
+        action="store_true",
+        help="run the scenario's host commands and topology script with your privileges; `roamcast check` lists them",
     )
 
 
@@ -68,6 +85,18 @@ def _attribute(problem: str, path: Path, values: Sequence[str]) -> str:
         if given in (key, key.partition("[")[0]) or (given.startswith(f"{key}.") and "an unknown key" in detail):
             return f"--set {message}"
     return problem
+
+
+def prepare(path: Path, scenarios: Sequence[Scenario], allow_commands: bool) -> None:
+    """Require the extras that a file's scenarios need. Raises UserError if they start programs without permission."""
+    lines = list(dict.fromkeys(line for scenario in scenarios for line in describe_commands(scenario)))
+    if lines and not allow_commands:
+        keys = ", ".join(dict.fromkeys(line.partition(":")[0] for line in lines))
+        lines.append(f"{keys}: read them, and add --allow-commands if you trust them; nothing was started")
+        raise UserError("\n".join(f"{path}: {line}" for line in lines))
+    for scenario in scenarios:
+        if scenario.middleware and (extra := ADAPTER_EXTRAS.get(scenario.middleware.system)):
+            extras.require(extra)
 
 
 def describe_commands(scenario: Scenario) -> list[str]:

@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any
 
 from roamcast.cli import progress, scenarios, spark_options
 from roamcast.cli.arguments import add_verbosity, integer
-from roamcast.cli.bootstrap import extras
 from roamcast.cli.commands.analyse import add_full, print_results, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
 from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError, with_flags
@@ -32,7 +31,6 @@ if TYPE_CHECKING:
 
 HELP = "run a scenario, analyse it and print the results"
 MIN_FREE_BYTES = 1 << 26  # for the analysis after a full disk
-ADAPTER_EXTRAS = {"mqtt": "mqtt", "zenoh": "middleware"}
 Manifest = dict[str, Any]
 
 
@@ -79,12 +77,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--world", metavar="W", help="world to run in (default: the scenario's): sim, netns, hwsim, mininet"
     )
-    parser.add_argument(
-        "--virtual-time",
-        action="store_true",
-        help="run netns, hwsim or mininet in a guest kernel whose clock waits for the nodes (see `roamcast guest`); "
-        "automatic for hwsim and mininet if mac80211_hwsim cannot be loaded",
-    )
+    scenarios.add_emulation_options(parser)
     seeds = parser.add_mutually_exclusive_group()
     seeds.add_argument("--seed", type=int, metavar="N", help="seed of all random streams (default: the scenario's)")
     seeds.add_argument(
@@ -97,7 +90,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         dest="jobs",
         type=integer(1, 4096, "parallel runs"),
         metavar="N",
-        help="with --seeds: number of parallel runs, in sim (default: one per processor)",
+        help="with --seeds: number of parallel runs (default: one per processor; always one in real time)",
     )
     scenarios.add_set(parser)
     parser.add_argument(
@@ -113,11 +106,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=integer(1024, 10**15, "bytes"),
         metavar="BYTES",
         help="limit each radio's pcap to this size",
-    )
-    parser.add_argument(
-        "--allow-commands",
-        action="store_true",
-        help="run the scenario's host commands and topology script with your privileges; `roamcast check` lists them",
     )
     parser.add_argument(
         "--out",
@@ -187,17 +175,9 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
     scenario = scenarios.load(args.scenario, args.values, given)
     if scenario.run.world == "sim":
         _refuse_with("world sim", args, "virtual_time", "watch")
-    elif args.measure or args.seeds is not None:
-        raise UserError(
-            f"{'--measure' if args.measure else '--seeds'}: found together with world {scenario.run.world}; "
-            "use --world sim, or start ordinary runs one after the other"
-        )
-    if not args.allow_commands and (lines := scenarios.describe_commands(scenario)):
-        keys = ", ".join(dict.fromkeys(line.partition(":")[0] for line in lines))
-        lines.append(f"{keys}: read them, and add --allow-commands if you trust them; nothing was started")
-        raise UserError("\n".join(f"{args.scenario}: {line}" for line in lines))
-    if scenario.middleware and (extra := ADAPTER_EXTRAS.get(scenario.middleware.system)):
-        extras.require(extra)
+    elif args.measure:
+        raise UserError(f"--measure: found together with world {scenario.run.world}; use --world sim, or leave it out")
+    scenarios.prepare(args.scenario, [scenario], args.allow_commands)
     if not is_quiet():
         summary = [] if (trace := scenario.trace()) is None else [f"Trace: {trace.summary()}"]
         for line in (*summary, *churn_trace_summary(scenario), *overridden_defaults(scenario)):
@@ -237,6 +217,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
 
     if args.no_analysis:
         raise UserError("--no-analysis: found together with --seeds, which analyses each run as it ends; leave it out")
+    _refuse_with("--seeds", args, "watch", "cli")
     try:
         seeds = parse_seeds(text)
     except ValueError as error:
@@ -245,7 +226,15 @@ def _run_seeds(args: Arguments, text: str) -> int:
     out = args.out or rundir.default_path(scenario.run.name)
     with progress.for_runs(raw(sys.stderr)) as report:
         results = api.run(
-            scenario, out, seeds=seeds, jobs=args.jobs, progress=report, master=args.master, remote=args.remote
+            scenario,
+            out,
+            seeds=seeds,
+            jobs=args.jobs,
+            progress=report,
+            allow_commands=args.allow_commands,
+            virtual_time=args.virtual_time,
+            master=args.master,
+            remote=args.remote,
         )
     print(f"The run is in {out}" if len(results) == 1 else f"{len(results)} runs are in {out}")
     if (kept := sum(1 for _ in Path(out).glob("runs/*/manifest.json"))) > len(results):

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from roamcast.cli import spark_options
+from roamcast.cli import scenarios, spark_options
 from roamcast.cli.arguments import add_verbosity, integer
 from roamcast.cli.console import escape, hint, info, raw, warn
 from roamcast.cli.errors import FAILED
@@ -28,6 +28,8 @@ class Arguments(argparse.Namespace):
     out: Path | None
     jobs: int | None
     keep: Literal["tables", "records", "captures"]
+    virtual_time: bool
+    allow_commands: bool
     master: str | None
     remote: str | None
     quiet: bool
@@ -52,7 +54,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         dest="jobs",
         type=integer(1, MAX_JOBS, "runs at once"),
         metavar="N",
-        help="number of parallel runs (default: one per processor)",
+        help="number of parallel runs (default: one per processor; always one in real time)",
     )
     parser.add_argument(
         "--keep",
@@ -60,6 +62,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         default="tables",
         help="keep the derived tables (default), also each run directory with its records, or also its captures",
     )
+    scenarios.add_emulation_options(parser)
     spark_options.add_arguments(parser)
     add_verbosity(parser)
     parser.epilog = (
@@ -73,11 +76,20 @@ def run(args: Arguments) -> int:
     from roamcast import api
 
     study = _load(args.study, args.keep)
+    scenarios.prepare(args.study, [setting.scenario for setting in study.settings], args.allow_commands)
     spark_options.check(args)
     info(f"{study.name}: {_describe_size(study)} ...")
     with for_runs(raw(sys.stderr)) as progress:
         results = api.sweep(
-            study, args.out, keep=args.keep, jobs=args.jobs, progress=progress, master=args.master, remote=args.remote
+            study,
+            args.out,
+            keep=args.keep,
+            jobs=args.jobs,
+            progress=progress,
+            allow_commands=args.allow_commands,
+            virtual_time=args.virtual_time,
+            master=args.master,
+            remote=args.remote,
         )
     return _print_outcome(study, results.outcome, results.folder)
 

@@ -41,11 +41,15 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
 
 
 class GuestWorld:
-    """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages."""
+    """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages.
 
-    def __init__(self, name: str, reason: str) -> None:
+    A `paced` run is no faster than the wall clock, so that the user can interact with it.
+    """
+
+    def __init__(self, name: str, reason: str, paced: bool = True) -> None:
         self._name = name
         self._reason = reason
+        self._paced = paced
 
     def missing(self) -> list[str]:
         """Return a message, with its fix, for each missing prerequisite. The guest uses this machine's software."""
@@ -78,17 +82,20 @@ class GuestWorld:
         cache.require_built()
         worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
         notify("starting the guest, to run in virtual time ...")
-        return GuestRun(scenario, movement, progress, notify)
+        return GuestRun(scenario, movement, progress, notify, self._paced)
 
 
 class GuestRun:
     """A `Run` in a guest."""
 
-    def __init__(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> None:
+    def __init__(
+        self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify, paced: bool
+    ) -> None:
         self._scenario = scenario
         self._movement = movement
         self._progress = progress
         self._notify = notify
+        self._paced = paced
         self._status = job.Status(0.0, {"fidelity": virtual.annotate({})})
         self.stopping = False
 
@@ -155,7 +162,7 @@ class GuestRun:
             if self.stopping and not stop_sent:
                 stop_sent = True
                 requests.send("stop")
-            guest.paced = self.begun and not self.stopping
+            guest.paced = self._paced and self.begun and not self.stopping
             guest.poll()
             code = next(exits.received(), None)
             for message in updates.received():

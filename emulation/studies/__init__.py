@@ -1,5 +1,6 @@
-"""Many simulated runs in parallel: `roamcast sweep`, `run --seeds` and the runs of `reproduce`.
+"""Many runs in parallel: `roamcast sweep`, `run --seeds` and the runs of `reproduce`.
 
-`study` decides which runs to make. `engine` distributes the runs with Spark, `backends` executes one run, and `store`
-keeps the results and decides which to reuse. `savings` estimates the effect of filtering without a run.
+`study` decides which runs to make. `engine` distributes simulations with Spark, and `emulated` schedules the runs of
+the other worlds. `backends` executes one run, and `store` keeps the results and decides which to reuse.
+`savings` estimates the effect of filtering without a run.
 """

@@ -1,4 +1,4 @@
-"""Backends execute one run in a Spark worker, and return its metrics.
+"""Backends execute one run in a worker process, and return its metrics.
 
 MEASURE counts the main metrics during the simulation. ANALYSE records the run, and computes every metric and table.
 The evaluations add their own backends.
@@ -29,12 +29,14 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.engine import Params, Result
+from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.node.schema.plugins import PluginCrash
 from roamcast.topologies import Scenario
 from roamcast.topologies.keys import split_key
 
 TIMEOUT = 4 * 3600  # s per run; enough for the classic 900 s with 50 busy hosts on a slow machine
+MAX_ATTEMPTS = 3  # of a run that is not valid
 _SCRATCH = "roamcast-run-"  # prefix of temporary folders, followed by the user id and the process id
 _PACKAGES = ("node", "mobility", "topologies", "emulation", "analysis")
 
@@ -56,7 +58,7 @@ class Backend(NamedTuple):
         try:
             with _time_limit(TIMEOUT):
                 result = self.run(params)
-        except PluginCrash as error:
+        except (PluginCrash, WorldError) as error:
             result = {"parameters": params, "failed": str(error)}
         except Exception as error:  # the other runs continue
             result = {"parameters": params, "failed": f"{type(error).__name__}: {error}"}
@@ -156,7 +158,8 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
     """Record and analyse params["scenario"]. Return the metrics as `numbers` (None for NaN), and warnings as `notes`.
 
     With params["folder"], the run directory and all tables are written to that study. Otherwise `files` returns the
-    derived tables by their path in a warehouse, so that the worker needs no shared disk.
+    derived tables by their path in a warehouse, so that the worker needs no shared disk. `cpu` is the time in s that
+    the run took without its analysis.
     """
     from roamcast.analysis.driver import analyse_run
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
@@ -169,18 +172,17 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         path = Path(folder, RUN_DIRECTORIES, run_id) if folder else scratch / "run"
         tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
         tables.clear()
-        shutil.rmtree(path, ignore_errors=True)  # of an earlier attempt
-        runner.run(scenario, path)
-        manifest = json.loads((path / "manifest.json").read_text())
-        if manifest["outcome"] != rundir.COMPLETE:
-            raise OSError(f"the run ended early: {manifest['outcome']}, {manifest['reason']}")
+        start = _cpu_time()
+        notes = _record(scenario, path, params.get("virtual_time", False))
+        cpu = _cpu_time() - start
         result = analyse_run(
             path, tables, setting=params["setting"], keep_records=bool(folder), report=params.get("report", False)
         )
         files = [file for file in (scratch / WAREHOUSE).rglob("*") if file.is_file()]
         return {
             "numbers": {key: None if math.isnan(value) else value for key, value in result.numbers.items()},
-            "notes": [str(item) for item in result.diagnostics if item.level == "warning"],
+            "notes": notes + [str(item) for item in result.diagnostics if item.level == "warning"],
+            "cpu": round(cpu, 3),
             "files": {str(file.relative_to(scratch / WAREHOUSE)): file.read_bytes() for file in files},
         }
 
@@ -191,6 +193,32 @@ def _is_running(pid: int) -> bool:
     except ProcessLookupError:
         return False
     return True
+
+
+def _record(scenario: Scenario, path: Path, virtual_time: bool) -> list[str]:
+    """Record a complete and valid run in `path`, and return a note for each invalid attempt. Raises WorldError."""
+    world = None
+    if virtual_time:  # this import needs Linux
+        from roamcast.emulation.guest.world import GuestWorld
+
+        world = GuestWorld(scenario.run.world, "the sweep needs a guest", paced=False)
+    notes: list[str] = []
+    for _ in range(MAX_ATTEMPTS):
+        shutil.rmtree(path, ignore_errors=True)  # of an earlier attempt
+        runner.run(scenario, path, world=world)
+        manifest = json.loads((path / "manifest.json").read_text())
+        if manifest["outcome"] != rundir.COMPLETE:
+            raise WorldError(f"the run ended early: {manifest['outcome']}, {manifest['reason']}")
+        if not (reasons := "; ".join(manifest["fidelity"].get("invalid_because") or ())):
+            return notes
+        notes.append(f"repeated after an invalid attempt: {reasons}")
+    raise WorldError(f"not valid in {MAX_ATTEMPTS} attempts: {reasons}")
+
+
+def _cpu_time() -> float:
+    """Return the CPU time in s of this process and its ended children."""
+    times = os.times()
+    return times.user + times.system + times.children_user + times.children_system
 
 
 @contextmanager

@@ -21,6 +21,7 @@ Progress = Callable[[int, int, int], None]  # numbers of finished, planned and f
 JOBS_PER_CORE = 2  # on the embedded Spark, so that the next job is queued when a run ends
 MAX_REMOTE_JOBS = 64  # submitted at once to a cluster, which schedules them
 CANCEL_INTERVAL = 0.5  # s
+WORKER_DIED = "the process died: it was killed, or the machine ran out of memory"
 
 
 def run_all(
@@ -73,6 +74,6 @@ def _run_job(spark: SparkSession, tag: str, run: Callable[[Params], Result], par
         with session.translate_errors(), session.tagged(spark, tag):
             [row] = spark.range(0, 1, numPartitions=1).mapInArrow(task, "result binary").collect()
     except session.WorkerLostError:
-        return {"parameters": params, "failed": "the process died: it was killed, or the machine ran out of memory"}
+        return {"parameters": params, "failed": WORKER_DIED}
     result: Result = pickle.loads(row.result)
     return result

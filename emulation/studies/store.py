@@ -151,7 +151,8 @@ def _files(scenario: dict[str, Any]) -> Iterator[Path]:
     obstacles = scenario["radio"].get("obstacles", {})
     if "trace" in mobility:
         yield from files_of(Path(mobility["trace"]))
-    yield from map(Path, files_in([scenario["workload"].get("log"), obstacles.get("file")]))
+    topology = scenario.get("mininet", {}).get("topology")
+    yield from map(Path, files_in([scenario["workload"].get("log"), obstacles.get("file"), topology]))
     for name in files_in(mobility.get("parameters")):  # the model may read it as a trace
         yield from files_of(Path(name))
 

@@ -12,7 +12,7 @@ import hashlib
 import json
 import math
 import tomllib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -27,7 +27,7 @@ from roamcast.analysis.metrics.registry import BY_KEY, find_metric
 from roamcast.analysis.stats.confidence import estimate
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, engine, store
-from roamcast.emulation.studies.engine import Progress
+from roamcast.emulation.studies.engine import Params, Progress, Result
 from roamcast.emulation.studies.store import Inputs, files_in, locked_folder
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.mobility import plugins
@@ -39,6 +39,7 @@ from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.aliases import PAIRS
 from roamcast.topologies.study import Setting, Stop, Study
 from roamcast.util.atomic_write import check_destination, write_atomic
+from roamcast.util.operating_system import require_linux
 from roamcast.util.stages import stage
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ class PlannedRun(NamedTuple):
     seed: int
     key: str  # of the result file
     scenario: dict[str, Any]
+    virtual_time: bool  # whether it runs in a guest
 
     @property
     def run_id(self) -> str:
@@ -82,8 +84,6 @@ class SweepResults(Results):
 def check(study: Study, keep: str = "tables") -> list[str]:
     """Validate the study beyond its schema, and return its warnings. Raises ScenarioError or TraceError."""
     for setting in study.settings:
-        if (world := setting.scenario.run.world) != "sim":
-            raise ScenarioError.at(study.path, "run.world", show(world), 'a sweep only simulates, so give "sim"')
         try:
             runner.check(setting.scenario)
         except WorkloadError as error:
@@ -144,10 +144,20 @@ def sweep(
     remote: str | None = None,
     spark: SparkSession | None = None,
     keep: str = "tables",
+    virtual_time: bool = False,
 ) -> Outcome:
-    """Execute the missing runs and write the table to `out`. Raises AnalysisError; finished runs are always kept."""
+    """Execute the missing runs and write the table to `out`.
+
+    Raises WorldError before the first run if a world lacks a prerequisite, or AnalysisError. Finished runs are kept.
+    """
     if keep not in KEEP:
         raise AnalysisError(f"keep: found {show(keep)}; give one of {', '.join(KEEP)}")
+    in_guest: set[str] = set()
+    if scenarios := [setting.scenario for setting in study.settings if setting.scenario.run.world != "sim"]:
+        require_linux(f"world {scenarios[0].run.world}")
+        from roamcast.emulation.studies import emulated
+
+        in_guest = emulated.check_worlds(scenarios, virtual_time)
     _digest.cache_clear()  # in a notebook, a trace may have changed since the previous sweep
     names = (study_table.NAME, "runs.csv", "columns.csv")
     try:
@@ -159,7 +169,7 @@ def sweep(
                 check_destination(out / name)
             if (out / "tables").is_symlink():
                 check_destination(out / "tables")
-            return _Sweep(study, out, folder, progress, keep, (jobs, master, remote, spark)).outcome()
+            return _Sweep(study, out, folder, progress, keep, in_guest, jobs, (master, remote, spark)).outcome()
     except OSError as error:
         raise AnalysisError(
             f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
@@ -188,14 +198,24 @@ def ineffective_keys(table: study_table.Table) -> Iterator[str]:
 
 class _Sweep:
     def __init__(
-        self, study: Study, out: Path, folder: Path, progress: Progress, keep: str, engine_options: tuple[Any, ...]
+        self,
+        study: Study,
+        out: Path,
+        folder: Path,
+        progress: Progress,
+        keep: str,
+        in_guest: set[str],
+        jobs: int | None,
+        spark_options: tuple[Any, ...],
     ) -> None:
         self._study = study
         self._out = out
         self._folder = folder
         self._progress = progress
         self._keep = keep
-        self._engine_options = engine_options
+        self._in_guest = in_guest  # names of worlds
+        self._jobs = jobs
+        self._spark_options = spark_options
         self._warehouse = Warehouse(out / study_table.WAREHOUSE)
         self._code = backends.ANALYSE.code
         self._results: dict[str, dict[str, Any]] = {}
@@ -233,17 +253,18 @@ class _Sweep:
 
     def _plan(self, seeds: Sequence[int]) -> Iterator[PlannedRun]:
         for setting, tables in zip(self._study.settings, self._tables, strict=True):
+            virtual_time = setting.scenario.run.world in self._in_guest
             for seed in seeds:
                 scenario = tables | {"run": tables["run"] | {"seed": seed}}
-                yield PlannedRun(setting, seed, _key(scenario), scenario)
+                yield PlannedRun(setting, seed, _key(scenario, virtual_time), scenario, virtual_time)
 
     def _check_same_study(self) -> None:
         stored = {path.stem for path in self._folder.glob("*.json")}
         if stored and not any(run.key in stored for run in self._plan(self._study.seeds)):
             raise AnalysisError(
                 f"{self._out}: holds the results of {len(stored)} runs, but none belongs to this study: they come "
-                "from another one, or the scenario or all seeds were changed. To add seeds, give the earlier ones too; "
-                "otherwise give another `out=`, or remove the folder"
+                "from another one, or the scenario, the use of virtual time or all seeds were changed. To add seeds, "
+                "give the earlier ones too; otherwise give another `out=`, or remove the folder"
             )
 
     def _check_plugins_are_current(self) -> None:
@@ -281,7 +302,8 @@ class _Sweep:
             if "failed" in result:
                 scenario_file.parent.mkdir(exist_ok=True)
                 write_atomic(scenario_file, tomli_w.dumps(_without_plugin_hashes(params["scenario"])))
-                result["failed"] += f"; to repeat the run: {runner.run_command(str(scenario_file))}"
+                options = ["--virtual-time"] if params["virtual_time"] else []
+                result["failed"] += f"; to repeat the run: {runner.run_command(str(scenario_file), *options)}"
             else:
                 scenario_file.unlink(missing_ok=True)
                 self._store_tables(params["run_id"], result.pop("files", {}))
@@ -294,8 +316,21 @@ class _Sweep:
 
         if pending:
             self._progress(0, len(pending), 0)
-            engine.run_all(backends.ANALYSE.execute, pending, save, *self._engine_options)
+            self._run_all(pending, save)
         self._done += ended
+
+    def _run_all(self, runs: list[Params], on_result: Callable[[Params, Result], None]) -> None:
+        """Execute the emulations and then the simulations, whose speed would mislead the estimate of the time left."""
+        simulations = [params for params in runs if params["scenario"]["run"]["world"] == "sim"]
+        if emulations := [params for params in runs if params["scenario"]["run"]["world"] != "sim"]:
+            from roamcast.analysis.spark.session import get_session
+            from roamcast.emulation.studies import emulated
+
+            if simulations:  # if Spark cannot start, say so before the first run
+                master, remote, spark = self._spark_options
+                get_session(spark, master, remote, cores=self._jobs)
+            emulated.run_all(backends.ANALYSE.execute, emulations, on_result, self._jobs)
+        engine.run_all(backends.ANALYSE.execute, simulations, on_result, self._jobs, *self._spark_options)
 
     def _params(self, run: PlannedRun) -> dict[str, Any]:
         is_kept = self._keep != "tables"
@@ -306,6 +341,7 @@ class _Sweep:
         }
         return {
             "scenario": run.scenario | {"run": run.scenario["run"] | output},
+            "virtual_time": run.virtual_time,
             "key": run.key,
             "run_id": run.run_id,
             "setting": run.setting.label,
@@ -362,7 +398,7 @@ def _tables(scenario: Scenario) -> dict[str, Any]:
     return tables
 
 
-def _key(scenario: dict[str, Any]) -> str:
+def _key(scenario: dict[str, Any], virtual_time: bool = False) -> str:
     """Return the key of a run. Input files count by their content, and plug-ins by their name."""
     mobility = dict(scenario["mobility"])
     workload = dict(scenario["workload"])
@@ -375,6 +411,10 @@ def _key(scenario: dict[str, Any]) -> str:
     if obstacles := scenario["radio"].get("obstacles"):
         obstacles = obstacles | {"file": _digest(obstacles["file"])}
         scenario = scenario | {"radio": scenario["radio"] | {"obstacles": obstacles}}
+    if "topology" in (mininet := scenario.get("mininet", {})):
+        scenario = scenario | {"mininet": mininet | {"topology": _digest(mininet["topology"])}}
+    if virtual_time:
+        scenario = scenario | {"virtual_time": True}
     events = [row.get("event", {}) for row in (workload, *workload.get("publish", ()))]
     drawn = [[name for name, value in event.items() if isinstance(value, dict)] for event in events]
     if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose

@@ -91,6 +91,7 @@ def run(
     jobs: int | None = None,
     progress: Progress | None = None,
     allow_commands: bool = False,
+    virtual_time: bool = False,
     spark: SparkSession | None = None,
     master: str | None = None,
     remote: str | None = None,
@@ -104,6 +105,8 @@ def run(
         jobs: With `seeds`, as for `sweep`.
         progress: With `seeds`, as for `sweep`.
         allow_commands: Run the scenario's host commands and topology script with your privileges.
+        virtual_time: Run `netns`, `hwsim` or `mininet` in a guest kernel. Without `mac80211_hwsim`, the last two do so
+            anyway.
 
     Raises:
         RoamcastError: The scenario is invalid, `out` cannot be used, the world cannot start, or the analysis failed.
@@ -113,10 +116,8 @@ def run(
     if seeds is None:
         if resolved.run.world == "sim" and spark is None:
             start_spark(master, remote)
-        path = record(resolved, out, allow_commands=allow_commands)
+        path = record(resolved, out, allow_commands=allow_commands, virtual_time=virtual_time)
         return analysis.analyse(path, spark=spark, master=master, remote=remote)
-    if resolved.run.world != "sim":
-        raise ScenarioError([f'run.world: found "{resolved.run.world}"; parallel seeds need "sim"'])
     study = studies.of_scenario(resolved, _seeds_text(seeds))
     if study.runs > MAX_KEPT_SEEDS:
         advice = f"give at most {MAX_KEPT_SEEDS:,}, or use a sweep, which keeps only tables"
@@ -127,6 +128,8 @@ def run(
         keep="captures" if resolved.run.capture else "records",
         jobs=jobs,
         progress=progress,
+        allow_commands=allow_commands,
+        virtual_time=virtual_time,
         spark=spark,
         master=master,
         remote=remote,
@@ -155,8 +158,8 @@ def record(
     """
     resolved = _resolve(scenario)
     world = None
-    if not allow_commands and (resolved.topology or resolved.hosts.commands(len(resolved.names))):
-        raise ScenarioError(["the scenario starts programs; read them, and pass allow_commands=True if you trust them"])
+    if not allow_commands:
+        _refuse_commands(resolved)
     if resolved.run.world != "sim":
         require_linux(f"world {resolved.run.world}")
         from roamcast.emulation.guest.world import choose
@@ -175,11 +178,13 @@ def sweep(
     keep: Literal["tables", "records", "captures"] = "tables",
     jobs: int | None = None,
     progress: Progress | None = None,
+    allow_commands: bool = False,
+    virtual_time: bool = False,
     spark: SparkSession | None = None,
     master: str | None = None,
     remote: str | None = None,
 ) -> SweepResults:
-    """Simulate and analyse every setting with every seed, and return the `Results`. Finished runs are reused.
+    """Run and analyse every setting with every seed, and return the `Results`. Finished runs are reused.
 
     See `analyse` for `spark`, `master` and `remote`.
 
@@ -190,11 +195,14 @@ def sweep(
         settings: One dict of values per setting, with an optional `label`. Each runs the whole grid.
         seeds: Such as `range(1, 11)` or `"1-10"`.
         keep: Besides the derived tables, keep the run directories with their `records`, or also with `captures`.
-        jobs: The number of parallel runs. By default, one per processor.
+        jobs: The number of parallel runs. By default, one per processor. Runs in real time take turns.
         progress: Called with the numbers of finished, planned and failed runs. By default, they go to stderr.
+        allow_commands: As for `run`.
+        virtual_time: As for `run`.
 
     Raises:
         ScenarioError: A setting is invalid. Nothing was started.
+        RoamcastError: A world lacks a prerequisite. Nothing was started.
         AnalysisError: Spark failed, or `out` cannot be used. Runs that fail are listed in `Results.failed` instead.
     """
     from roamcast.emulation.studies import study as sweeps
@@ -211,8 +219,11 @@ def sweep(
         sweeps.check(study, keep)
         for note in sweeps.side_effects(study):
             print(note, file=sys.stderr)
+    if not allow_commands:
+        for setting in study.settings:
+            _refuse_commands(setting.scenario)
     folder = Path("studies", study.name) if out is None else Path(out).expanduser()
-    outcome = sweeps.sweep(study, folder, progress or _print_progress, jobs, master, remote, spark, keep)
+    outcome = sweeps.sweep(study, folder, progress or _print_progress, jobs, master, remote, spark, keep, virtual_time)
     return sweeps.SweepResults(folder, outcome, spark, master, remote)
 
 
@@ -226,6 +237,11 @@ def start_spark(master: str | None, remote: str | None) -> None:
             get_session(None, master, remote)
 
     threading.Thread(target=start, daemon=True).start()
+
+
+def _refuse_commands(scenario: topologies.Scenario) -> None:
+    if scenario.topology or scenario.hosts.commands(len(scenario.names)):
+        raise ScenarioError(["the scenario starts programs; read them, and pass allow_commands=True if you trust them"])
 
 
 def _resolve(scenario: Scenario | topologies.Scenario | FilePath) -> topologies.Scenario:

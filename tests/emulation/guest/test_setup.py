@@ -91,7 +91,6 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
     ("words", "fragment"),
     [
         ((), "with world sim"),
-        (("--seeds", "1-2", "--world", "netns"), "--seeds"),
         (("--world", "netns"), "`roamcast guest build`"),
     ],
 )
@@ -161,7 +160,7 @@ def test_exec_sends_nothing_to_the_guest_of_another_user():
 
 def test_a_folder_that_cannot_hold_the_sockets_is_refused(tmp_path):
     scenario = topologies.load(Path("s.toml"), {"run.world": "netns"})
-    run = GuestRun(scenario, scenario.movement(), None, print)
+    run = GuestRun(scenario, scenario.movement(), None, print, paced=True)
     directory = RunDirectory(tmp_path / "run", "", world="netns", now=run.now)
     (directory.path / "control").touch()
     with pytest.raises(Refusal, match="cannot be shared with the guest .*`out=`"):

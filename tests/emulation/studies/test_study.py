@@ -185,7 +185,6 @@ def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
             STUDY + "run.capture = [true, false]",
             "run.capture: found a value for each setting; leave it out; it changes no number",
         ),
-        (STUDY + 'run.world = ["netns"]', 'run.world: found "netns"; a sweep only simulates, so give "sim"'),
         (
             STUDY.replace("1-2", "1-9") + '[stop]\nmetric = "ration"\nhalf_width = 1',
             'stop.metric: found "ration", which is not a metric; did you mean "ratio"?',
