@@ -35,7 +35,6 @@ SCHEMA = pa.schema(
         "said": _INT,  # beacons of the receiver that list the sender
         "messages": _INT,  # on the reliable channel from the sender to the receiver
         "transmissions": _INT,
-        "radio_retries": _INT,  # of the sender, to any receiver
         # These describe the sender, in the row where it is also the receiver.
         "beacons_sent": _INT,
         "neighbors": _INT,  # the most that a beacon reports
@@ -43,7 +42,7 @@ SCHEMA = pa.schema(
     }
 )
 _DATAGRAM = ["epoch", "counter"]
-_TRANSMISSION = [*_DATAGRAM, "copy"]
+_TRANSMISSION = [*_DATAGRAM, "broadcast"]  # the rate fallback sends one datagram both ways
 _COUNT: tuple[list[str], str] = ([], "count_all")
 
 
@@ -178,11 +177,7 @@ def _retransmissions(datagrams: pa.Table) -> pa.Table:
     message = ["receiver", "nonce", "sequence"]
     sends = pa.table([node.cast(pa.string()), nonce, sequence, *carriers.columns], [*message, *_DATAGRAM]).drop_null()
     messages = _aggregate(sends, [*message, "epoch"], count=("counter", "count_distinct"))
-    channels = _aggregate(messages, ["receiver"], messages=_COUNT, transmissions=("count", "sum"))
-    # For each datagram, the capture with the most retries is closest to the truth.
-    retries = _aggregate(datagrams, ["receiver", *_DATAGRAM], count=("repeats", "sum"))
-    total = pc.sum(_aggregate(retries, _DATAGRAM, count=("count", "max"))["count"])
-    return channels.append_column("radio_retries", pa.repeat(total, len(channels)))
+    return _aggregate(messages, ["receiver"], messages=_COUNT, transmissions=("count", "sum"))
 
 
 def _aggregate(table: pa.Table, keys: list[str], **columns: tuple[Any, str]) -> pa.Table:

@@ -43,9 +43,10 @@ class CaptureSummary:
     def tables(self) -> dict[str, pa.Table]:
         """The tables that `capture frames` prints and writes. `disagreements` is absent if nothing was compared."""
         links = self.aggregates["links"]
+        channels = links.filter(pc.field("messages").is_valid() | (pc.field("radio_retries") > 0))
         tables = {
             "hearing": links.filter(pc.field("frames").is_valid() | pc.field("said").is_valid()).select(_HEARING),
-            "channels": links.filter(pc.field("messages").is_valid()).select(_CHANNELS.names).cast(_CHANNELS),
+            "channels": channels.select(_CHANNELS.names).cast(_CHANNELS),
             "hidden": self._hidden_terminals(),
         }
         names = ("airtime", "rates", "events", "malformed", "disagreements")

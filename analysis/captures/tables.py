@@ -88,7 +88,6 @@ def annotate(frames: DataFrame) -> DataFrame:
         "*",
         f"NOT sender <=> host AND link != '{COOKED_OUT}' AS heard",
         "link IN ('radiotap', '802.11') AS wireless",
-        "authenticated AND broadcast AS copy",  # the rate fallback sends one datagram as unicast and as broadcast
         "retries IS NOT NULL OR retry IS NOT TRUE AS original",  # a transmit report stands for the first attempt
         "coalesce(retries, bigint(retry)) AS repeats",
     )
@@ -100,9 +99,11 @@ def transmissions(frames: DataFrame) -> DataFrame:
     A datagram counts as often as in the capture with most of its attempts. Foreign frames cannot be matched across
     captures, so the larger of two lower bounds counts: the fullest capture, and the hosts' own transmit reports.
     """
+    # The rate fallback sends one datagram as a unicast and as a broadcast, with the same counter.
     keys = ["run_id", "sender", "epoch", "counter", "copy", "bytes", "messages", "foreign_kind"]
     valid = frames.where("malformed IS NULL").selectExpr(
         "*",
+        "sender IS NOT NULL AND broadcast AS copy",
         "if(sender IS NULL, if(kind = 'data', 'other data', kind), NULL) AS foreign_kind",
         "if(sender IS NULL, 1 + coalesce(retries, 0), int(original)) AS initial",
         "if(sender IS NULL, 0, coalesce(repeats, 0)) AS repeated",
@@ -155,7 +156,7 @@ def airtime(transmissions: DataFrame) -> DataFrame:
 
 
 def links(frames: DataFrame) -> DataFrame:
-    """Return a row per receiver and sender: frames, signals (dBm), times (ns), and the columns of `links.SCHEMA`."""
+    """Return a row per receiver and sender: frames, signals (dBm), times (ns), retries, and `links.SCHEMA`."""
     datagrams = frames.where("sender IS NOT NULL").withColumnRenamed("capture", "receiver")
     keys = ["run_id", "receiver", "sender"]
     for_others = (
@@ -175,11 +176,13 @@ def links(frames: DataFrame) -> DataFrame:
     )
     by_sender = datagrams.selectExpr(
         *keys,
-        *("epoch", "counter", "copy", "offset", "time", "bytes", "heard", "wireless", "original", "repeats"),
+        *("epoch", "counter", "broadcast", "offset", "time", "bytes", "heard", "wireless", "original"),
         f"get(filter(messages, {_NEW_BEACON}), 0).fields AS beacon",
         "flatten(messages.to) AS recipients",
     ).groupBy("run_id", "sender")
-    rows = _union(received, by_sender.applyInArrow(link_statistics, from_arrow_schema(LINKS)))
+    rows = _union(
+        received, _radio_retries(datagrams), by_sender.applyInArrow(link_statistics, from_arrow_schema(LINKS))
+    )
     columns = {name: f"max({name})" for name in rows.columns if name not in keys}
     # Counter gaps are losses only in a capture that also has the unicasts to other hosts.
     promiscuous = "any(promiscuous) OVER (PARTITION BY run_id, receiver)"
@@ -191,6 +194,23 @@ def links(frames: DataFrame) -> DataFrame:
     }
     merged = _aggregate(rows.repartition("run_id", "receiver"), keys, **columns)
     return merged.withColumns({name: expr(value) for name, value in derived.items()})
+
+
+def _radio_retries(datagrams: DataFrame) -> DataFrame:
+    """Return the 802.11 retries of each sender's unicasts to each node, whose id is in `receiver`."""
+    frames = datagrams.where("wireless")
+    unicasts = frames.where("NOT broadcast")
+    # A MAC address belongs to the node that sends from it. If no capture has that node, the messages to it name it.
+    addresses = _union(
+        frames.where("kind = 'data'").selectExpr("run_id", "station AS target", "sender"),
+        unicasts.selectExpr("run_id", "target", "get(flatten(messages.to), 0).node AS recipient"),
+    )
+    nodes = _aggregate(addresses, ["run_id", "target"], receiver="string(coalesce(min(sender), mode(recipient)))")
+    datagram = ["run_id", "sender", "target", "epoch", "counter"]
+    by_capture = _aggregate(unicasts, [*datagram, "receiver"], retries="sum(repeats)")
+    retries = _aggregate(by_capture, datagram, retries="max(retries)")  # no capture has more than really happened
+    by_node = retries.join(nodes.dropna(), ["run_id", "target"])
+    return _aggregate(by_node, ["run_id", "receiver", "sender"], radio_retries="sum(retries)")
 
 
 def receptions(frames: DataFrame) -> DataFrame:

@@ -104,7 +104,10 @@ CASES = {
         frame(1, 4, REPLY, beat(2)),
         frame(1, 5, beat(3)),
     ],
-    "broadcast copy": [build.radiotap(3, KEYED, to) for to in (5, None)],
+    "broadcast copy": [hello(3, to=to) for to in (5, None)],
+    "three links": {
+        "0": [own(data(0, 1, 1), retries=3), own(data(0, 2, 2)), own(hello(0, 3, to=3), retries=5), hello(3)]
+    },
     "report": {"0": [own(data(0, 1, 1), retries=3, failed=True)]},
     "report and sniffer": {
         "0": [own(data(0, 1, 1), retries=3, failed=True)],
@@ -239,6 +242,10 @@ def test_a_beacon_repeated_after_a_reply_does_not_count(rows):
 def test_a_unicast_and_its_copy_are_two_transmissions(summaries, rows):
     assert rows("broadcast copy", "airtime", "messages") == [(2,)]
     assert not any(row["duplicates"] for row in summaries["broadcast copy"].links)
+
+
+def test_retries_count_per_link_even_without_a_channel(rows):
+    assert rows("three links", "channels", "receiver messages radio_retries") == [(1, 1, 3), (2, 1, 0), (3, None, 5)]
 
 
 @pytest.mark.parametrize("case", ["report", "report and sniffer"])
