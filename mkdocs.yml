@@ -34,6 +34,7 @@ nav:
       - start/quickstart.md
   - Tutorials:
       - tutorials/trace-to-figure.md
+      - tutorials/mininet-wifi.md
       - tutorials/field-test.md
       - tutorials/churn.md
       - tutorials/prophet.md

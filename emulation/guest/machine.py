@@ -40,6 +40,17 @@ read -r group; read -r _
 [ -z "$group" ] || kill -s KILL -- "-$group"
 rm -rf "$1" || { sleep 1; rm -rf "$1"; }
 """
+# Page faults are slow in the guest, and both the collector and the interpreter's shutdown touch every page.
+BOOTSTRAP = """
+import gc, os, pathlib, sys
+gc.disable()
+sys.path[:] = {path!a}
+from {module} import main
+gc.freeze()
+gc.enable()
+main(pathlib.Path(sys.argv[1]))
+os._exit(0)
+"""
 
 
 class Machine:
@@ -102,8 +113,8 @@ class Machine:
         PYTHONPATH stays the caller's, because Mininet-WiFi and host commands may use another Python.
         """
         path = [os.path.abspath(entry) for entry in sys.path]
-        code = f"import pathlib, sys; sys.path[:] = {path!a}; from {module.__name__} import main"
-        return [sys.executable, "-PB", "-c", f"{code}; main(pathlib.Path(sys.argv[1]))", str(self.scratch)]
+        code = BOOTSTRAP.format(path=path, module=module.__name__)
+        return [sys.executable, "-PBu", "-c", code, str(self.scratch)]
 
     def _prepare_process(self) -> None:
         assert self._watchdog.stdin is not None

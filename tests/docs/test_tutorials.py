@@ -4,7 +4,8 @@ import re
 
 import pytest
 
-from tests.support import pages
+from tests.support import pages, runs
+from tests.support.guest import require_mininet
 
 pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("spark")]
 
@@ -31,3 +32,16 @@ def test_sql_gives_the_printed_delivery_ratio_under_churn(tmp_path):
     assert float(re.search(r"uptime=30 +2 +([\d.]+)", overview)[1]) == pytest.approx(50 * (first + second), abs=0.11)
     assert "no churn" in comparison
     assert "paired t" in comparison
+
+
+@pytest.mark.wifi
+def test_a_trace_runs_in_mininet_wifi_and_sql_reads_its_captures(tmp_path):
+    require_mininet()
+    outputs = pages.follow(pages.read(pages.TUTORIALS["mininet-wifi"]), tmp_path)
+    worlds, rates = ([line.split() for line in output.strip().splitlines()[1:]] for output in outputs)
+    assert runs.manifest(tmp_path / "runs/wifi")["fidelity"]["valid"]
+    mininet, sim = ([float(value) for value in row[1:]] for row in worlds)
+    assert mininet[:2] == pytest.approx(sim[:2], abs=0.03)  # delivery and bound
+    assert mininet[2] == pytest.approx(sim[2], rel=0.5)  # airtime
+    assert sum(int(frames) for _, frames, _ in rates) > 300
+    assert float(rates[0][2]) < float(rates[-1][2])

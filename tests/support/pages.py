@@ -16,6 +16,7 @@ DOCS = ROOT / "docs"
 TUTORIALS = {
     "quickstart": "start/quickstart.md",
     "trace-to-figure": "tutorials/trace-to-figure.md",
+    "mininet-wifi": "tutorials/mininet-wifi.md",
     "churn": "tutorials/churn.md",
 }
 _BLOCK = re.compile(r'^```(\w+)(?: title="(\S+)")?\n(.*?)^```$', re.MULTILINE | re.DOTALL)
