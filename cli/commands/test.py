@@ -22,6 +22,7 @@ HELP = "run the test suite; other arguments go to pytest"
 ROOT = Path(__file__).resolve().parents[2]
 MAX_WORKERS = 3  # one more than two cores, because real-time tests mostly wait
 DEBIAN_PACKAGES = {
+    "brctl": "bridge-utils",
     "chromedriver": "chromium-driver",
     "ip": "iproute2",
     "ping": "iputils-ping",
@@ -31,6 +32,7 @@ DEBIAN_PACKAGES = {
     "gpsfake": "gpsd-clients",
     "qemu-aarch64": "qemu-user",
 }  # where the name differs from the program's
+WIFI_PROGRAMS = ("ip", "iw", "ping", "brctl", "hostapd", "batctl")
 EXTENDED_PROGRAMS = (
     "chromium",
     "chromedriver",
@@ -91,7 +93,7 @@ TIERS = {
         coverage=True,
     ),
     "slow": Tier("also run the extended tier and the long sweeps", "not wifi", EXTENDED_PROGRAMS),
-    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", ("ip", "iw", "ping"), guest=True),
+    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", WIFI_PROGRAMS, guest=True),
 }
 
 

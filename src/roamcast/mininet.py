@@ -106,7 +106,7 @@ def _serve(
         if run.returncode is not None:
             return
     with listener.accept()[0] as channel:
-        driver.serve(channel, net, stations, custom=True)
+        driver.serve(channel, net, stations, custom=True, scripted=True)
 
 
 def _check(path: Path, code: int) -> None:

@@ -1,9 +1,9 @@
 """Writes the outputs and figures of the tutorials, the report's screenshot and the README's map, from real runs.
 
-    python -m tests.bench.pages [quickstart | trace-to-figure | mininet-wifi | churn | screenshot ...]      (default: all)
+    python -m tests.bench.pages [quickstart | trace-to-figure | mininet-wifi | churn | screenshot ...]  (default: all)
 
 Simulation is deterministic, so the numbers change only with the code. `screenshot` writes both pictures, and
-needs Chromium and its driver.
+needs Chromium and its driver. The tutorial mininet-wifi needs Mininet-WiFi.
 """
 
 from __future__ import annotations

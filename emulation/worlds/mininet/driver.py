@@ -6,7 +6,7 @@ standard library of Python 3.9. `network.py` starts it as a program; `roamcast.m
 It exchanges JSON objects over one socket. It first receives a description of the network, and sends {"station": number}
 with the descriptor of each station's namespace. Then {"snrs": [[number, number, dB], ..]} sets links or, in a user's
 network, {"at": [[number, x, y, z], ..]} moves stations. The answer is {"survey": ..}, or {"failed": message}, which
-ends the exchange. Only a user's network has surveys, and an "interface" with each station.
+ends the exchange. Only a user's network has surveys, and only a script's stations come with an "interface".
 """
 
 from __future__ import annotations
@@ -355,12 +355,15 @@ def reporting(channel: socket.socket) -> Iterator[None]:
         channel.send(json.dumps({"failed": message}).encode())
 
 
-def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool) -> None:
-    """Send the stations to the run and serve its requests. `custom` is true for a user's network."""
+def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool, scripted: bool) -> None:
+    """Send the stations to the run and serve its requests.
+
+    `custom` is true if the user controls the network, and `scripted` if the user has also built it.
+    """
     with reporting(channel), contextlib.suppress(ConnectionError):
         notes = enlarge_wmediumd_buffers()
         for number, station in enumerate(stations):
-            message = {"station": number, "notes": notes, "interface": interface(net, station) if custom else None}
+            message = {"station": number, "notes": notes, "interface": interface(net, station) if scripted else None}
             with open(f"/proc/{station.pid}/ns/net") as namespace:
                 socket.send_fds(channel, [json.dumps(message).encode()], [namespace.fileno()])
         while request := receive(channel):
@@ -414,7 +417,9 @@ def main(*descriptors: int) -> None:
         request = receive(channel)
         load(request["imports"])
         net, stations = build_topology(request) if request["topology"] else build(request)
-        serving = threading.Thread(target=serve, args=(channel, net, stations, request["custom"]))
+        serving = threading.Thread(
+            target=serve, args=(channel, net, stations, request["custom"], bool(request["topology"]))
+        )
         serving.start()
         if listeners:
             prompt(net, listeners[0])  # in the main thread, which gets the signals

@@ -73,12 +73,11 @@ def contacts(found: RunResult) -> set[tuple[int, int]]:
 
 
 KNOWN = {
-    "antenna": (
-        "a.params['antennaGain'] = 12; net.configureNodes(); link(a); link(b); link(c)",
+    "antenna_and_channels": (
+        "a.params['antennaGain'] = 12; net.configureNodes(); link(a, channel=6); link(b); link(c, channel=6)",
         "{}",
-        {*CHAIN, (0, 2)},
+        {(0, 2)},
     ),
-    "channels": ("net.configureNodes(); link(a, channel=6); link(b, channel=6); link(c)", "{}", {(0, 1)}),
     "errors": (
         "net.configureNodes(); link(a, c, error_prob=0.1); link(c, b, error_prob=0.1); link(b)",
         "{'wmediumd_mode': error_prob}",
@@ -104,12 +103,13 @@ def test_an_ad_hoc_topology_has_its_own_links_and_bound(tmp_path, name):
     body, options, expected = KNOWN[name]
     found = analysed(tmp_path, run_topology(tmp_path, body, options))
     assert contacts(found) == expected
-    assert found.numbers["bound"] == ((0, 2) in expected) == pytest.approx(found.numbers["ratio"], abs=0.2)
+    assert found.numbers["bound"] == 1 == pytest.approx(found.numbers["ratio"], abs=0.2)
     copy = Path(topologies.load(tmp_path / "run" / "scenario.toml").topology)
     assert copy.parent == tmp_path / "run"
     assert body in copy.read_text()
 
 
+@pytest.mark.needs("brctl", "hostapd")
 @pytest.mark.parametrize("name", UNKNOWN)
 def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name):
     body, reason = UNKNOWN[name]
@@ -137,6 +137,7 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
             "aps = [net.addAccessPoint(f'ap{x}', ssid=f's{x}', position=f'{x},5,0') for x in (5, 76)]; "
             "net.configureNodes(); net.addLink(*aps, cls=_4address)",
             "{'config4addr': True}",
+            marks=pytest.mark.needs("brctl", "hostapd"),
             id="4-address",
         ),
     ],
