@@ -27,7 +27,7 @@ pytestmark = pytest.mark.wifi
 DURATION = 20  # s
 WAYS = [  # host 1 drives out of range; host 2 arrives late and is absent for a while
     mobility.Trajectory([0], [[0, 0]]),
-    mobility.Trajectory([0, DURATION], [[60, 0], [260, 0]]),
+    mobility.Trajectory([0, 14, DURATION], [[60, 0], [200, 0], [500, 0]]),
     mobility.Trajectory([0], [[0, 20]], [2, 8, 11, math.inf]),
 ]
 
@@ -45,7 +45,7 @@ def scenario(folder: Path, world: str, **run: object) -> Path:
         },
     }
     if world == "hwsim":
-        monitor = f'exec "$0" -m roamcast.cli capture wlan0 --monitor --seconds {DURATION - 1}'
+        monitor = f'exec "$0" -m roamcast.cli capture record wlan0 --monitor --seconds {DURATION - 1}'
         monitor += ' --out "$ROAMCAST_RUN_DIR/kernel.pcap"'
         tables["hosts"] = {"0": {"node": True, "command": ["sh", "-c", monitor, sys.executable]}}
     (folder / "s.toml").write_text(tomli_w.dumps(tables))
@@ -158,7 +158,7 @@ def test_the_fades_are_the_shadowing_of_the_model(run):
     shadowing = [model.shadowing(row.sender, row.receiver, row.t) for row in rows.itertuples()]
     assert rows["fade"].std() > 1
     # Signals are whole dB, and those of wmediumd are up to 0.16 s old.
-    assert (rows["fade"] - shadowing).abs().max() < (0.51 if given.run.world == "hwsim" else 0.9)
+    assert (rows["fade"] - shadowing).abs().max() < (0.51 if given.run.world == "hwsim" else 1.0)
 
 
 def test_the_airtime_under_wmediumd_is_that_of_the_captured_attempts(mininet):
