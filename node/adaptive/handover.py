@@ -63,13 +63,13 @@ class MplWithHandover(Mpl):
             self._budget.sent(wire_size(event))
         super().on_event(event, sender, header)
 
-    def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
+    def _adopt(self, event: Event, sender: int, header: Header) -> bool:
         """Relay the first broadcast of an event, even if the tree has brought the event before."""
-        stored = None if tag_of(event) in self._history.by_tag else self.stored_event(event.id)
-        if stored is not None and tag_of(stored) == tag_of(event):
-            self.on_event(stored, sender, header)
-        else:
-            super().on_duplicate(event, sender, header)
+        stored = self.stored_event(event.id)
+        if stored is None or tag_of(stored) != tag_of(event):
+            return False
+        self.on_event(stored, sender, header)
+        return True
 
     def _deliver_locally(self, event: AnyEvent, published_at: float | None = None) -> None:
         self._deliver(event, published_at)

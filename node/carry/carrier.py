@@ -164,7 +164,7 @@ class Carrier(Component):
                 self._store.check_complete(entry.added_at)
 
     def _record_eviction(self, event: AnyEvent) -> None:
-        fields = record_fields(event)
+        fields = dict(record_fields(event))
         if (key := options_of(event).key) is not None:
             fields["key"] = key
         self._env.record("event_evicted", **fields)

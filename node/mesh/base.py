@@ -173,7 +173,7 @@ class MeshStrategy(BaseStrategy):
         if type(message) is not wire.Event or (header is None and self.header is not None):
             self._endpoint.dropped("misplaced")
             return
-        event = Event(message, self.now() - age)
+        event = Event(message, self._env.now() - age)
         if self.__recent.add_if_new(version_of(message)) and self.__accept(event):
             self._env.record("event_received", **record_fields(event.message), sender=sender)
             self._deliver_received(event, header)

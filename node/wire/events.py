@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Mapping
+from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 from roamcast.node import wire
@@ -32,9 +34,14 @@ def id_text(event: AnyEvent) -> str:
     return f"{event.source}.{event.epoch}.{event.sequence}"
 
 
-def record_fields(event: AnyEvent) -> dict[str, object]:
+def record_fields(event: AnyEvent) -> Mapping[str, object]:
     """Return the fields that identify an event in a record. The time distinguishes a forgery with the same id."""
-    return {"event": id_text(event), "published": round(event.published, 6)}
+    return _record_fields(event.source, event.epoch, event.sequence, event.published)
+
+
+@lru_cache(maxsize=64)  # an event appears in many records within a short time
+def _record_fields(source: int, epoch: int, sequence: int, published: float) -> Mapping[str, object]:
+    return {"event": f"{source}.{epoch}.{sequence}", "published": round(published, 6)}
 
 
 def carried_event_id(message: wire.Message) -> str | None:

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from hashlib import blake2s
 
 from roamcast.node.mesh.event import Event
-from roamcast.node.wire.events import version_of
+from roamcast.node.wire.events import EventVersion, version_of
 
 TAG_BYTES = 3  # in a full history, a collision hides one missing event in 4,096
 MAX_TAGS = 256  # in one message, as in schema/messages.toml
@@ -23,10 +24,16 @@ Tag = bytes
 
 def tag_of(event: Event) -> Tag:
     """Return a hash of the event's id and publication time."""
-    return blake2s(version_of(event.message), digest_size=TAG_BYTES).digest()
+    return _hash(version_of(event.message))
 
 
-def split_tags(data: bytes) -> list[Tag]:
+@lru_cache(maxsize=64)  # the copies of an event arrive close together
+def _hash(version: EventVersion) -> Tag:
+    return blake2s(version, digest_size=TAG_BYTES).digest()
+
+
+@lru_cache(maxsize=1)  # in a simulation, all receivers of a broadcast share the result
+def split_tags(data: bytes) -> Sequence[Tag]:
     """Return the concatenated tags of a message, without an incomplete one at the end."""
     return [data[end - TAG_BYTES : end] for end in range(TAG_BYTES, len(data) + 1, TAG_BYTES)]
 

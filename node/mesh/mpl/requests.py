@@ -7,7 +7,7 @@ asks all neighbors. An overheard request postpones this node's own, as in SRM (F
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from roamcast.node import wire
@@ -62,7 +62,7 @@ class Requests:
         """Stop requesting an event, because it has arrived."""
         self._missing.pop(tag, None)
 
-    def overheard(self, tags: list[Tag]) -> None:
+    def overheard(self, tags: Sequence[Tag]) -> None:
         """Postpone the requests for events that a neighbor has just requested."""
         self._budget.overheard(TAG_BYTES * len(tags))
         for tag in tags:

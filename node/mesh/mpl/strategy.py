@@ -63,16 +63,24 @@ class Mpl(MeshStrategy):
             self._summaries.offer([entry])
         else:
             delay = 0.0 if sender is None else self._transmitter.jitter(size)
-            self._transmitter.add_fresh(entry.tag, event, delay, self.parameters.flood_copies - 1)
+            self._transmitter.add_fresh(entry.tag, event, size, delay, self.parameters.flood_copies - 1)
 
     def on_duplicate(self, event: Event, sender: int, header: Header) -> None:
         tag = tag_of(event)
-        entry = self._history.by_tag.get(tag) or self._history.add(event, self.now())
-        entry.heard_at = self.now()
-        self._requests.remove(tag)
+        entry = self._history.by_tag.get(tag)
+        if entry is None:
+            if self._adopt(event, sender, header):
+                return
+            entry = self._history.add(event, self.now())
+            self._requests.remove(tag)
+        entry.heard_at = self._env.now()
         self._transmitter.overheard(tag)
         if header.is_repair:
             self._repair_overheard(event)
+
+    def _adopt(self, event: Event, sender: int, header: Header) -> bool:
+        """Return True after handling a duplicate that is missing from the history like a new event."""
+        return False
 
     def _deliver_received(self, event: Event, header: Header) -> None:
         is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
@@ -125,7 +133,7 @@ class Mpl(MeshStrategy):
                 self._summaries.note_missing(entry)
             if is_asked and size <= wire.MAX_BODY:
                 delay = REPLY_JITTERS * self._transmitter.jitter(size) if request.recipient is None else 0.0
-                self._transmitter.add_repair(tag, event, delay)
+                self._transmitter.add_repair(tag, event, size, delay)
             elif size > wire.MAX_BODY and may_unicast and self._reserve_unicast(event) and is_asked:
                 self.send_event(sender.node, event, Header(is_repair=True))
 

@@ -7,7 +7,7 @@ is a summary outside the beacons, and lists only events that a neighbor probably
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import islice
 
 from roamcast.node import wire
@@ -63,7 +63,7 @@ class Summaries:
         samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
         return (self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)]),)
 
-    def received(self, span: float, tags: list[Tag]) -> None:
+    def received(self, span: float, tags: Sequence[Tag]) -> None:
         """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer."""
         now = self._env.now()
         by_tag = self._history.by_tag

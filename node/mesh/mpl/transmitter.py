@@ -63,19 +63,22 @@ class Transmitter:
         for_load = LOADED_JITTER * min(self._current_load() / FULL_LOAD, 1.0) if can_share else 0.0
         return max(MIN_JITTER, JITTER_FRAMES * self._airtime(size), for_load) * self._env.random.random()
 
-    def add_fresh(self, tag: Tag, event: Event, delay: float, copies: int) -> None:
-        """Broadcast an event after `delay` s or with earlier events, unless `copies` further copies are heard."""
-        self._load = self._current_load() + self._airtime(wire_size(event)) / LOAD_TIME_CONSTANT
+    def add_fresh(self, tag: Tag, event: Event, size: int, delay: float, copies: int) -> None:
+        """Broadcast an event after `delay` s or with earlier events, unless `copies` further copies are heard.
+
+        `size` is the event's `wire_size`.
+        """
+        self._load = self._current_load() + self._airtime(size) / LOAD_TIME_CONSTANT
         self._load_at = self._env.now()
         if not self._fresh:
             self._schedule(delay)
-        self._enqueue(self._fresh, tag, event, copies)
+        self._enqueue(self._fresh, tag, _Queued(event, size, copies))
 
-    def add_repair(self, tag: Tag, event: Event, delay: float) -> None:
+    def add_repair(self, tag: Tag, event: Event, size: int, delay: float) -> None:
         """Broadcast a requested event, likewise, unless a neighbor does so first."""
         if not self._fresh and not self._repairs:
             self._schedule(delay)
-        self._enqueue(self._repairs, tag, event, 1)
+        self._enqueue(self._repairs, tag, _Queued(event, size, 1))
 
     def overheard(self, tag: Tag) -> None:
         """Count a neighbor's copy of an event."""
@@ -86,11 +89,12 @@ class Transmitter:
                     del queue[tag]
         if self._timer is not None and not self._fresh and not self._repairs:
             self._timer.cancel()
+            self._timer = None
             self._due = math.inf
 
-    def _enqueue(self, queue: dict[Tag, _Queued], tag: Tag, event: Event, copies: int) -> None:
+    def _enqueue(self, queue: dict[Tag, _Queued], tag: Tag, queued: _Queued) -> None:
         if len(queue) < MAX_QUEUED:
-            queue.setdefault(tag, _Queued(event, wire_size(event), copies))
+            queue.setdefault(tag, queued)
         else:  # the summaries still list the event
             self._node.limiter.limit_reached("broadcast_queue", MAX_QUEUED)
 
