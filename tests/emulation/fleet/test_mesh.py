@@ -132,7 +132,7 @@ def follow_a_distant_host_on_the_map(bed, tmp_path):
 
 def start_a_second_run_while_a_device_is_away(bed):
     scenario = bed.folder / "walk.toml"
-    scenario.write_text('node.strategy = "mpl"\n' + scenario.read_text().replace("heartbeat", "second"))
+    scenario.write_text("node.max_links = 9\n" + scenario.read_text().replace("event = {", "event = { run = 2,"))
     result = fleet(bed, "start", code=1)
     assert result.stdout.count("started, over the mesh") == 6
     assert "(id 7): unreachable by SSH and over the mesh; it follows" in result.stderr
@@ -142,8 +142,8 @@ def start_a_second_run_while_a_device_is_away(bed):
     assert len({run["id"] for run in runs}) == 1
     print("errors of the start:", errors := [run["start"] - run["begins"] for run in runs])  # one wall clock for all
     assert max(map(abs, errors)) < 0.5
-    assert all('"mpl"' in on_card(device, agent.NODE_FILE).read_text() for device in bed.devices)
-    assert '"event": "7.' in bed.devices[0].shell("roamcast sub -C 80 -W 60 'kind = \"second\"'")
+    assert all("max_links = 9" in on_card(device, agent.NODE_FILE).read_text() for device in bed.devices)
+    assert '"event": "7.' in bed.devices[0].shell("roamcast sub -C 80 -W 60 'run = 2'")
     assert fleet(bed, "status").stdout.count("running") == 8
     assert fleet(bed, "start").stdout.count("running") == 8
 
