@@ -79,8 +79,8 @@ def test_a_changed_host_key_and_its_fix(bed):
 
 def test_mixed_versions_and_a_device_that_joins_late(bed):
     bed.devices[1].shell(f"sed -i '/^__version__/s/0/9/' {agent.SOFTWARE}/lib/*/*/roamcast/node/__init__.py")
-    assert "found version 9." in only_error(bed, "start")
     assert "must not be mixed" in only_error(bed, "status")
+    assert "found version 9." in only_error(bed, "start")
     assert f"up to date\n{FAULTY}: installed" in fleet(bed, "deploy").stdout
     assert f"already running\n{FAULTY}: joined" in fleet(bed, "start").stdout
     first, second = map(json.loads, fleet(bed, "status", "--json").stdout.splitlines())
@@ -88,7 +88,7 @@ def test_mixed_versions_and_a_device_that_joins_late(bed):
     assert second["node"]["node"] == 1
 
 
-@pytest.mark.parametrize(("folder", "verbs"), [("/opt", "deploy"), ("/var/lib", "deploy start status")])
+@pytest.mark.parametrize(("folder", "verbs"), [("/opt", "deploy"), ("/var/lib", "deploy status start")])
 def test_a_full_sd_card(bed, folder, verbs):
     bed.devices[1].shell(f"mount -t tmpfs -o size=1M card {folder}; ! cat /dev/zero > {folder}/video; true")
     try:
