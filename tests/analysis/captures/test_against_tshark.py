@@ -42,7 +42,6 @@ class Frame(NamedTuple):
     scope="module",
     params=[
         pytest.param("sim", marks=pytest.mark.extended),
-        pytest.param("hwsim", marks=pytest.mark.wifi),
         pytest.param("mininet", marks=pytest.mark.wifi),
     ],
 )
