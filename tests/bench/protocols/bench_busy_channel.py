@@ -2,7 +2,7 @@
 
     python -m tests.bench.protocols.bench_busy_channel [ROW ...] [--seeds N] [--write]
 
-All rows take about two processor hours.
+All rows take processor hours.
 """
 
 from __future__ import annotations
