@@ -87,7 +87,8 @@ class RadioBed(testbed.Bed):
 
     def set_blocked(self, number: int, blocked: bool) -> None:
         """Switch a radio off, or on. The device cannot undo that, because it has no /dev/rfkill."""
-        run("rfkill", "block" if blocked else "unblock", number)
+        script = f"echo {blocked:d} | tee /sys/class/net/wlan0/phy80211/rfkill*/soft"
+        run("ip", "netns", "exec", self.devices[number].namespace, "sh", "-c", script)
 
     def iw(self, number: int, *words: object) -> str:
         return run("nsenter", f"--net=/run/netns/{self.devices[number].namespace}", "iw", "dev", "wlan0", *words)

@@ -20,7 +20,6 @@ from tests.support import pages, testbed
 from tests.support.command import here
 from tests.support.radio_testbed import RadioBed
 
-DURATION = 200  # s
 OTHER_CELL = "02:00:00:00:00:01"
 BROKEN_IW = '#!/bin/sh\ncase "$*" in *"ibss join"*) echo "failed (-95)"; exit 1;; esac\nexec /usr/sbin/iw "$@"\n'
 
@@ -78,13 +77,13 @@ class Tester:
         iw.unlink()
         self.fleet("start", "second attempt")
         self.wait("joined late", lambda: self.in_one_cell(1, 2))
-        time.sleep(8)
-        self.fleet("status")
+        time.sleep(3)
 
     def break_radios(self) -> None:
         bed = self.bed
         bed.set_blocked(0, True)
         bed.change_battery(2)
+        time.sleep(1)
         self.fleet("status", "status with a dead radio")
         bed.set_blocked(0, False)
         self.wait("revived", lambda: self.in_one_cell(1, 2))
@@ -104,12 +103,13 @@ class Tester:
         bed.set_in_range(0, True)
         self.wait("merged", lambda: self.in_one_cell(1, 2))
         time.sleep(6)
-        self.fleet("status", "status after the merge")
+        self.fleet("status")
 
     def finish(self) -> None:
-        self.wait("returned", lambda: self.at_home(1, 2), DURATION + 90)
-        time.sleep(3)
         self.fleet("stop")
+        time.sleep(50)
+        self.wait("returned", lambda: self.at_home(1, 2))
+        time.sleep(3)
         self.fleet("collect", "", "--no-analysis")
         shutil.copytree(self.bed.folder / "runs/walk", self.out / "walk")
 
@@ -128,8 +128,6 @@ def main(out: Path) -> None:
     with RadioBed(Path("/run/bed"), 3, out / "packages", cabled={0}) as bed:
         os.environ["PATH"] = bed.environment["PATH"]
         (bed.folder / "wheelhouse").symlink_to(out / "wheelhouse")
-        scenario = bed.folder / "walk.toml"
-        scenario.write_text(scenario.read_text().replace("1800", str(DURATION)))
         tester = Tester(bed, out)
         try:
             tester.start_with_a_broken_radio()
