@@ -141,6 +141,22 @@ def test_status_reports_a_dead_radio_and_the_node_that_it_isolates(bed):
         bed.devices[1].shell("ip link set wlan0 up")
 
 
+def test_a_late_device_joins_the_run_for_which_the_others_left_the_home_network(bed):
+    first, late = bed.devices
+    state = f'{{"network": "home", "error": null, "modified": \'$(date -r {agent.NODE_FILE} +%s%N)\'}}'
+    with edited(bed.folder / "fleet.toml", "devices =", "management = false\ndevices ="):
+        assert fleet(bed, "deploy").returncode == 0
+        try:
+            for present, absent in ((first, late), (late, first)):
+                present.shell(f"mkdir {agent.RADIO_STATE.parent}; echo '{state}' > {agent.RADIO_STATE}")
+                with edited(absent.root / "etc/ssh/authorized_keys", "ssh-", "# ssh-"):
+                    result = fleet(bed, "start")
+        finally:
+            for device in bed.devices:
+                device.shell(f"rm -rf {agent.RADIO_STATE.parent}")
+    assert f"{FAULTY}: joined" in result.stdout
+
+
 def test_a_device_without_a_radio(bed):
     with edited(bed.folder / "fleet.toml", "id = 1,", 'id = 1, radio = {ibss = "walk", channel = 1},'):
         assert "leave out [radio]" in only_error(bed, "deploy")

@@ -1,0 +1,33 @@
+"""The errors that `fleet status` derives from the nodes' status."""
+
+import pytest
+
+from roamcast.emulation.fleet import status
+from tests.emulation.fleet.test_config import load
+
+
+@pytest.fixture(scope="module")
+def fleet(tmp_path_factory):
+    return load(tmp_path_factory.mktemp("fleet"))
+
+
+def report(device, neighbors=(), cell="a", state="up", time=60, uptime=60):
+    interfaces = [{"name": "wlan0", "state": state, "cell": cell}]
+    node = {"interfaces": interfaces, "neighbors": [{"node": node} for node in neighbors], "uptime": uptime}
+    return status.DeviceStatus(device, node, time=time)
+
+
+def test_a_dead_radio_and_an_isolated_node_are_errors(fleet):
+    assert "dead (wlan0 is gone)" in status.radio_error(report(fleet.devices[0], [1], state="gone"), fleet)
+    assert "isolated" in status.radio_error(report(fleet.devices[0]), fleet)
+
+
+@pytest.mark.parametrize("values", [{"neighbors": [1]}, {"uptime": 1}, {"time": -5}, {"time": 1801}])
+def test_a_node_needs_neighbors_only_while_the_scenario_runs(fleet, values):
+    assert status.radio_error(report(fleet.devices[0], **values), fleet) is None
+
+
+def test_another_cell_is_an_error_unless_the_node_hears_the_majority(fleet):
+    *majority, stale, split = fleet.devices
+    reports = [*map(report, majority), report(stale, [0], "b"), report(split, [], "c")]
+    assert list(status.split_cells(reports)) == [split]
