@@ -15,7 +15,6 @@ from roamcast.emulation.fleet.device import agent
 from roamcast.emulation.fleet.session import Session
 from roamcast.emulation.fleet.ssh import Connection, PasswordSource, prompt_for_password
 from roamcast.node import __version__
-from roamcast.node.host.contacts import beacon_interval
 
 POLL_INTERVAL = 1.0  # s
 RECONNECT_DELAY = 5.0  # s
@@ -117,11 +116,8 @@ def radio_error(status: DeviceStatus, fleet: Fleet) -> str | None:
             fix = "it keeps trying to rejoin; if this lasts, reboot it" if status.device.radio else "bring it up"
             return f"its radio is dead ({interface['name']} is {interface['state']}); {fix}"
     expects_neighbors = len(fleet.devices) > 1 and not fleet.desk and fleet.scenario.node.flood_beacons
-    if (
-        expects_neighbors
-        and not node["neighbors"]
-        and node["uptime"] > DISCOVERY * beacon_interval(fleet.scenario.node)
-    ):
+    discovery_time = DISCOVERY * fleet.scenario.node.hello_interval * fleet.scenario.node.time_scale
+    if expects_neighbors and not node["neighbors"] and node["uptime"] > discovery_time:
         return "it is isolated: it has no neighbor; move it closer to another running device"
     return None
 

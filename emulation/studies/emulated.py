@@ -24,7 +24,7 @@ from roamcast.topologies import Scenario
 
 def check_worlds(scenarios: Iterable[Scenario], virtual_time: bool) -> set[str]:
     """Return the names of the worlds that will run in a guest. Raises WorldError with every missing prerequisite."""
-    in_guest = set()
+    in_guest: set[str] = set()
     problems = []
     for scenario in scenarios:
         world = choose(scenario.run.world, virtual_time)

@@ -200,6 +200,7 @@ PAGES = {
             "publish": (1.0, 6.4, 50.0),
         },
         series={"24b": (), "26b": ("event", "informed")},
+        verdict_file="data/dynamic-topology.csv",
     ),
     "epidemic": Page(
         tables=_tables("delivery", 1, "large", "loss", "interval", "radio", "once")
