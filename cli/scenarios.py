@@ -36,6 +36,13 @@ def add_set(parser: argparse.ArgumentParser) -> None:
     )
 
 
+def add_world(parser: argparse.ArgumentParser) -> None:
+    """Add --world, which overrides run.world."""
+    parser.add_argument(
+        "--world", metavar="W", help="world to run in (default: the scenario's): sim, netns, hwsim, mininet"
+    )
+
+
 def add_emulation_options(parser: argparse.ArgumentParser) -> None:
     """Add --virtual-time and --allow-commands."""
     parser.add_argument(

@@ -15,11 +15,13 @@ HELP = "check scenarios without running them"
 
 class Arguments(argparse.Namespace):
     scenarios: list[Path]
+    world: str | None
     values: list[str]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("scenarios", type=Path, nargs="+", metavar="SCENARIO", help="a TOML file, or an example's name")
+    scenarios.add_world(parser)
     scenarios.add_set(parser)
 
 
@@ -41,7 +43,7 @@ def _check(path: Path, args: Arguments) -> None:
     from roamcast.emulation.workload import plan
     from roamcast.topologies.summary import derived_values
 
-    scenario = scenarios.load(path, args.values)
+    scenario = scenarios.load(path, args.values, {"run.world": args.world} if args.world else {})
     print(
         f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
         f"{plan.describe(scenario)}"

@@ -74,9 +74,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--json", action="store_true", help="with --measure: print all numbers as JSON")
     add_full(parser)
-    parser.add_argument(
-        "--world", metavar="W", help="world to run in (default: the scenario's): sim, netns, hwsim, mininet"
-    )
+    scenarios.add_world(parser)
     scenarios.add_emulation_options(parser)
     seeds = parser.add_mutually_exclusive_group()
     seeds.add_argument("--seed", type=int, metavar="N", help="seed of all random streams (default: the scenario's)")

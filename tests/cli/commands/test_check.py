@@ -33,6 +33,12 @@ def test_set_applies_to_every_scenario_and_warnings_name_the_file(tmp_path):
     assert re.findall(r"warning: (\S+): node.gossip_interval", result.stderr) == ["a.toml", "b.toml"]
 
 
+def test_a_scenario_is_checked_for_another_world(tmp_path):
+    result = here("check", "one-way-links", "--world", "mininet", cwd=tmp_path)
+    assert result.returncode == 2
+    assert 'a one-way loss in world "mininet"' in result.stderr
+
+
 LEASED = """
 [run]
 duration = 120
