@@ -58,7 +58,7 @@ class Backend(NamedTuple):
         try:
             with _time_limit(TIMEOUT):
                 result = self.run(params)
-        except (PluginCrash, WorldError) as error:
+        except PluginCrash as error:
             result = {"parameters": params, "failed": str(error)}
         except Exception as error:  # the other runs continue
             result = {"parameters": params, "failed": f"{type(error).__name__}: {error}"}
@@ -159,7 +159,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
 
     With params["folder"], the run directory and all tables are written to that study. Otherwise `files` returns the
     derived tables by their path in a warehouse, so that the worker needs no shared disk. `cpu` is the time in s that
-    the run took without its analysis.
+    the run took without its analysis. If the world fails, `failed` has the reason, and `logs` the text of each log.
     """
     from roamcast.analysis.driver import analyse_run
     from roamcast.analysis.io.study_table import RUN_DIRECTORIES, WAREHOUSE
@@ -173,7 +173,11 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         tables = Warehouse(Path(folder or scratch, WAREHOUSE)).partition(run_id)
         tables.clear()
         start = _cpu_time()
-        notes = _record(scenario, path, params.get("virtual_time", False))
+        try:
+            notes = _record(scenario, path, params.get("virtual_time", False))
+        except WorldError as error:  # its message may refer to the logs, which the scratch folder does not keep
+            logs = {log.name: log.read_text(errors="replace") for log in sorted(path.glob("*.log"))}
+            return {"failed": str(error).replace(f"{path.resolve()}/", ""), "logs": logs}
         cpu = _cpu_time() - start
         result = analyse_run(
             path, tables, setting=params["setting"], keep_records=bool(folder), report=params.get("report", False)

@@ -298,14 +298,11 @@ class _Sweep:
                 raise AnalysisError(f"{path}: changed during the sweep; earlier runs are kept, so start it again")
             if result.get("code", self._code) != self._code:
                 result = result | {"notes": [OTHER_CODE, *result.get("notes", ())]}
-            scenario_file = self._out / "failed" / f"{params['run_id']}.toml"
+            for earlier in (self._out / "failed").glob(f"{params['run_id']}.*"):
+                earlier.unlink()
             if "failed" in result:
-                scenario_file.parent.mkdir(exist_ok=True)
-                write_atomic(scenario_file, tomli_w.dumps(_without_plugin_hashes(params["scenario"])))
-                options = ["--virtual-time"] if params["virtual_time"] else []
-                result["failed"] += f"; to repeat the run: {runner.run_command(str(scenario_file), *options)}"
+                result["failed"] += "; " + self._store_failure(params, result.pop("logs", {}))
             else:
-                scenario_file.unlink(missing_ok=True)
                 self._store_tables(params["run_id"], result.pop("files", {}))
             result["plugins"] = self._plugin_digests[params["setting"]]
             store.write(self._folder / f"{key}.json", result | {"key": key, "parameters": params["scenario"]})
@@ -318,6 +315,19 @@ class _Sweep:
             self._progress(0, len(pending), 0)
             self._run_all(pending, save)
         self._done += ended
+
+    def _store_failure(self, params: Params, logs: dict[str, str]) -> str:
+        """Write a failed run's scenario and logs (text by file name), and return a hint that names the files."""
+        scenario_file = self._out / "failed" / f"{params['run_id']}.toml"
+        scenario_file.parent.mkdir(exist_ok=True)
+        write_atomic(scenario_file, tomli_w.dumps(_without_plugin_hashes(params["scenario"])))
+        hints = []
+        for name, text in logs.items():
+            log_file = scenario_file.with_suffix(f".{name}")
+            write_atomic(log_file, text)
+            hints.append(f"log: {log_file}")
+        options = ["--virtual-time"] if params["virtual_time"] else []
+        return "; ".join([*hints, f"to repeat the run: {runner.run_command(str(scenario_file), *options)}"])
 
     def _run_all(self, runs: list[Params], on_result: Callable[[Params, Result], None]) -> None:
         """Execute the emulations and then the simulations, whose speed would mislead the estimate of the time left."""

@@ -14,6 +14,7 @@ import pytest
 import roamcast
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, emulated, engine, study
+from roamcast.emulation.worlds.base import WorldError
 from tests.emulation.guest.test_virtual_time import processes, until
 from tests.support import guest
 from tests.support.command import here
@@ -125,6 +126,22 @@ def test_an_invalid_run_is_repeated_and_then_fails(tmp_path, monkeypatch):
     params = {"scenario": study._tables(setting.scenario), "run_id": "a", "folder": None, "setting": ""}
     assert backends.ANALYSE.execute(params)["failed"].startswith("not valid in 3 attempts: ")
     assert len(attempts) == 3
+
+
+@pytest.mark.extended
+@needs_netns
+def test_the_log_of_a_failed_run_is_kept(tmp_path, monkeypatch):
+    def crash(scenario, path, world):
+        path.mkdir()
+        (path / "guest.log").write_text("Kernel panic")
+        raise WorldError(f"see {path / 'guest.log'}")
+
+    monkeypatch.setattr(runner, "run", crash)
+    monkeypatch.setattr(emulated, "run_all", lambda run, runs, on_result, jobs: on_result(runs[0], run(runs[0])))
+    outcome = study.sweep(write_study(tmp_path, across("netns"), PAIR), tmp_path / "out", lambda *counts: None)
+    [log] = tmp_path.glob("out/failed/*.guest.log")
+    assert log.read_text() == "Kernel panic"
+    assert outcome.table.rows[0].failed.startswith(f"see guest.log; log: {log}; to repeat the run: ")
 
 
 def kernels_of(sweep: subprocess.Popen) -> list[int]:
