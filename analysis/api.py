@@ -279,7 +279,7 @@ class Results:
 
         Args:
             by: Compare each value of these keys with the first, separately for each combination of the other keys.
-                By default, every setting is compared with the first.
+                By default, a study's worlds or labels are compared, or else every setting with the first.
             other: Compare these runs with `other` instead, as before and after a change of the code.
                 `before.compare(after)` means the same.
             metrics: The metrics to test, or `"all"`. By default, a few main ones and those of plug-ins.

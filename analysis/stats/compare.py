@@ -14,7 +14,7 @@ from typing import NamedTuple
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.registry import BUILTIN_METRICS, Metric, require_metric, with_counters
 from roamcast.analysis.stats.confidence import CONFIDENCE, Difference, Estimate, difference, estimate, holm
-from roamcast.analysis.stats.groups import RunGroup, Runs, factors, format_value, group_runs, varying_keys
+from roamcast.analysis.stats.groups import RunGroup, Runs, factors, format_value, group_runs, partition, varying_keys
 from roamcast.diagnostics import Diagnostic
 
 ALPHA = 1 - CONFIDENCE
@@ -72,13 +72,22 @@ class Comparison:
         return {key: (left.value(key), right.value(key)) for key in varying_keys([left, right])}
 
 
+def _default_keys(runs: Runs) -> list[str]:
+    """Return the key to compare at each point of a study's grid: the world, or else the label, or none."""
+    others = factors(runs, ["run.world"])
+    if others and all(len(partition(point, ["run.world"])) > 1 for point in partition(runs, others)):
+        return ["run.world"]
+    if all(run.has_label for run in runs) and len(partition(runs, ["label"])) > 1 and factors(runs, ["label"]):
+        return ["label"]
+    return []
+
+
 def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagnostic]]:
     """Pair each setting with the first one that differs from it only in `by`, or without `by` with the very first.
 
     Also returns warnings about settings without a partner, and about confounding keys. Raises AnalysisError.
     """
-    if not by and all(run.has_label for run in runs) and len({run.value("label") for run in runs}) > 1:
-        by = ["label"] if factors(runs, ["label"]) else []  # a study's settings, at each point of its grid
+    by = by or _default_keys(runs)
     keys = by or factors(runs)
     if not keys:
         if len(runs) == 2:

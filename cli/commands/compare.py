@@ -35,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         default=[],
         metavar="KEY",
         help="compare the values of this scenario key, while the other keys stay equal; may be repeated "
-        "(default: compare every setting with the first)",
+        "(default: a study's worlds or labels, or else every setting with the first)",
     )
     grouping.add_argument(
         "--with",

@@ -44,6 +44,16 @@ def test_different_seeds_use_the_welch_test():
     assert "the seeds 2, 3: compare only these" in text
 
 
+def test_worlds_are_compared_at_each_point_of_the_grid():
+    def pairs(*settings):
+        keys = [{"run.world": world, "node.reconcile": reconcile} for world, reconcile in settings]
+        return labels(Results([run for values in keys for run in samples([0.8, 0.9], values, "ratio")]).compare())
+
+    grid = [("sim", "timed"), ("mininet", "timed"), ("sim", "path"), ("mininet", "path")]
+    assert pairs(*grid) == [("sim, timed", "mininet, timed"), ("sim, path", "mininet, path")]
+    assert pairs(*grid[:3]) == [("sim, timed", "mininet, timed"), ("sim, timed", "sim, path")]
+
+
 def test_verdicts():
     left = [{"hops_mean": 2, "repairs": 4, "merges": 1, "latency_p95": 1}] * 5
     right = [
