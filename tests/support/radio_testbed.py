@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import re
+import struct
 import subprocess
 import time
 from collections.abc import Collection
@@ -18,6 +19,7 @@ from tests.support.testbed import run
 
 PACKAGES = ("network-manager", "wpasupplicant", "hostapd", "dbus", "wireless-regdb")
 UNITS = ("dbus.service", "dbus.socket", "NetworkManager.service", "wpa_supplicant.service")
+RFKILL_OP_CHANGE = 2  # linux/rfkill.h
 POLICY = "etc/dbus-1/system.d/wpa_supplicant.conf"  # later releases have it in /usr
 ACCESS_POINT = """\
 interface=wlan0
@@ -87,8 +89,9 @@ class RadioBed(testbed.Bed):
 
     def set_blocked(self, number: int, blocked: bool) -> None:
         """Switch a radio off, or on. The device cannot undo that, because it has no /dev/rfkill."""
-        script = f"echo {blocked:d} | tee /sys/class/net/wlan0/phy80211/rfkill*/soft"
-        run("ip", "netns", "exec", self.devices[number].namespace, "sh", "-c", script)
+        event = struct.pack("=IBBBB", number, 0, RFKILL_OP_CHANGE, blocked, 0)  # index, type, operation, soft, hard
+        with open("/dev/rfkill", "r+b", buffering=0) as control:
+            control.write(event)
 
     def iw(self, number: int, *words: object) -> str:
         return run("nsenter", f"--net=/run/netns/{self.devices[number].namespace}", "iw", "dev", "wlan0", *words)
