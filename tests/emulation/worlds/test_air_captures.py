@@ -126,7 +126,7 @@ def test_neighbors_hear_most_of_each_others_beacons(hwsim):
 
 
 def test_a_host_that_leaves_the_range_costs_retries(run):
-    air = frames(run, "captures/0.air.pcap")
+    air = pd.concat(frames(run, f"captures/{host}.air.pcap") for host in (0, 2))  # either may be its last parent
     failed = air[air["failed"].eq(True) & (air["target"] == addresses.mac(1).hex(":"))]
     assert len(failed)
     assert (failed["retries"] > 0).all()
