@@ -91,7 +91,7 @@ def run(args: Arguments) -> int:
         ) as client:
             apply_location(client, args)
             for text in args.filters:
-                normalized = client.subscribe(text, args.area)
+                normalized = client.subscribe(_normalize(text) if args.catch_up else text, args.area)
                 print(f"subscribed: {normalized}", file=sys.stderr, flush=True)
                 if reason := why_unsatisfiable(parse(text)):
                     warn(f"no event can ever match {normalized}: {reason}")
@@ -120,6 +120,16 @@ def run(args: Arguments) -> int:
     finally:
         if lost:
             print(f"{_pluralize_events(lost)} lost in all", file=sys.stderr, flush=True)
+
+
+def _normalize(text: str) -> str:
+    """Return a filter's standard spelling, because a checkpoint identifies a subscription by its text."""
+    from roamcast.node.filters import FilterError, parse
+
+    try:
+        return str(parse(text))
+    except FilterError:  # the node reports the error
+        return text
 
 
 def _receive(client: Client, deadline: float, args: Arguments) -> Received | None:

@@ -65,8 +65,8 @@ def test_pub_retains_and_clears(node, tmp_path):
 
 
 def test_sub_continues_where_it_stopped(node, tmp_path):
-    def sub(*limits):
-        result = here("sub", "--control", node.socket, "--catch-up", "sub.db", *limits, "page exists", cwd=tmp_path)
+    def sub(*limits, text="page exists"):
+        result = here("sub", "--control", node.socket, "--catch-up", "sub.db", *limits, text, cwd=tmp_path)
         return [json.loads(line)["attributes"]["page"] for line in result.stdout.splitlines()]
 
     with Client(node.socket) as writer:
@@ -75,7 +75,7 @@ def test_sub_continues_where_it_stopped(node, tmp_path):
         for page in (1, 2, 3):
             writer.publish({"page": page})
     assert sub("-C", 1, "-W", WAIT) == [1]
-    assert sub("-C", 2, "-W", WAIT) == [2, 3]
+    assert sub("-C", 2, "-W", WAIT, text="page  exists") == [2, 3]
     assert sub("-W", 0.05) == []
 
 
