@@ -25,6 +25,7 @@ from roamcast.node.host.network.wifi_watchdog import CHECK_INTERVAL, RETRY_DELAY
 
 MAX_ATTEMPTS = 3  # to join the cell, before the home network is tried
 CONTACT_TIMEOUT = 120.0  # s in which a run's first packet must arrive
+REBOOT_CONTACT_TIMEOUT = 600.0  # s, likewise after a reboot; the run may have ended while the device was off
 SEARCH_INTERVAL = 60.0  # s in the cell before each search for a home network
 CONNECT_TIMEOUT = 45.0  # s that NetworkManager gets
 BLIND_SEARCH = 10  # every so many searches go ahead without a scan, which misses hidden networks
@@ -100,8 +101,8 @@ class RadioService:
             now = time.monotonic()
             self._leaves_at = now + (run.get("join_delay", 0) if self.network == "home" else 0)
             self._ends_at = now + run["duration"] - ScenarioClock(run, agent.CURRENT_RUN / "progress.json").now()
-            if not CONTACT_FILE.exists() or CONTACT_FILE.read_text() != run["id"]:
-                self._contact_deadline = now + CONTACT_TIMEOUT
+            had_contact = CONTACT_FILE.exists() and CONTACT_FILE.read_text() == run["id"]
+            self._contact_deadline = now + (REBOOT_CONTACT_TIMEOUT if had_contact else CONTACT_TIMEOUT)
 
     def _stay_in_cell(self, is_running: bool) -> None:
         is_set_up = TAKEN_FILE.exists() and TAKEN_FILE.read_text() == repr(self.setup)

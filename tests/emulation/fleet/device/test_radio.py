@@ -124,6 +124,16 @@ def test_a_walker_who_changes_the_battery_alone_stays_in_the_cell(device):
     assert device.visits(300) == ["cell"]
 
 
+@pytest.mark.parametrize(("home_in_range", "networks"), [(True, ["cell", "home"]), (False, ["cell"])])
+def test_a_device_whose_battery_died_in_a_long_run_returns_if_it_is_alone_at_home(device, home_in_range, networks):
+    device.start(86400)
+    device.visits(10)
+    device.has_traffic = False
+    device.home_in_range = home_in_range
+    device.boot()
+    assert device.visits(700) == networks
+
+
 @pytest.mark.parametrize("profiles", [(), ("home",)])
 def test_in_the_field_a_failing_radio_keeps_trying(device, profiles):
     device.profiles = profiles
