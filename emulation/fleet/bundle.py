@@ -153,7 +153,7 @@ def setup(fleet: Fleet, device: Device) -> Setup:
     """Return the files that a command carries to a device."""
     schedule = fleet.schedules[device.id]._asdict() if fleet.desk else None
     return Setup(
-        _deployment(fleet, device),
+        deployment_digest(fleet, device),
         tomli_w.dumps({"node": _node_table(fleet)}).encode(),
         fleet.scenario.to_toml().encode(),
         workload.encode(fleet.scenario, device.id, fleet.desk),
@@ -169,7 +169,7 @@ def manager(fleet: Fleet, device: Device, root: str = "") -> dict[str, Any]:
         "id": device.id,
         "network": {key: keys[key] for key in ("interface", "address", "family", "port") if key in keys},
         "public_key": signing.public_key(command_key(fleet)).hex(),
-        "deployment": _deployment(fleet, device),
+        "deployment": deployment_digest(fleet, device),
         "poll_interval": poll_interval(len(fleet.devices)),
         "services": commands(device, root),
         "command": command,
@@ -177,7 +177,7 @@ def manager(fleet: Fleet, device: Device, root: str = "") -> dict[str, Any]:
     }
 
 
-def _deployment(fleet: Fleet, device: Device) -> str:
+def deployment_digest(fleet: Fleet, device: Device) -> str:
     """Return a digest of everything on a device that a command cannot change."""
     keys = [source.read_text() for _, source in _key_files(fleet, device).values()]
     parts = wheelhouse.build_id(), keys, device.node_file, device.mqtt, fleet.desk

@@ -74,8 +74,9 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
 
 
 def start(session: Session) -> Started:
-    """Begin a new run, or let the remaining devices join the run that is under way."""
+    """Begin a new run, or let the remaining devices join the run that is under way. Raises FleetError."""
     fleet = session.fleet
+    _check_deployment(session)
     states = session.each(lambda connection: _prepare(fleet, connection))
     ongoing = _ongoing_run(states) or _unreachable_run(fleet, states)
     run = ongoing["id"] if ongoing else f"{datetime.now():%Y%m%d-%H%M%S}"
@@ -152,10 +153,27 @@ def _staggered(session: Session, step: Callable[[Connection], T], devices: list[
     return session.each(step, first) | session.each(step, [device for device in devices if device not in first])
 
 
+def _check_deployment(session: Session) -> None:
+    """Drop the devices with another version, and raise FleetError for a change that the mesh cannot carry.
+
+    A new channel or key would cut the gateway off from the other devices.
+    """
+
+    def has_changed(connection: Connection) -> bool:
+        if error := status.version_error(connection.call(agent.state)):
+            raise FleetError(error)
+        digest = connection.call(agent.deployment_digest)
+        return digest not in (None, bundle.deployment_digest(session.fleet, connection.device))
+
+    if any(session.each(has_changed).values()) and mesh.remote_devices(session):
+        raise FleetError(
+            f"{session.fleet.path}: the devices' settings or keys have changed, which needs SSH to each, so nothing "
+            "was started; connect them all, undo the change, or run `roamcast fleet deploy` to go on without the others"
+        )
+
+
 def _prepare(fleet: Fleet, connection: Connection) -> dict[str, Any]:
-    """Check the device's version, update its configuration, and return its state."""
-    if error := status.version_error(connection.call(agent.state)):
-        raise FleetError(error)
+    """Update the device's configuration, and return its state."""
     _configure(fleet, connection)
     return dict(connection.call(agent.state))
 

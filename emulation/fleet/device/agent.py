@@ -303,6 +303,11 @@ def stop_manager() -> bool:
     return True
 
 
+def deployment_digest() -> str | None:
+    """Return the `bundle.deployment_digest` that the manager was given, or None without a manager."""
+    return str(json.loads(MANAGER_FILE.read_text())["deployment"]) if MANAGER_FILE.exists() else None
+
+
 def ask_manager(request: dict[str, Any], patience: float) -> Any:
     """Return the manager's reply, after waiting up to `patience` s for the manager to start."""
     deadline = time.monotonic() + patience

@@ -213,6 +213,8 @@ def test_a_device_without_its_cable_starts_and_reports_over_the_mesh(bed):
     try:
         with edited(bed.folder / "walk.toml", "[run]", 'node.strategy = "mpl"\n[run]'):
             assert f"{FAULTY}: started, over the mesh" in fleet(bed, "start").stdout
+        with edited(bed.folder / "fleet.toml", "devices =", "port = 4800\ndevices ="):
+            assert "nothing was started" in fleet(bed, "start").stderr
         first, second = map(json.loads, fleet(bed, "status", "--json").stdout.splitlines())
     finally:
         bed.cable(1, True)
