@@ -189,7 +189,7 @@ def _tables(quantity: str, digits: int, *figures: str) -> dict[str, int]:
 PAGES = {
     "dynamic-topology": Page(
         ("12", "18a", "19a", "21a", "25a", "27a"),
-        max_seeds=dict.fromkeys((12, 18, 26), 2) | dict.fromkeys((19, 21, 22, 23, 24, 25), 4),
+        max_seeds=dict.fromkeys((12, 26), 1) | dict.fromkeys((18, 19, 21, 22, 23, 24, 25), 3),
         points={
             "dispatchers": (50, 100, 200, 500),
             "available": (25, 96, 300),
@@ -199,7 +199,7 @@ PAGES = {
             "subscription_timer": (0.0, 0.04, 0.06),
             "publish": (1.0, 6.4, 50.0),
         },
-        series={"24b": (), "26b": ("event", "informed")},
+        series={"24b": (), "25a": ("timed", "notified", "informed"), "25b": (), "26b": ("event", "informed")},
         verdict_file="data/dynamic-topology.csv",
     ),
     "epidemic": Page(
