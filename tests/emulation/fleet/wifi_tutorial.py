@@ -70,8 +70,9 @@ class Tester:
         iw.write_text(BROKEN_IW)
         iw.chmod(0o755)
         self.fleet("start")
-        self.wait("switched", lambda: not self.at_home(2) and self.in_one_cell(1))
-        self.wait("gave up", lambda: self.at_home(2))
+        # A device can also lose the access point briefly, when another container's wpa_supplicant exits.
+        self.wait("left home", lambda: "type IBSS" in self.bed.iw(2, "info"))
+        self.wait("gave up", lambda: self.at_home(2) and self.in_one_cell(1))
         time.sleep(3)
         self.fleet("status", "status after giving up")
         iw.unlink()
