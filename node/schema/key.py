@@ -97,14 +97,16 @@ class Key(NamedTuple):
 
 def table_errors(keys: Mapping[str, Key], table: Mapping[str, Any]) -> Iterator[str]:
     """Yield "KEY: problem" for each unknown key, invalid value and missing key of a table."""
+    misspelled: list[str] = []
     for name, value in table.items():
         if name not in keys:
             near = get_close_matches(name, keys, 1)
+            misspelled += near
             yield f"{name}: no such key" + (f"; did you mean {near[0]}?" if near else "")
         elif error := keys[name].error(value):
             yield "{}: found {}; expected {}".format(*error)
     for name, key in keys.items():
-        if key.required and name not in table:
+        if key.required and name not in table and name not in misspelled:
             yield f"{name}: not found; give {key.doc}"
 
 

@@ -285,7 +285,7 @@ def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
 @pytest.mark.parametrize(
     ("text", "flags", "expected"),
     [
-        ("[radio]\n", [], "radio: found neither ibss nor mesh"),
+        ("[radio]\nchannel = 1\n", [], "radio: found neither ibss nor mesh"),
         ('records = "a"\njournal = "a"\n', [], "journal: found a; expected a different path from records"),
         ('records = "a"\n', ["--state", "a"], "state: found a; expected a different path from records"),
         ('records = "~/a"\n', [], "records: found '~/a'; expected a literal path; no shell expands it"),
