@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import shutil
 import subprocess
 import sys
 import sysconfig
+import time
 from pathlib import Path
 from typing import Any
 
@@ -64,3 +66,22 @@ def ordinary_user(folder: Path) -> dict[str, Any]:
     for path in (folder, folder / "roamcast/guest"):
         os.chown(path, NOBODY, NOBODY)
     return {"python": python, "user": NOBODY, "group": NOBODY, "extra_groups": [], "env": variables}
+
+
+def until(condition) -> None:
+    deadline = time.monotonic() + TIMEOUT
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+
+
+def processes() -> list[tuple[int, int, int, str]]:
+    """The pid, parent, session and name of each living process."""
+    found = []
+    for file in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            name, _, rest = file.read_text().partition("(")[2].rpartition(")")
+            state, parent, _, session = rest.split()[:4]
+            if state != "Z":
+                found.append((int(file.parent.name), int(parent), int(session), name))
+    return found

@@ -11,6 +11,11 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site
 
 VILLAGE = Path(__file__).parents[1] / "data" / "maps" / "hamlet.osm"
+HOUSE = """\
+{"type": "Polygon", "coordinates": [[
+  [0.0002, -0.0001], [0.0004, -0.0001], [0.0004, 0.0001], [0.0002, 0.0001], [0.0002, -0.0001]
+]]}
+"""
 
 UNIT = 11.131949  # m in 0.0001 degrees along the equator
 

@@ -21,12 +21,8 @@ from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
 from tests.support import netns, runs
 from tests.support.air import Air, standing
+from tests.support.maps import HOUSE
 
-HOUSE = """\
-{"type": "Polygon", "coordinates": [[
-  [0.0002, -0.0001], [0.0004, -0.0001], [0.0004, 0.0001], [0.0002, 0.0001], [0.0002, -0.0001]
-]]}
-"""
 SCENARIO = """\
 [run]
 duration = 30

@@ -10,14 +10,8 @@ from roamcast.emulation.fleet import bundle, config
 from roamcast.emulation.fleet.device import agent
 from roamcast.node.host import settings
 from roamcast.topologies import ScenarioError
-from tests.support import pages, testbed
 from tests.support.field_logs import node_records, record, with_records, write
-
-
-def load(folder, old="", new=""):
-    for name, text in pages.files(testbed.TUTORIAL):
-        (folder / name).write_text(text.replace(old, new))
-    return config.load(folder / "fleet.toml")
+from tests.support.fleet_file import load
 
 
 def test_a_device_gets_the_preset_and_the_keys_that_override_it(tmp_path):

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.emulation.fleet import status
-from tests.emulation.fleet.test_config import load
+from tests.support.fleet_file import load
 
 
 @pytest.fixture(scope="module")

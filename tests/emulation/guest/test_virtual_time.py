@@ -20,7 +20,17 @@ from roamcast.cli.main import main
 from roamcast.emulation.guest import GuestError, machine
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.worlds.mininet import installation
-from tests.support.guest import CLI, NOBODY, TIMEOUT, environment, ordinary_user, require_mininet, roamcast
+from tests.support.guest import (
+    CLI,
+    NOBODY,
+    TIMEOUT,
+    environment,
+    ordinary_user,
+    processes,
+    require_mininet,
+    roamcast,
+    until,
+)
 
 SCENARIO = """
 [run]
@@ -58,25 +68,6 @@ def recorded(folder: Path, world: str, *words: str, **options) -> dict[str, byte
     assert manifest(folder)["workload"]["delivered"] > manifest(folder)["workload"]["published"] > 20
     files = [file for file in (folder / "run").rglob("*") if not file.is_dir() and file.name != "manifest.json"]
     return {str(file.relative_to(folder)): file.read_bytes() for file in files}
-
-
-def until(condition) -> None:
-    deadline = time.monotonic() + TIMEOUT
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-
-
-def processes() -> list[tuple[int, int, int, str]]:
-    """The pid, parent, session and name of each living process."""
-    found = []
-    for file in Path("/proc").glob("[0-9]*/stat"):
-        with contextlib.suppress(OSError):
-            name, _, rest = file.read_text().partition("(")[2].rpartition(")")
-            state, parent, _, session = rest.split()[:4]
-            if state != "Z":
-                found.append((int(file.parent.name), int(parent), int(session), name))
-    return found
 
 
 def signal_watchers(caller: subprocess.Popen, number: int) -> None:

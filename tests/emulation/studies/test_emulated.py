@@ -15,9 +15,9 @@ import roamcast
 from roamcast.emulation import runner
 from roamcast.emulation.studies import backends, emulated, engine, study
 from roamcast.emulation.worlds.base import WorldError
-from tests.emulation.guest.test_virtual_time import processes, until
 from tests.support import guest
 from tests.support.command import here
+from tests.support.guest import processes, until
 from tests.support.netns import LIMITS, needs_netns
 from tests.support.study import write_study
 from tests.support.workers import sleep_or_exit

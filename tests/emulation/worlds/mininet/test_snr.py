@@ -20,7 +20,7 @@ from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
 from tests.support import runs
 from tests.support.guest import require_mininet, roamcast
-from tests.system.test_obstacles import HOUSE
+from tests.support.maps import HOUSE
 
 MININET = {"run.world": "mininet"}
 FADING = {"radio": {"model": "log_distance"}}
