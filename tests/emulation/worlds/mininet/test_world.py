@@ -18,9 +18,10 @@ from roamcast.emulation.radio.propagation import Locator
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import network
 from roamcast.node import wire
+from roamcast.node.client import Client
 from roamcast.topologies import load
 from tests.support import runs
-from tests.support.external_device import device, node, publish
+from tests.support.external_device import device, node
 from tests.support.guest import environment
 
 TIMEOUT = 300.0  # s: a station takes seconds to make on a slow machine
@@ -222,7 +223,10 @@ def test_a_real_device_replaces_a_station(tmp_path):
     text = CHAIN.format(duration=12) + f'[hosts.2]\ninterface = "{port}"\n'
     with device(port, addresses.mac(2).hex(":")) as space, node(space, tmp_path):
         process = started(tmp_path, text)
-        publish(space, tmp_path)
+        with Client(tmp_path / "2.sock") as client:
+            for _ in range(20):
+                client.publish({"kind": "temp"})
+                time.sleep(0.5)
         _, output = process.communicate(timeout=TIMEOUT)
         assert process.returncode == 0, output
         gone(lambda: not Path("/sys/class/net", port).exists())  # it is back

@@ -5,6 +5,7 @@ It speaks the driver's protocol, so the real adapter is tested: namespaces, capt
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import os
@@ -73,4 +74,5 @@ def serve(channel: socket.socket) -> None:
 
 
 if __name__ == "__main__":
-    serve(socket.socket(fileno=int(sys.argv[1])))
+    with contextlib.suppress(ConnectionError):  # the run may end before it reads the last reply
+        serve(socket.socket(fileno=int(sys.argv[1])))
