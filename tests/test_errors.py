@@ -27,6 +27,7 @@ COMMAND_ONLY = (
     "node/host/journal_replay.py",
     "node/host/network/wifi_setup.py",
     "node/host/startup.py",
+    "node/host/systemd.py",
     "node/mqtt/",
 )
 FLAG = re.compile(r"--[a-z][a-z-]*")
