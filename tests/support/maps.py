@@ -11,7 +11,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site
 
 VILLAGE = Path(__file__).parents[1] / "data" / "maps" / "hamlet.osm"
-HOUSE = """\
+HOUSE_GEOJSON = """\
 {"type": "Polygon", "coordinates": [[
   [0.0002, -0.0001], [0.0004, -0.0001], [0.0004, 0.0001], [0.0002, 0.0001], [0.0002, -0.0001]
 ]]}

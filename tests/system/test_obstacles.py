@@ -21,7 +21,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
 from tests.support import netns, runs
 from tests.support.air import Air, standing
-from tests.support.maps import HOUSE
+from tests.support.maps import HOUSE_GEOJSON
 
 SCENARIO = """\
 [run]
@@ -47,7 +47,7 @@ AROUND = {(0, 2), (2, 0), (1, 2), (2, 1)}
 
 @pytest.fixture
 def example(tmp_path):
-    (tmp_path / "house.geojson").write_text(HOUSE)
+    (tmp_path / "house.geojson").write_text(HOUSE_GEOJSON)
     return runs.scenario_file(tmp_path, SCENARIO)
 
 
@@ -127,7 +127,7 @@ def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(exam
 
 def test_a_sweep_identifies_a_map_by_its_content(example, tmp_path):
     shutil.copy(tmp_path / "house.geojson", tmp_path / "same")
-    (tmp_path / "other").write_text(HOUSE.replace("0.0004", "0.0005"))
+    (tmp_path / "other").write_text(HOUSE_GEOJSON.replace("0.0004", "0.0005"))
     first, same, other = (
         study._key(study._tables(topologies.load(example, {"radio.obstacles.file": name})))
         for name in ("house.geojson", "same", "other")

@@ -20,7 +20,7 @@ from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import DSSS, OFDM
 from tests.support import runs
 from tests.support.guest import require_mininet, roamcast
-from tests.support.maps import HOUSE
+from tests.support.maps import HOUSE_GEOJSON
 
 MININET = {"run.world": "mininet"}
 FADING = {"radio": {"model": "log_distance"}}
@@ -97,7 +97,7 @@ obstacles = { file = "house.geojson", origin = [0, 0] }
 @pytest.mark.wifi
 def test_wmediumd_applies_fading_obstacles_cuts_delay_and_power(tmp_path):
     require_mininet()
-    (tmp_path / "house.geojson").write_text(HOUSE)
+    (tmp_path / "house.geojson").write_text(HOUSE_GEOJSON)
     scenario = runs.scenario_file(tmp_path, SCENARIO)
     done = roamcast(tmp_path, "run", scenario, "--virtual-time", "--no-analysis", "--out=run")
     assert done.returncode == 0, done.stdout + done.stderr
