@@ -66,6 +66,8 @@ class ReconfigurationPath(Reconciler):
         self._reported: BoundedDict[LinkId, tuple[LinkId, Path]] = BoundedDict(MAX_RECONFIGURATIONS)
         self._refusals: BoundedDict[LinkId, Path] = BoundedDict(MAX_RECONFIGURATIONS)
         self._ack_timers: dict[tuple[LinkId, LinkId], Timer] = {}  # by next link and lost link
+        # Padd of each REC whose timer has expired, by the same key.
+        self._overdue: BoundedDict[tuple[LinkId, LinkId], Sequence[Filter]] = BoundedDict(MAX_RECONFIGURATIONS)
         self.pending = Pending(ctx)
         self.flush = Flush(ctx, self._on_flush)
         self.old_end = OldEnd(ctx)
@@ -202,7 +204,7 @@ class ReconfigurationPath(Reconciler):
             routing.assume_announced(in_link, add)
         # The new link needs `ignore` too: its far end may have timed out and announced its filters already.
         routing.assume_subscribed(out_link, add, lost)
-        self._await_ack(out_link, lost)
+        self._await_ack(out_link, lost, add)
         if in_link is not None:
             routing.remove_entries(in_link, remove)  # subTab[n] - Pdel
             routing.prune(in_link)
@@ -251,14 +253,23 @@ class ReconfigurationPath(Reconciler):
         self._routing.send_snapshot(link, asked=True)
         self._routing.note_sent(link)
 
-    def _await_ack(self, link: LinkId, lost: LinkId) -> None:
+    def _await_ack(self, link: LinkId, lost: LinkId, add: Sequence[Filter]) -> None:
+        def on_timeout() -> None:
+            self._overdue.put((link, lost), add)
+            self._confirm(link, lost)
+
         if (link, lost) not in self._ack_timers:
-            self._ack_timers[link, lost] = self._env.call_later(ACK_TIMEOUT, lambda: self._confirm(link, lost))
+            self._ack_timers[link, lost] = self._env.call_later(ACK_TIMEOUT, on_timeout)
         if len(self._ack_timers) > MAX_RECONFIGURATIONS:
             self._confirm(*next(iter(self._ack_timers)))
 
     def _rec_ack_received(self, link: LinkId, message: wire.RecAck) -> None:
-        self._confirm(link, LinkId(*message.reconfiguration_id))
+        lost = LinkId(*message.reconfiguration_id)
+        if add := self._overdue.pop((link, lost), None):
+            # The peer counts Padd as announced from here on, but its earlier UNSUBs and snapshots were not ignored.
+            self._routing.assume_subscribed(link, add, lost)
+            self._routing.flush()
+        self._confirm(link, lost)
         state = self.reservation.state_of(message.reconfiguration_id)
         if state and state.next == link and state.is_on_head():
             self.reservation.release(state)

@@ -142,6 +142,23 @@ def test_an_unsub_that_crosses_rec_is_ignored(protocol):
 
 
 # ---- reservations
+@pytest.mark.parametrize("forwarding", ["identity", "covering"])
+def test_a_late_rec_ack_restores_the_entry_that_a_crossing_unsub_removed(forwarding):
+    edges = [(1, 0), (2, 1), (3, 2), (4, 3), (5, 2)]
+    one = histories.History(6, edges, ReconfigurationPath, forwarding=forwarding, flush="broadcast")
+    one.replay("subscribe 0 one 1\nsubscribe 0 one 0\nsubscribe 5 one 0")
+    one.settle()
+    one.replay("cut 1-2.00000002\nreplace 1-2.00000002 1 2 0 4 named")
+    while not one.under_way():
+        one.do("step", 0)
+    one.do("unsubscribe", 0, "one", 0)
+    initiator = one.world.cores[1]
+    initiator.timers[-1].run()  # ACK_TIMEOUT
+    assert not initiator.routing.has_unconfirmed(one.world.script.neighbors[1][0])
+    one.settle()
+    one.check_tables()
+
+
 def test_one_of_two_overlapping_paths_falls_back():
     world = figure_6(ReconfigurationPath)
     world.exchange((A, B), C, D)
