@@ -56,7 +56,7 @@ class Neighborhood:
         self._changes = iter(merge(*changes, key=lambda change: change[0]))
         self._next: Change | None = next(self._changes, None)
         self._apply_changes()
-        if propagation.varies:
+        if isinstance(propagation, LogDistance):
             scheduler.call_at(scheduler.now() + TRUTH_INTERVAL, self._sample_links)
 
     def delivery_ratio(self, sender: int, receiver: int) -> float:
@@ -110,23 +110,24 @@ class Neighborhood:
     def _refresh(self, pairs: list[tuple[int, int]]) -> None:
         """Rebuild the sets of the hosts of these pairs, and record their changed links."""
         for host in dict.fromkeys(host for pair in pairs for host in pair):
-            self.of[host] = (
-                tuple(other for other in self._reach[host] if self._is_open(host, other))
-                if host not in self._down
-                else ()
-            )
+            self.of[host] = self._receivers(host)
         for a, b in pairs:
             self._record_change(a, b)
             self._record_change(b, a)
 
-    def _is_open(self, host: int, other: int) -> bool:
-        return other not in self._down and (not self._cut or _pair(host, other) not in self._cut)
+    def _receivers(self, host: int) -> tuple[int, ...]:
+        if host in self._down:
+            return ()
+        others = [other for other in self._reach[host] if other not in self._down]
+        return tuple([other for other in others if _pair(host, other) not in self._cut] if self._cut else others)
 
     def _sample_links(self) -> None:
         """Record the links that have appeared or vanished as their quality drifted."""
         now = self._scheduler.now()
-        for sender, others in enumerate(self.of):
-            for receiver in others:
+        assert isinstance(self._propagation, LogDistance)
+        for sender, linked in enumerate(self._propagation.linked(self.of, now)):
+            lossy = {receiver for receiver in linked if self._losses(sender, receiver)}
+            for receiver in sorted((linked ^ self._recorded[sender]) | lossy, key=self.of[sender].index):
                 self._record_change(sender, receiver)
         if now + TRUTH_INTERVAL < self._end:
             self._scheduler.call_at(now + TRUTH_INTERVAL, self._sample_links)

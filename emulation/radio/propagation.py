@@ -12,19 +12,21 @@ import math
 from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.mobility import Trajectory
-from roamcast.topologies.schema.radio import TAIL, LogDistanceRadio
+from roamcast.topologies.schema.radio import LINK_EXISTS, TAIL, LogDistanceRadio
 
 if TYPE_CHECKING:
     from roamcast.mobility.obstacles.attenuation import WallIndex
 
 TRUTH_INTERVAL = 0.5  # s between two samples of links whose quality varies
-POWER_INTERVAL = TRUTH_INTERVAL / 8  # s for which `LogDistance.powers` stays constant
+POWER_STEPS = 8  # in a TRUTH_INTERVAL; computing them together costs little more than computing one
+POWER_INTERVAL = TRUTH_INTERVAL / POWER_STEPS  # s for which `LogDistance.powers` stays constant
 NEGLIGIBLE = 7.0  # dB below the noise, as ns-3's RxSensitivity
 GROUND_SLOPE = 40.0  # dB of two-ray path loss for ten times the distance
 NOMINAL = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
@@ -108,8 +110,6 @@ class ObstacleLoss:
 class UnitDisk:
     """A frame is received within its sender's reach, and not beyond."""
 
-    varies = False  # the probability is constant while two hosts are in reach
-
     def __init__(self, reach: Sequence[float]) -> None:
         self.reach = reach  # m, by sender
 
@@ -124,14 +124,11 @@ class UnitDisk:
 
 @dataclass(slots=True)
 class _Row:
-    """The cached powers of one sender."""
+    """The cached powers of one sender during one TRUTH_INTERVAL."""
 
     receivers: tuple[int, ...]
-    knot: int
     indices: np.ndarray  # the receivers
-    draws: np.ndarray  # (receivers, 2): the shadowing at this knot and the next
-    powers: np.ndarray
-    time: float = -1.0
+    powers: np.ndarray  # (POWER_STEPS, receivers), in mW
 
 
 class LogDistance:
@@ -141,8 +138,6 @@ class LogDistance:
     value every `coherence` seconds, and blends them in between. `fading` models the variation from frame to frame.
     The two-ray model adds a second, steeper slope, which takes over where the two lines cross.
     """
-
-    varies = True
 
     def __init__(
         self,
@@ -154,17 +149,23 @@ class LogDistance:
     ) -> None:
         self._locator = locator
         self._seed = seed
-        self._tx_power = tx_power  # dBm, by sender
+        self._tx_power = np.array(tx_power)  # dBm, by sender
         self._budget = [power - radio.reference_loss for power in tx_power]  # dBm at the reference distance
         self._d0 = radio.reference_distance
         self._slope = 10.0 * radio.exponent
+        self._gain_at_one_meter = self._slope * math.log10(self._d0) - radio.reference_loss  # dB, extrapolated
         self._ground_gain = radio.ground_gain
         self._sigma = radio.shadowing
         self._coherence = radio.coherence
         self.fading = radio.fading_model
         self._sensitivity = radio.broadcast_sensitivity
-        self._knots: dict[tuple[int, int], tuple[int, float, float]] = {}
-        self._positions = 0.0, locator.positions(0.0)
+        self._draws: dict[tuple[int, int], tuple[int, dict[int, float]]] = {}  # by pair: its key, and draws by knot
+        self._link_threshold = 10.0 ** ((self._sensitivity - self.fading.quantile(1.0 - LINK_EXISTS)) / 10)  # mW
+        self._interval = -1  # the TRUTH_INTERVAL for which the following attributes hold
+        self._positions = np.empty(0)  # (3, POWER_STEPS, hosts), in m
+        self._current_knots: list[int] = []
+        self._weights = np.empty(0)  # (POWER_STEPS, current knots), in dB
+        self._current_draws = np.empty(0)  # (current knots, hosts, hosts), NaN until needed
         self._rows: dict[int, _Row] = {}
         spread = math.hypot(self._sigma, self.fading.deviation)
         weakest = min(self._sensitivity - TAIL * spread, radio.noise_floor - NEGLIGIBLE)
@@ -179,15 +180,14 @@ class LogDistance:
         power = self._budget[sender] - self._slope * math.log10(distance / self._d0)
         if self._ground_gain is None:
             return power
-        return min(power, self._tx_power[sender] + self._ground_gain - GROUND_SLOPE * math.log10(distance))
+        return min(power, float(self._tx_power[sender]) + self._ground_gain - GROUND_SLOPE * math.log10(distance))
 
     def shadowing(self, a: int, b: int, time: float) -> float:
         """Return the shadowing gain (dB) between two hosts at `time` (s)."""
         if self._sigma == 0.0:
             return 0.0
         knot, before, after = self._blend(time)
-        first, second = self._draws(a, b, knot)
-        return self._sigma * (first * before + second * after)
+        return self._sigma * (self._draw(a, b, knot) * before + self._draw(a, b, knot + 1) * after)
 
     def _blend(self, time: float) -> tuple[int, float, float]:
         """Return the latest knot, and weights for it and the next one that keep the variance constant."""
@@ -195,13 +195,16 @@ class LogDistance:
         angle = (time / self._coherence - knot) * (math.pi / 2)
         return knot, math.cos(angle), math.sin(angle)
 
-    def _draws(self, a: int, b: int, knot: int) -> tuple[float, float]:
+    def _draw(self, a: int, b: int, knot: int) -> float:
         pair = (a, b) if a < b else (b, a)
-        cached = self._knots.get(pair)
-        if cached is None or cached[0] != knot:
-            key = keyed_random.key(self._seed, "shadowing", *pair)
-            cached = self._knots[pair] = knot, keyed_random.normal(key, knot), keyed_random.normal(key, knot + 1)
-        return cached[1:]
+        if pair not in self._draws:
+            self._draws[pair] = keyed_random.key(self._seed, "shadowing", *pair), {}
+        key, draws = self._draws[pair]
+        if knot not in draws:
+            if len(draws) > 2:
+                del draws[min(draws)]
+            draws[knot] = keyed_random.normal(key, knot)
+        return draws[knot]
 
     def probability(self, sender: int, receiver: int, time: float) -> float:
         """Return the reception probability of a broadcast sent at `time` (s)."""
@@ -218,28 +221,74 @@ class LogDistance:
         return power + self.shadowing(sender, receiver, time)
 
     def powers(self, sender: int, receivers: tuple[int, ...], time: float) -> np.ndarray:
-        """Return `power` in mW for all hosts, with 0 outside `receivers`. The array is valid until the next call."""
-        time -= time % POWER_INTERVAL
-        row = self._rows.get(sender)
-        if row is not None and row.receivers is receivers and row.time == time:
-            return row.powers
-        knot, before, after = self._blend(time)
-        if row is None or row.receivers is not receivers or row.knot != knot:
-            draws = np.array([self._draws(sender, other, knot) for other in receivers]).reshape(-1, 2)
-            row = _Row(receivers, knot, np.array(receivers, dtype=int), draws, np.zeros(len(self.reach)))
-            self._rows[sender] = row
-        if self._positions[0] != time:
-            self._positions = time, self._locator.positions(time)
-        at = self._positions[1]
-        distance = np.sqrt(((at[row.indices] - at[sender]) ** 2).sum(axis=1))
-        power = self._budget[sender] - self._slope * np.log10(np.maximum(distance / self._d0, 1.0))
+        """Return `power` in mW for all hosts, with 0 outside `receivers`."""
+        step = self._advance(time)
+        if sender not in self._rows or self._rows[sender].receivers is not receivers:
+            self._compute_rows({sender: receivers})
+        row = self._rows[sender]
+        powers = np.zeros(len(self.reach))
+        powers[row.indices] = row.powers[step]
+        return powers
+
+    def linked(self, receivers: Sequence[tuple[int, ...]], time: float) -> list[set[int]]:
+        """Return for each sender those of its `receivers` whose `probability` is at least LINK_EXISTS."""
+        step = self._advance(time)
+        self._compute_rows(dict(enumerate(receivers)))
+        rows = [self._rows[sender] for sender in range(len(receivers))]
+        return [set(row.indices[row.powers[step] >= self._link_threshold].tolist()) for row in rows]
+
+    def _advance(self, time: float) -> int:
+        """Move to the TRUTH_INTERVAL that contains `time` (s), and return the step within that interval."""
+        interval, step = divmod(int(time / POWER_INTERVAL), POWER_STEPS)
+        if interval != self._interval:
+            self._start_interval(interval)
+        return step
+
+    def _start_interval(self, interval: int) -> None:
+        self._interval = interval
+        self._rows.clear()
+        times = [interval * TRUTH_INTERVAL + step * POWER_INTERVAL for step in range(POWER_STEPS)]
+        self._positions = np.stack([self._locator.positions(time).T for time in times], axis=1).copy()
+        blends = [self._blend(time) for time in times]
+        knots = sorted({blend[0] + later for blend in blends for later in (0, 1)})
+        if knots != self._current_knots:
+            self._current_knots = knots
+            self._current_draws = np.full((len(knots), len(self.reach), len(self.reach)), math.nan)
+        self._weights = np.zeros((POWER_STEPS, len(knots)))
+        for step, (knot, before, after) in enumerate(blends):
+            self._weights[step, knots.index(knot)] = self._sigma * before
+            self._weights[step, knots.index(knot + 1)] = self._sigma * after
+
+    def _compute_rows(self, receivers_by_sender: dict[int, tuple[int, ...]]) -> None:
+        senders = np.array(list(receivers_by_sender)).repeat([len(hosts) for hosts in receivers_by_sender.values()])
+        receivers = np.fromiter(chain.from_iterable(receivers_by_sender.values()), dtype=int)
+        powers = self._link_powers(senders, receivers)
+        start = 0
+        for sender, hosts in receivers_by_sender.items():
+            end = start + len(hosts)
+            self._rows[sender] = _Row(hosts, receivers[start:end], powers[:, start:end])
+            start = end
+
+    def _link_powers(self, senders: np.ndarray, receivers: np.ndarray) -> np.ndarray:
+        """Return `power` in mW during the current interval, as (POWER_STEPS, links)."""
+        offsets = self._positions.take(receivers, axis=2) - self._positions.take(senders, axis=2)
+        decades = np.log10(np.maximum(np.square(offsets).sum(axis=0), self._d0**2)) / 2  # of the distance
+        gain = self._gain_at_one_meter - self._slope * decades
         if self._ground_gain is not None:
-            ground_loss = GROUND_SLOPE * np.log10(np.maximum(distance, self._d0)) - self._ground_gain
-            power = np.minimum(power, self._tx_power[sender] - ground_loss)
-        power += self._sigma * (row.draws[:, 0] * before + row.draws[:, 1] * after)
+            gain = np.minimum(gain, self._ground_gain - GROUND_SLOPE * decades)
+        if self._sigma:
+            gain += np.einsum("sk,kl->sl", self._weights, self._link_draws(senders, receivers))
         if self.obstacles is not None:
-            obstructions = (self.obstacles.between(sender, other, time) for other in receivers)
-            power -= [math.inf if blocked else loss for loss, blocked in obstructions]
-        row.time = time
-        row.powers[row.indices] = 10.0 ** (power / 10)
-        return row.powers
+            time = self._interval * TRUTH_INTERVAL
+            obstructions = [self.obstacles.between(a, b, time) for a, b in zip(senders.tolist(), receivers.tolist())]
+            gain -= [math.inf if blocked else loss for loss, blocked in obstructions]
+        powers: np.ndarray = 10.0 ** ((self._tx_power[senders] + gain) / 10)
+        return powers
+
+    def _link_draws(self, senders: np.ndarray, receivers: np.ndarray) -> np.ndarray:
+        """Return the standard normal draws of the shadowing, as (current knots, links)."""
+        missing = np.isnan(self._current_draws[0, senders, receivers])
+        for a, b in zip(senders[missing].tolist(), receivers[missing].tolist()):
+            self._current_draws[:, a, b] = [self._draw(a, b, knot) for knot in self._current_knots]
+        draws: np.ndarray = self._current_draws[:, senders, receivers]
+        return draws

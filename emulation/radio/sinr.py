@@ -1,13 +1,16 @@
 """Carrier sense by received power, and reception by the signal to interference and noise ratio (SINR).
 
 The rules follow ns-3's YansWifiPhy (Lacage and Henderson, "Yet another network simulator", 2006), with a threshold per
-rate in place of its error curves. Arrays have one entry per host, and powers are in mW.
+rate in place of its error curves. Powers are in mW.
+
+A frame's powers are computed and added as arrays, with one entry per host. The remaining work covers only the hosts in
+reach whose channel is busy, and only the other frames that reach some of the same hosts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from operator import attrgetter
 
 import numpy as np
 
@@ -26,14 +29,20 @@ TRIES_PER_RATE = 2  # before a unicast falls back to the next slower rate
 FADING_SAMPLES = 8192
 
 
-@dataclass(slots=True)
 class _Signal:
-    start: float  # s
-    end: float  # s
-    reserved_until: float  # s, including the acknowledgement
-    power: np.ndarray
-    peak: np.ndarray  # the highest total power of all signals since the start
-    locked: np.ndarray  # whether the host has synchronized to this signal
+    """A frame or an acknowledgement on the air. Times are in s."""
+
+    __slots__ = ("array", "audible", "end", "peaks", "power", "reach", "reserved_until", "start")
+
+    def __init__(self, start: float, end: float, reserved_until: float, power: np.ndarray, reach: int) -> None:
+        self.start = start
+        self.end = end
+        self.reserved_until = reserved_until  # including the acknowledgement
+        self.array = power
+        self.power: list[float] = power.tolist()  # faster for single hosts
+        self.reach = reach  # a bitmap of the hosts that get any power
+        self.audible: list[int] = []  # the hosts that would sense this signal alone
+        self.peaks: dict[int, float] = {}  # the highest total power so far, at the hosts synchronized to this signal
 
 
 class SinrChannel(Channel):
@@ -65,18 +74,19 @@ class SinrChannel(Channel):
         self._gains = _fading_gains(propagation.fading.quantile, seed, count)
         self._signals: list[_Signal] = []  # on the air
         self._latest: dict[int, _Signal] = {}  # each sender's latest data frame
-        self._busy_since = np.full(count, -1.0)
-        self._busy_until = np.full(count, -1.0)
-        self._deaf_until = np.full(count, -1.0)  # while the host transmits
-        self._occupancy = np.zeros(count)
+        self._silence = _Signal(-1.0, -1.0, -1.0, np.zeros(count), 0)
+        self._locked = [self._silence] * count  # the signal to which each host last synchronized
+        self._busy_since = [-1.0] * count
+        self._busy_until = [-1.0] * count
+        self._deaf_until = [-1.0] * count  # while the host transmits
+        self._occupancy = [0.0] * count
         self.busy_time = 0.0
 
     def senses(self, host: int, now: float) -> bool:
-        since, until = self._busy_since[host], self._busy_until[host]
-        return bool(since + self._slot - ROUNDING <= now < until + self._difs - ROUNDING)
+        return self._busy_since[host] + self._slot - ROUNDING <= now < self._busy_until[host] + self._difs - ROUNDING
 
     def busy_until(self, host: int) -> float:
-        return float(self._busy_until[host])
+        return self._busy_until[host]
 
     def unicast_rate(self, sender: int, receiver: int, failures: int, now: float) -> float:
         snr = float(self._mean_power(sender, now)[receiver]) / (self._noise * self._margin)
@@ -92,80 +102,115 @@ class SinrChannel(Channel):
         frame = transmission.frame
         signal = self._latest[frame.sender]
         sinr = self._base_sinr if frame.destination is None else self._unicast_sinr[frame.bitrate]
-        strong = signal.power >= max(self._sensitivity, sinr * self._noise)
-        collided = strong & ~(signal.locked & self._exceeds(signal, sinr))
-        transmission.collided = set(collided.nonzero()[0].tolist()) or None
-        hosts: list[int] = strong.nonzero()[0].tolist()
+        weakest = sinr * self._noise
+        hosts = [host for host in signal.audible if signal.power[host] >= weakest]
+        transmission.collided = {host for host in hosts if not self._receives(host, signal, sinr)} or None
         return hosts
 
     def acknowledge(self, transmission: Transmission, receiver: int) -> bool:
         sender = transmission.frame.sender
         ack = self._emit(receiver, self._latest[sender].end, transmission.end, transmission.end)
-        return bool(ack.locked[sender] and self._exceeds(ack, self._base_sinr)[sender])
+        return self._receives(sender, ack, self._base_sinr)
 
     def take_occupancy(self) -> Sequence[float]:
-        occupancy: list[float] = self._occupancy.tolist()
-        self._occupancy.fill(0.0)
+        occupancy = self._occupancy
+        self._occupancy = [0.0] * self._count
         return occupancy
 
     def _mean_power(self, sender: int, now: float) -> np.ndarray:
         return self._propagation.powers(sender, self._neighborhood.of[sender], now)
 
-    def _exceeds(self, signal: _Signal, sinr: float) -> np.ndarray:
-        """Return where the signal's SINR has been at least `sinr` (a ratio) so far."""
-        result: np.ndarray = signal.power * (1 + 1 / sinr) >= signal.peak + self._noise
-        return result
+    def _receives(self, host: int, signal: _Signal, sinr: float) -> bool:
+        """Return whether the host is synchronized to the signal, with an SINR of at least `sinr` (a ratio) so far."""
+        return host in signal.peaks and signal.power[host] * (1 + 1 / sinr) >= signal.peaks[host] + self._noise
 
     def _emit(self, sender: int, now: float, end: float, reserved_until: float) -> _Signal:
         offset = int(FADING_SAMPLES * keyed_random.uniform(self._keys[sender], int(now * 1e9)))
         power = self._mean_power(sender, now) * self._gains[offset : offset + self._count]
-        signal = _Signal(now, end, reserved_until, power, power, power >= self._sensitivity)
+        in_reach = power.astype(bool)
+        signal = _Signal(now, end, reserved_until, power, int.from_bytes(in_reach.tobytes()))
+        signal.audible = (power >= self._sensitivity).nonzero()[0].tolist()
         self._occupancy[sender] += end - now
-        busy_until = np.zeros(self._count)
-        if self._carrier_sense:
-            self._occupancy += signal.locked * (end - now)
-            others = [other for other in self._signals if other.end > now + ROUNDING]
-            self._signals = sorted([signal, *others], key=lambda other: -other.end)
-            signal.peak, busy_until = self._superpose()
-            self._synchronize(signal, sender, others)
-        else:
-            self.busy_time += int(signal.locked.sum()) * (end - now)
-        busy_until[sender] = reserved_until
-        self._defer(now, busy_until)
+        self._defer([sender], now, reserved_until)
+        if not self._carrier_sense:
+            signal.peaks = {host: signal.power[host] for host in signal.audible}
+            self.busy_time += len(signal.audible) * (end - now)
+            return signal
+        self._deaf_until[sender] = end
+        if self._locked[sender].end > now + ROUNDING:
+            self._unlock(sender)
+        self._signals = [other for other in self._signals if other.end > now + ROUNDING]
+        others = [other for other in self._signals if other.reach & signal.reach]
+        self._signals.append(signal)
+        self._defer(signal.audible, now, reserved_until)
+        self._synchronize(signal, self._superpose(signal, others, in_reach) if others else signal.power)
         return signal
 
-    def _superpose(self) -> tuple[np.ndarray, np.ndarray]:
-        """Return the total power on the air, and until when (s) it keeps each host's channel busy, or 0."""
-        last, *earlier = self._signals
-        total = last.power
-        busy_until = (total >= self._sensitivity) * last.reserved_until
-        for signal in earlier:
-            total = total + signal.power
-            busy_until = np.maximum(busy_until, (total >= self._sensitivity) * signal.reserved_until)
-        return total, busy_until
-
-    def _synchronize(self, signal: _Signal, sender: int, others: list[_Signal]) -> None:
-        """Lock the idle receivers that detect a new signal, and add its interference to the other signals."""
-        self._deaf_until[sender] = signal.end
-        if not others:
-            return
-        signal.locked &= self._exceeds(signal, PREAMBLE_SINR) & (self._deaf_until <= signal.start + ROUNDING)
+    def _superpose(self, signal: _Signal, others: list[_Signal], in_reach: np.ndarray) -> list[float]:
+        """Let a new signal interfere with the others. Return the total power, which is valid for the hosts in reach."""
+        now = signal.start
+        array = signal.array
         for other in others:
-            other.peak = np.maximum(other.peak, signal.peak)
-            other.locked[sender] = False
-            if signal.start - other.start < DETECTION_TIME:
-                other.locked &= self._exceeds(other, PREAMBLE_SINR)
-            signal.locked &= ~other.locked
+            array = array + other.array
+        total: list[float] = array.tolist()
+        for other in others:
+            peaks = other.peaks
+            for host, peak in peaks.items():
+                if total[host] > peak:
+                    peaks[host] = total[host]
+            if now - other.start < DETECTION_TIME:
+                for host in list(peaks):
+                    if not self._receives(host, other, PREAMBLE_SINR):
+                        self._unlock(host)
+        self._sense_sum(((array >= self._sensitivity) & in_reach).nonzero()[0].tolist(), [signal, *others], now)
+        return total
 
-    def _defer(self, now: float, busy_until: np.ndarray) -> None:
-        added = busy_until - np.maximum(self._busy_until, now)
-        extended = added > 0.0
-        self.busy_time += float(added.dot(extended))
-        self._busy_since[extended & (self._busy_until <= now - self._difs + ROUNDING)] = now
-        np.copyto(self._busy_until, busy_until, where=extended)
-        for host, backoff in self._backoffs.items():
-            if extended[host]:
-                backoff.freeze(now, float(busy_until[host]))
+    def _sense_sum(self, hosts: list[int], signals: list[_Signal], now: float) -> None:
+        """Keep each host's channel busy for as long as the remaining signals together reach the sensitivity."""
+        signals.sort(key=attrgetter("end"), reverse=True)
+        stages: list[tuple[list[float], float]] = []  # each signal's power, and the last reservation up to its end
+        until = 0.0
+        for signal in reversed(signals):
+            until = max(until, signal.reserved_until)
+            stages.insert(0, (signal.power, until))
+        for host in hosts:
+            busy_until = self._busy_until[host]
+            total = 0.0
+            for power, until in stages:
+                if until <= busy_until:
+                    break
+                total += power[host]
+                if total >= self._sensitivity:
+                    self._defer([host], now, until)
+                    break
+
+    def _synchronize(self, signal: _Signal, total: list[float]) -> None:
+        """Lock the idle receivers that detect a new signal's preamble amid the `total` power."""
+        now = signal.start + ROUNDING
+        duration = signal.end - signal.start
+        for host in signal.audible:
+            self._occupancy[host] += duration
+            is_idle = self._locked[host].end <= now and self._deaf_until[host] <= now
+            if is_idle and signal.power[host] * (1 + 1 / PREAMBLE_SINR) >= total[host] + self._noise:
+                signal.peaks[host] = total[host]
+                self._locked[host] = signal
+
+    def _unlock(self, host: int) -> None:
+        del self._locked[host].peaks[host]
+        self._locked[host] = self._silence
+
+    def _defer(self, hosts: list[int], now: float, until: float) -> None:
+        """Keep the hosts' channels busy at least `until` (s)."""
+        idle_before = now - self._difs + ROUNDING
+        for host in hosts:
+            previous = self._busy_until[host]
+            if until > previous:
+                self._busy_until[host] = until
+                self.busy_time += until - (previous if previous > now else now)
+                if previous <= idle_before:
+                    self._busy_since[host] = now
+                if host in self._backoffs:
+                    self._backoffs[host].freeze(now, until)
 
 
 def _linear(decibels: float) -> float:
