@@ -7,10 +7,13 @@ each, a list of short hashes is smaller.
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import lru_cache
 from hashlib import blake2s
+from itertools import islice
+from operator import attrgetter
 
 from roamcast.node.mesh.event import Event
 from roamcast.node.wire.events import EventVersion, version_of
@@ -68,9 +71,7 @@ class History:
         self.by_tag[entry.tag] = entry
         return entry
 
-    def received_since(self, since: float) -> Iterator[Entry]:
-        """Yield the entries that arrived at or after `since` (s), latest first."""
-        for entry in reversed(self.entries):
-            if entry.received_at < since:
-                return
-            yield entry
+    def received_since(self, since: float) -> list[Entry]:
+        """Return the entries that arrived at or after `since` (s), latest first."""
+        count = len(self.entries) - bisect_left(self.entries, since, key=attrgetter("received_at"))
+        return list(islice(reversed(self.entries), count))

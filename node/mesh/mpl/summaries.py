@@ -56,7 +56,7 @@ class Summaries:
         if not self.trickle.tick() or self._summary_budget.delay():
             return ()
         now = self._env.now()
-        entries = list(self._history.received_since(now - self.window))
+        entries = self._history.received_since(now - self.window)
         recent = [entry for entry in entries[: MAX_TAGS - OLDER_SAMPLES] if entry.received_at >= now - span]
         older = entries[len(recent) :]
         since = older[0].received_at if older else max(self.wanted_since, now - self.window)
@@ -133,7 +133,7 @@ class Summaries:
             self._schedule()
 
     def _summary(self, span_ms: int, entries: list[Entry]) -> wire.MplSummary:
-        tags = b"".join(entry.tag for entry in entries)
+        tags = b"".join([entry.tag for entry in entries])
         now = self._env.now()
         ages = bytes(min(math.ceil(now - entry.published_at), 0xFF) for entry in entries)
         self._budget(span_ms).sent(len(tags) + len(ages))
