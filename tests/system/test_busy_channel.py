@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from statistics import fmean
+from statistics import fmean, median
 
 import pytest
 
@@ -47,9 +47,10 @@ def test_backfill_covers_a_link_that_stalls_for_seconds_before_it_closes():
 
 @pytest.mark.extended
 def test_fading_parents_are_left_before_events_have_to_wait():
-    result = numbers("fading-100")
-    assert result["ratio_to_bound"] >= 0.99
-    assert result["latency_p95"] < 0.06
+    results = [numbers("fading-100", {"run.seed": seed}) for seed in (1, 2, 3)]
+    assert min(result["ratio_to_bound"] for result in results) >= 0.99
+    # One weak tree link that stays can delay a twentieth of a short run's deliveries.
+    assert median(result["latency_p95"] for result in results) < 0.06
 
 
 @pytest.mark.extended

@@ -50,6 +50,17 @@ def test_frames_below_the_sensitivity_are_sensed_together(senders, defers):
     assert (arrival > 1.001) == defers
 
 
+def test_a_unicast_out_of_reach_never_delays_a_waiting_host():
+    arrivals = set()
+    for start in np.arange(1.0013, 1.0015, 2e-5):  # around the end of the broadcast
+        air = Air(standing((0, 0), (10, 0), (5000, 0), (5010, 0)), **STEADY)
+        air.at(1, 1, None, bytes(1000))
+        air.at(1.0002, 0, None)
+        air.at(float(start), 2, 3)
+        arrivals |= {time for time, receiver, *_ in air.run().got if receiver == 1}
+    assert len(arrivals) == 1
+
+
 def test_a_transmitting_host_receives_nothing():
     air = Air(line(2, 10), **STEADY)
     air.at(1, 0, None)
