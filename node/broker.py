@@ -388,7 +388,8 @@ class Broker:
         self.tree.suspected(peer, tries)
 
     def hello_received(self, peer: Peer, hello: wire.Hello, digests: list[Digest], repeated: bool) -> None:
-        self.tree.hello_received(peer, hello)
+        if self.carrier is None or not self.neighbors.is_sparse():
+            self.tree.hello_received(peer, hello)
         if not repeated:
             self.routing.hello_received(peer.node, hello)
             self.settings_check.hello_received(peer.node, hello)
@@ -498,6 +499,8 @@ class Broker:
     def _observe(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
         if self.carrier is not None or options_of(event).key:
             self._require_carrier().observe(event, published_at, published_here)
+            if published_here:  # more events may follow, and a tree delivers them sooner
+                self.neighbors.end_sparse_mode()
 
     def _contact_received(self, sender: Peer, message: wire.Contact) -> None:
         self._require_carrier().contacts.contact_received(sender, message)

@@ -10,13 +10,14 @@ Carrying runs beside the routing strategy. A carried event goes to this node's c
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Container
 from dataclasses import dataclass
-from itertools import takewhile
+from hashlib import blake2s
+from itertools import islice, takewhile
 
 from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.carry.contacts import Contacts, Replica
+from roamcast.node.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
 from roamcast.node.carry.retained import RetainedValues
 from roamcast.node.component import Component
 from roamcast.node.filters import Attributes, Filter
@@ -26,7 +27,7 @@ from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import SeenSet
+from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.wire.events import (
     AnyEvent,
     EventVersion,
@@ -42,6 +43,7 @@ from roamcast.node.wire.options import options_of
 BATCH_EVENTS = 32  # of the events in one offer
 BATCH_BYTES = 16384  # a larger event goes alone
 BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usually delivers them
+SUMMARY_EVENTS = 256  # in a summary vector, which then fits a datagram
 MAX_DISCARDED = 16384  # events that are no longer carried, and must not be fetched again
 
 
@@ -77,6 +79,7 @@ class Carrier(Component):
         self._replicas: dict[EventVersion, Replica] = {}  # by ascending serial
         self._discarded: SeenSet[EventVersion] = SeenSet(MAX_DISCARDED)
         self._leaders: dict[NodeId, NodeId] = {}  # of the two-way neighbors
+        self._summarized: BoundedDict[Peer, int] = BoundedDict(MAX_CURSORS)  # the serial at a peer's last summary
         self._serial = 0
         self._poll_scheduled = False
         ctx.store.on_remove.append(self._removed)
@@ -144,7 +147,8 @@ class Carrier(Component):
                 self._record_eviction(event)
             return
         self._serial += 1
-        self._replicas[version] = Replica(entry, self._serial, copies if self._sprays else 0, previous_hop)
+        digest = blake2s(version, digest_size=HASH_BYTES).digest()
+        self._replicas[version] = Replica(entry, self._serial, copies if self._sprays else 0, previous_hop, digest)
         if not self._poll_scheduled:
             self._poll_scheduled = True
             self._env.call_later(BATCH_DELAY * self._env.random.uniform(0.5, 1.5), self._poll)
@@ -177,13 +181,22 @@ class Carrier(Component):
             self.contacts.poll(peer)
 
     # ---- Replicator
-    def next_batch(self, peer: Peer, cursor: int) -> tuple[list[Replica], int]:
+    def summary(self, peer: Peer) -> bytes:
+        """Summarize a replica at most once per peer, so that a lasting neighbor costs little."""
+        if self._config.carry != "epidemic":  # otherwise two nodes have few replicas in common
+            return b""
+        since = self._summarized.get(peer, 0)
+        self._summarized.put(peer, self._serial)
+        latest = islice(reversed(self._replicas.values()), SUMMARY_EVENTS)
+        return b"".join([one.hash for one in latest if one.serial > since])
+
+    def next_batch(self, peer: Peer, cursor: int, held: Container[bytes] = ()) -> tuple[list[Replica], int]:
         batch: list[Replica] = []
         if cursor == self._serial or not self._is_due(peer.node):
             return batch, cursor
         size = 0
         for replica in reversed([*takewhile(lambda one: one.serial > cursor, reversed(self._replicas.values()))]):
-            if replica.previous_hop != peer and self._store.holds(replica.entry):
+            if replica.hash not in held and replica.previous_hop != peer and self._store.holds(replica.entry):
                 size += replica.entry.size
                 if batch and (size > BATCH_BYTES or len(batch) == BATCH_EVENTS):
                     return batch, batch[-1].serial

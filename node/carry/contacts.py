@@ -5,13 +5,14 @@ section 3.2). Each direction has its own channel, and one batch is under way at 
 
     CONTACT ->, <- CONTACT, and then for each batch: CARRY_OFFER ->, <- CARRY_REQUEST, CARRIED ... ->
 
-The sender remembers how far each neighbor has got, so a later contact resumes there.
+The sender remembers how far each neighbor has got, so a later contact resumes there. The answering CONTACT has a
+summary vector: hashes of the latest events that the neighbor holds, which the sender leaves out of its offers.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -25,6 +26,7 @@ from roamcast.node.util.ratelimit import Rate, TokenBucket
 
 MAX_CONTACTS = 16  # channels in each direction
 MAX_CURSORS = 1024  # neighbors whose progress is remembered
+HASH_BYTES = 4  # after a collision, a node may never be offered the event: about once in 10**7 events
 RETRY_INTERVAL = 0.4  # s
 IDLE_TIMEOUT = 5.0  # s
 STALL_TIMEOUT = 20.0  # s
@@ -40,13 +42,20 @@ class Replica:
     serial: int  # counts this node's replicas
     copies: int  # of spray and wait; 0 for an event that goes to all nodes
     previous_hop: Peer | None
+    hash: bytes  # of the event's version, for summary vectors
 
 
 class Replicator(Protocol):
     """Chooses, sends and accepts the events of contacts."""
 
-    def next_batch(self, peer: Peer, cursor: int) -> tuple[list[Replica], int]:
-        """Return the replicas to offer now from those beyond the serial `cursor`, and the cursor after them."""
+    def next_batch(self, peer: Peer, cursor: int, held: Container[bytes]) -> tuple[list[Replica], int]:
+        """Return the replicas to offer now from those beyond the serial `cursor`, and the cursor after them.
+
+        `held` has the hashes of the peer's summary vector.
+        """
+
+    def summary(self, peer: Peer) -> bytes:
+        """Return the concatenated hashes of replicas that the peer need not offer."""
 
     def offer(self, batch: list[Replica]) -> wire.CarryOffer: ...
     def select(self, offer: wire.CarryOffer) -> wire.CarryRequest: ...
@@ -62,6 +71,7 @@ class _Contact:
     active_at: float = -math.inf  # s
     offered: list[Replica] = field(default_factory=list)  # in the unanswered offer
     cursor: int | None = None  # applies once the current batch has been acknowledged
+    held: Container[bytes] = ()  # the hashes in the peer's summary vector
     received: int = 0  # the position of an incoming channel at `active_at`
 
     def acknowledged(self) -> None:
@@ -95,7 +105,7 @@ class Contacts:
             return
         if self._budget.available(now) <= 0:
             return
-        batch, cursor = self._events.next_batch(peer, self._cursors.get(peer, 0))
+        batch, cursor = self._events.next_batch(peer, self._cursors.get(peer, 0), contact.held if contact else ())
         if not batch:
             self._cursors.put(peer, cursor)
             if contact is not None and (now - contact.active_at > IDLE_TIMEOUT or len(self._outgoing) >= MAX_CONTACTS):
@@ -122,6 +132,8 @@ class Contacts:
         incoming = self._incoming.get(sender.node)
         if outgoing is not None and outgoing.link == link:
             if message.accepted and not self._channels.is_open(link):
+                summary = message.summary
+                outgoing.held = {summary[i : i + HASH_BYTES] for i in range(0, len(summary), HASH_BYTES)}
                 self._channels.open(link, outgoing, self)
                 self.poll(sender)
         elif not message.accepted:
@@ -131,7 +143,7 @@ class Contacts:
                 incoming = self._incoming[sender.node] = _Contact(sender, link, lambda _: None, self._env.now())
                 self._channels.open(link, incoming, self)
             if sender.node in self._incoming:
-                self._radio.unicast(sender.node, message._replace(accepted=True))
+                self._radio.unicast(sender.node, wire.Contact(message.link_token, True, self._events.summary(sender)))
 
     def _connect(self, peer: Peer, contact: _Contact | None) -> None:
         if contact is None and len(self._outgoing) < MAX_CONTACTS:

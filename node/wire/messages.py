@@ -560,20 +560,21 @@ class CatchUp(Message):
 class Contact(Message):
     """Carrying: asks a radio neighbor to open a channel for CARRY_OFFER, or accepts that. RESET closes the channel."""
 
-    __slots__ = ("link_token", "accepted")
-    _fields: ClassVar = ("link_token", "accepted")
+    __slots__ = ("link_token", "accepted", "summary")
+    _fields: ClassVar = ("link_token", "accepted", "summary")
     code: ClassVar = 202
     name: ClassVar = "CONTACT"
     family: ClassVar = "recovery"
     scope: ClassVar = "hop"
 
-    def __init__(self, link_token: int, accepted: bool) -> None:
+    def __init__(self, link_token: int, accepted: bool, summary: bytes = b"") -> None:
         self.link_token: Final = link_token  # token of the channel
         self.accepted: Final = accepted  # this is the answer
+        self.summary: Final = summary  # in the answer: 4-byte hashes of events that need not be offered
         self.encoded = b""
 
     def astuple(self) -> tuple[Any, ...]:
-        return (self.link_token, self.accepted)
+        return (self.link_token, self.accepted, self.summary)
 
 
 @final

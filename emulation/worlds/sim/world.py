@@ -31,6 +31,7 @@ from roamcast.topologies.schema.faults import HostFault, LinkFault
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
 TICK = 1.0  # s between two records of the medium's traffic, and two reports of progress
 FLUSH_INTERVAL = 10.0  # s of virtual time after which all records are written out
+MIN_FLUSH_SPACING = 2.0  # s of real time, because a flush opens every file, and sparse runs are fast
 GC_INTERVAL = 300.0  # s of virtual time between two garbage collections; only lost links and nodes leave cycles
 GC_MIN_GROWTH = 5_000  # objects since the last collection, below which the next one is skipped
 
@@ -59,6 +60,7 @@ class ScenarioSimulation:
         hosts = len(movement)
         self._clock = clock
         self._recorders = recorders
+        self._next_flush = time.monotonic()
         self._duration = scenario.run.duration
         self._progress = progress
         schedule = churn(scenario.all_faults(), movement)
@@ -120,8 +122,9 @@ class ScenarioSimulation:
         now = self._clock.time
         if now > 0.0:
             self.simulation.medium.record_traffic()
-            if round(now) % FLUSH_INTERVAL == 0:
+            if round(now) % FLUSH_INTERVAL == 0 and time.monotonic() >= self._next_flush:
                 self._recorders.flush()
+                self._next_flush = time.monotonic() + MIN_FLUSH_SPACING
             if round(now) % GC_INTERVAL == 0 and gc.get_count()[0] > GC_MIN_GROWTH:
                 gc.collect()
         if self._progress is not None:

@@ -6,8 +6,10 @@ Beacons announce an upper bound for the time to the next one, as in Babel (RFC 8
 A node is *idle* if no protocol needs to learn quickly of a broken link. An idle node also backs off within the budget:
 among many neighbors, where a single link matters little, and while its neighbors stay the same.
 
-A node that carries events may spend most of its time alone. After a long silence it is *isolated*, and uses the longest
-interval until it hears a datagram, as Trickle does (RFC 6206). No neighbor is there to need an announcement first.
+A node that carries events may spend most of its time alone. After a long silence it enters *sparse mode*, and uses
+the longest interval. No neighbor is there to need an announcement first. Any datagram ends that mode, as in Trickle
+(RFC 6206), except with epidemic routing, which needs no tree for a brief contact: two such nodes send a few quick
+beacons to bring their link up, and stay in sparse mode.
 """
 
 from __future__ import annotations
@@ -27,6 +29,8 @@ MAX_IDLE_FACTOR: Final = 4
 NEIGHBORS_PER_STEP: Final = 4  # of an idle node's factor
 STABLE_TIME_PER_STEP: Final = 16  # likewise, in units of `hello_interval` without a change of neighbors
 ISOLATION_TIME: Final = 16  # in units of `hello_interval` without a neighbor or a datagram
+BRIEF_CONTACT: Final = 240  # in units of `hello_interval`; having neighbors for longer ends sparse mode
+MAX_SPARSE_NEIGHBORS: Final = 4
 ANNOUNCEMENTS: Final = 4  # beacons that state a longer interval before the interval applies, since some get lost
 SIZE_GAIN: Final = 1 / 4  # of the moving average
 
@@ -38,6 +42,7 @@ class BeaconBackoff:
         # A fixed tree has no radio, and the colored tree's stabilization time assumes a constant interval.
         enabled = config.beacon_backoff and config.tree not in ("fixed", "colored")
         self._max_factor = min(max(int(MAX_BEACON_INTERVAL / config.hello_interval), 1), MAX_FACTOR) if enabled else 1
+        self._sparse_interval = round(self._max_factor * config.hello_interval * 1000)  # ms
         self._budget = BEACON_SHARE * config.hello_interval  # s of airtime
         self._rate = config.base_rate
         self._airtime = broadcast_cost(wire.overhead(), self._rate)  # s, of this node's average beacon
@@ -46,8 +51,13 @@ class BeaconBackoff:
         self._since_beacon = 0
         self._since_change = 0
         self._may_isolate = config.carry != "none" and self._max_factor > 1
+        self._stays_sparse = config.carry == "epidemic" and config.tree == "maodv"
+        self._hello_up = config.hello_up
+        self._quick_beacons = 0  # still to be sent in sparse mode
+        self._contact_time = 0  # in units of `hello_interval` for which this node has had neighbors in sparse mode
         self.silence = 0  # ticks without a neighbor or a datagram
-        self.isolated = False  # if so, the next tick is due only after `factor` intervals
+        self.sparse = False
+        self.step = 1  # units of `hello_interval` until the next tick
         self.budget_factor = 1  # the lowest that keeps to BEACON_SHARE
         self.factor = 1  # for the next beacon to announce
 
@@ -55,18 +65,32 @@ class BeaconBackoff:
         """Note that a node has come into range, or that a neighbor has gone."""
         self._since_change = 0
 
-    def end_silence(self) -> None:
-        """Note a datagram from another node."""
+    def wake(self, end_sparse_mode: bool) -> None:
+        """Return to ticks of `hello_interval`, at least until a new link can be up."""
         self.silence = 0
-        self.isolated = False
+        self.step = 1
+        self._quick_beacons = self._hello_up + 1
+        self.sparse = self.sparse and self._stays_sparse and not end_sparse_mode
+
+    def is_sparse(self, hello: wire.Hello) -> bool:
+        """Return whether the sender of a beacon seems to be in sparse mode."""
+        return hello.interval >= self._sparse_interval and hello.heard_count <= MAX_SPARSE_NEIGHBORS and not hello.depth
 
     def tick(self, idle: bool) -> bool:
-        """Advance by `hello_interval`, update `factor`, and return whether a beacon is due."""
+        """Advance by `step`, update `step` and `factor`, and return whether a beacon is due."""
         self.silence = 0 if self._neighbors else self.silence + 1
-        self.isolated = self._may_isolate and self.silence > ISOLATION_TIME
-        if self.isolated:
+        if self.sparse:
+            self._contact_time = self._contact_time + self.step if self._neighbors else 0
+            self.sparse = self._contact_time <= BRIEF_CONTACT
+        elif self._may_isolate and self.silence > ISOLATION_TIME:
+            self.sparse = True
+            self._quick_beacons = self._contact_time = 0
+        if self.sparse:
+            self._quick_beacons = max(self._quick_beacons - 1, 0)
+            self.step = 1 if self._quick_beacons else self._max_factor
             self.factor = self._max_factor
             return True
+        self.step = 1
         self._since_beacon += 1
         self._since_change += 1
         wanted = self.budget_factor

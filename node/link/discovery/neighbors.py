@@ -122,8 +122,8 @@ class Neighbors(Component):
 
     def heard(self, sender: Peer, counter: int, source: bytes = b"") -> bool:
         """Register a datagram. Return False to drop it: it is a duplicate, or its id belongs to another sender."""
-        if self._backoff.silence and sender.node != self._local.node:
-            self._end_silence()
+        if (self._backoff.silence or self._backoff.sparse) and self._is_newcomer(sender):
+            self._wake(end_sparse_mode=self._attached(sender))
         entry = self._table.get(sender.node)
         if entry is None or entry.peer != sender or (entry.source != source and not self._endpoint.keyed):
             return self._add_entry(entry, sender, counter, source)
@@ -131,6 +131,15 @@ class Neighbors(Component):
             entry.heard_at = self._env.now()
             return entry.accept_counter(counter)
         return self._binding.accept(entry, counter)
+
+    def is_sparse(self) -> bool:
+        """Return whether this node is in sparse mode (beacon_backoff.py), in which it seeks no tree."""
+        return self._backoff.sparse
+
+    def end_sparse_mode(self) -> None:
+        """Treat the current neighbors, if any, as a network instead of as brief contacts."""
+        if self._backoff.sparse and self.two_way:
+            self._wake(end_sparse_mode=True)
 
     def loss(self, node: NodeId) -> float:
         """Return a two-way neighbor's average beacon loss, from 0 to 1."""
@@ -233,9 +242,7 @@ class Neighbors(Component):
         due = self._backoff.tick(self.is_idle()) or self._early_beacons > 0
         if self._early_beacons:
             self._early_beacons -= 1
-        spacing = TRIGGER_DELAY * self._interval if self._early_beacons else self._interval
-        if self._backoff.isolated:
-            spacing *= self._backoff.factor
+        spacing = (TRIGGER_DELAY if self._early_beacons else self._backoff.step) * self._interval
         delay = self._schedule.next_delay(spacing * self._env.random.uniform(0.9, 1.1))
         self._timer = self._env.call_later(delay, self._on_beacon_timer)
         if due:
@@ -371,6 +378,8 @@ class Neighbors(Component):
             if entry.unlisted >= entry.max_unlisted:
                 self._down(entry, "one_way")
         if entry.two_way and hello is not None:
+            if self._backoff.sparse and not self._backoff.is_sparse(hello):
+                self.end_sparse_mode()
             entry.digests = [digest for digest in hello.digests if digest[0] == self._local.node]
             self._listener.hello_received(entry.peer, hello, entry.digests, False)
 
@@ -390,10 +399,13 @@ class Neighbors(Component):
             self._early_beacons = self._config.hello_up
             self._advance_beacon()
 
-    def _end_silence(self) -> None:
-        if self._backoff.isolated:  # the other node may be isolated too, and waits for a beacon
+    def _is_newcomer(self, sender: Peer) -> bool:
+        return sender.node != self._local.node and self.two_way.get(sender.node) != sender
+
+    def _wake(self, end_sparse_mode: bool) -> None:
+        if self._backoff.step > 1:  # the other node waits for a beacon
             self._advance_beacon()
-        self._backoff.end_silence()
+        self._backoff.wake(end_sparse_mode)
 
     def _advance_beacon(self) -> None:
         if self._timer is not None:

@@ -66,6 +66,7 @@ class RootedTree(Tree, ABC):
         self._first_child_beacon: BoundedDict[LinkId, float] = BoundedDict(LINK_HISTORY)  # arrival times
         self._own_sequence = 0  # never reset, so that beacons from an earlier term as root are stale
         self._schedule = DriftFreeSchedule(self._env)
+        self._timer_stopped = False
         self._leader_heard_at = 0.0
         self._reported: TreeStatus | None = None
         self.join = self.join_class(ctx, self)
@@ -79,6 +80,10 @@ class RootedTree(Tree, ABC):
 
     def start(self) -> None:
         self._report_status()
+        self._start_timer()
+
+    def _start_timer(self) -> None:
+        self._timer_stopped = False
         delay = self._config.leader_interval * self._env.random.random()
         self._env.call_later(self._schedule.first_delay(delay), self._tick)
 
@@ -153,6 +158,8 @@ class RootedTree(Tree, ABC):
         peer = link.other_end(self.local)
         if peer in self.links:
             self.close_link(self.links[peer], "superseded")
+        if self._timer_stopped:
+            self._start_timer()
         self.links[peer] = link
         if parent:
             self.set_parent(peer)
@@ -184,6 +191,8 @@ class RootedTree(Tree, ABC):
 
     def adopt_link(self, link: LinkId, parent: bool) -> None:
         """Add the new link of an exchange, without calling the listener."""
+        if self._timer_stopped:
+            self._start_timer()
         peer = link.other_end(self.local)
         self.links[peer] = link
         if parent:
@@ -227,6 +236,9 @@ class RootedTree(Tree, ABC):
 
     # ---- leader beacons
     def _tick(self) -> None:
+        if not self.links and self.state is TreeState.LEADER and self._config.carry != "none":
+            self._timer_stopped = True  # a carrier may be alone for most of its time
+            return
         interval = self._config.leader_interval * self._env.random.uniform(0.9, 1.1)
         self._env.call_later(self._schedule.next_delay(interval), self._tick)
         # A forged link id can collide with an exchange's channel, and leave the link without a channel permanently.

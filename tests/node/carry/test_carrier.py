@@ -53,6 +53,61 @@ def test_two_isolated_carriers_find_each_other(config):
     assert world.numbers(1) == [1]
 
 
+def meeting(nodes=2, **config):
+    """Return a world in which hosts 0 and 1 have just met, after a long time alone."""
+    world = apart(nodes, [1], **config)
+    world.run(20.0)
+    world.link(0, 1)
+    world.run(8.0)
+    return world
+
+
+def test_a_brief_contact_has_rare_beacons_and_only_a_lasting_one_gets_a_tree():
+    world = meeting()
+    before = world.brokers[0].endpoint.counter
+    world.run(40.0)
+    assert world.brokers[0].endpoint.counter - before <= 11
+    assert len(world.of_kind("neighbor_up")) == 2
+    assert not world.of_kind("link_gained")
+    world.run(110.0)
+    assert len(world.of_kind("link_gained")) == 2
+    assert not world.of_kind("link_lost")  # the leader's beacons have resumed
+
+
+@pytest.mark.parametrize("publisher", [0, 1])
+def test_a_publication_during_a_contact_is_delivered_and_builds_a_tree(publisher):
+    world = meeting()
+    world.publish(publisher, 1)
+    world.run(1.5)
+    assert world.numbers(1) == [1]
+    assert world.of_kind("link_gained")
+
+
+def test_a_crowd_of_carriers_builds_a_tree():
+    world = meeting(6)
+    for node in range(2, 6):
+        world.link(0, node)
+    world.run(8.0)
+    assert {world.brokers[node].tree.status().leader for node in range(6)} == {0}
+
+
+def test_spray_and_wait_builds_a_tree_at_every_contact():
+    assert meeting(carry="spray_and_wait").of_kind("link_gained")
+
+
+def test_events_in_the_summary_vector_are_not_offered():
+    world = apart(3, [2])
+    for n in range(40):
+        world.publish(0, n)
+    world.meet(0, 1)
+    world.meet(0, 2)
+    world.publish(1, 40)
+    offers = world.sent("CARRY_OFFER")
+    world.meet(1, 2)
+    assert world.numbers(2) == list(range(41))
+    assert world.sent("CARRY_OFFER") == offers + 1
+
+
 def test_spraying_halves_the_copies_and_then_waits_for_subscribers():
     world = apart(6, [4, 5], "spray_and_wait", spray_copies=4)
     world.publish(0, 1)

@@ -58,6 +58,13 @@ def test_an_epidemic_skips_neighbors_of_the_same_tree_without_a_link(carry, lead
     assert len(host.messages(wire.Contact)) == offered
 
 
+def test_a_summary_vector_has_the_latest_256_events_and_is_not_repeated():
+    host = CarrierHost(*map(event, range(257)))
+    summary = host.carrier.summary(PEER)
+    assert [replica.hash in summary for replica in batch(host)[:2]] == [False, True]
+    assert host.carrier.summary(PEER) == b""
+
+
 def test_a_tree_neighbor_gets_offers_only_while_its_link_is_idle():
     host = CarrierHost(event(1))
     host.tree_links = [LinkId(1, 2, 7)]
