@@ -61,7 +61,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--key", type=Path, metavar="FILE", help="the certificate's private key, if it is separate")
     parser.add_argument(
         "--catch-up",
-        type=Path,
+        type=_checkpoint,
         metavar="FILE",
         help="keep the progress in FILE, and fetch the messages missed while the bridge or its node was down",
     )
@@ -124,6 +124,12 @@ def _pattern(text: str) -> str:
             f'found "{text}"; + and # must fill a whole level, and # must be last, as in sensors/+/temp or sensors/#'
         )
     return text
+
+
+def _checkpoint(text: str) -> Path:
+    if {"+", "#"} & set(text.split("/")):
+        raise argparse.ArgumentTypeError(f'found the topic "{text}"; name a file first, as in --catch-up mqtt.db TOPIC')
+    return Path(text)
 
 
 def _address(text: str) -> tuple[str, int | None, bool]:

@@ -53,7 +53,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--catch-up",
-        type=Path,
+        type=_checkpoint,
         metavar="FILE",
         help="keep the progress in FILE, and also print the events missed while this command or its node was down",
     )
@@ -69,6 +69,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILTER",
         help="""filter, such as 'kind = "temp" and value > 30' (docs/reference/filters.md)""",
     )
+
+
+def _checkpoint(text: str) -> Path:
+    from roamcast.node.filters import FilterError, parse
+
+    try:
+        parse(text)
+    except FilterError:
+        return Path(text)
+    raise argparse.ArgumentTypeError(f"found the filter '{text}'; name a file first, as in --catch-up sub.db FILTER")
 
 
 def run(args: Arguments) -> int:

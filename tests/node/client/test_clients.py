@@ -79,6 +79,13 @@ def test_sub_continues_where_it_stopped(node, tmp_path):
     assert sub("-W", 0.05) == []
 
 
+@pytest.mark.parametrize("words", [("sub", "page exists", "n > 1"), ("sub", "*"), ("mqtt", "sensors/#")])
+def test_catch_up_does_not_take_a_filter_for_its_file(words, tmp_path):
+    result = here(words[0], "--catch-up", *words[1:], cwd=tmp_path)
+    assert result.returncode == 2
+    assert "name a file first" in result.stderr
+
+
 def test_more_missed_events_than_the_queue_holds_reach_a_client_under_its_old_name(node, tmp_path):
     with Client(node.socket, catch_up=tmp_path / "file") as first:
         first.subscribe("part exists")
