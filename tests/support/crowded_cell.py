@@ -16,6 +16,7 @@ run = {{ duration = {end}, warm_up = 5, seed = {seed} }}
 hosts = {{ count = {hosts} }}
 mobility = {{ model = "random_waypoint", area = [80, 80], speed = [0.5, 2], pause = [0, 30] }}
 radio = {{ range = 150 }}
+node = {{ strategy = "subscription" }}
 workload = {{ kinds = 20, subscriptions = 2, publish_interval = 5 }}
 faults = [{{ at = {crash}, host = 0, action = "crash" }}]
 """
