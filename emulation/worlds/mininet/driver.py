@@ -52,7 +52,7 @@ class Failed(Exception):
 
 # ---- building ------------------------------------------------------------------------------------
 def load(imports: str) -> None:
-    """Import and configure Mininet-WiFi. `imports` is the text of imports.py."""
+    """Import and configure Mininet-WiFi. `imports` is the text of lazy_imports.py."""
     logging.basicConfig(stream=sys.stderr, level=logging.WARNING)  # or Mininet-WiFi writes a file into /tmp
     exec(imports, {"__name__": "__main__"})
     from mininet.log import lg

@@ -22,7 +22,7 @@ DEBIAN_PACKAGES = {
     "pgrep": "procps",
     "mnexec": "mininet",
 }
-IMPORTS = Path(__file__).with_name("imports.py")
+IMPORTS = Path(__file__).with_name("lazy_imports.py")
 _PRINT_ABSENT = "import importlib.util as u, sys; print(*(name for name in sys.argv[1:] if not u.find_spec(name)))"
 
 
