@@ -122,7 +122,7 @@ def files(fleet: Fleet, device: Device, root: str = "") -> dict[Path, bytes]:
         **{key: root + str(agent.CONFIG / name) for key, (name, _) in keys.items()},
         **({"schedule": root + str(agent.SCHEDULE)} if fleet.desk else {}),
         **device.node_file,
-        "node": _node_table(fleet),  # comes last, because device/executor.py replaces it
+        "node": _node_table(fleet),  # comes last, because device/start_command.py replaces it
     }
     return {
         agent.NODE_FILE: tomli_w.dumps(node_file).encode(),
@@ -162,8 +162,8 @@ def setup(fleet: Fleet, device: Device) -> Setup:
 
 
 def manager(fleet: Fleet, device: Device, root: str = "") -> dict[str, Any]:
-    """Return the configuration of device/manager.py, with its command line and its unit. Raises FleetError."""
-    command = [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", "roamcast.emulation.fleet.device.manager"]
+    """Return the configuration of device/management_daemon.py, with its command line and unit. Raises FleetError."""
+    command = [f"{root}{agent.SOFTWARE}/bin/python", "-P", "-m", "roamcast.emulation.fleet.device.management_daemon"]
     keys = settings.parse(fleet.path, device.node_file).keys
     return {
         "id": device.id,

@@ -97,6 +97,13 @@ def supersede(session: Session) -> int:
     return 1 + max(session.each(lambda gateway: int(gateway.call(agent.advance_sequence, now))).values(), default=now)
 
 
+def check_size(fleet: Fleet, devices: Collection[Device]) -> None:
+    """Raise FleetError if the files of these devices do not fit into a command."""
+    if devices:
+        start = command.Command(0, None, {device.id: bundle.setup(fleet, device) for device in devices})
+        command.sign(start, bundle.command_key(fleet))
+
+
 def send(session: Session, run: command.Run | None, devices: Mapping[Device, command.Setup | None]) -> int | None:
     """Sign a command and give it to the gateways. Return its number, or None after adding the devices' errors."""
     sequence = supersede(session)

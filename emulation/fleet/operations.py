@@ -77,6 +77,7 @@ def start(session: Session) -> Started:
     """Begin a new run, or let the remaining devices join the run that is under way. Raises FleetError."""
     fleet = session.fleet
     _check_deployment(session)
+    mesh.check_size(fleet, mesh.remote_devices(session))  # before the run that is under way is stopped
     states = session.each(lambda connection: _prepare(fleet, connection))
     ongoing = _ongoing_run(states) or _unreachable_run(fleet, states)
     run = ongoing["id"] if ongoing else f"{datetime.now():%Y%m%d-%H%M%S}"

@@ -74,7 +74,7 @@ CHUNK = 1 << 20  # bytes
 # Proves that the wheels fit, and caches the bytecode, which the services may not write.
 _IMPORTS = (
     "import roamcast.cli.main, roamcast.cli.commands.node, roamcast.node.host.daemon, roamcast.node.host.startup, "
-    "roamcast.emulation.fleet.device.manager, "
+    "roamcast.emulation.fleet.device.management_daemon, "
     "roamcast.emulation.fleet.device.radio, cryptography.hazmat.primitives.ciphers.aead, paho.mqtt.client"
 )
 

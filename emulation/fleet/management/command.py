@@ -60,7 +60,7 @@ def sign(command: Command, private_key: bytes) -> bytes:
     """Return the signed form. Raises FleetError if the command is too large."""
     plain = cbor2.dumps(command)
     if len(plain) > MAX_PLAIN_BYTES or len(body := lzma.compress(plain, preset=2)) + _SIGNATURE_BYTES > MAX_BYTES:
-        raise FleetError("the workload is too large for the mesh; shorten the run, or connect the device")
+        raise FleetError("the workload is too large for the mesh; shorten the run, or connect more devices")
     return signing.signer(private_key)(_CONTEXT + body) + body
 
 

@@ -80,7 +80,6 @@ class Dissemination:
         """Fetch a newer command, or help a neighbor that has an older one."""
         sequence = self._store.sequence()
         if offer.sequence < sequence:
-            self._endpoint.reject("replayed or outdated offer", address, f"{offer.sequence} is below {sequence}")
             self._advertise_soon()
         elif not 0 < offer.size <= MAX_BYTES:
             self._endpoint.reject("malformed offer", address, f"it has {offer.size} bytes")

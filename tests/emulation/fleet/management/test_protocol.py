@@ -129,6 +129,18 @@ async def test_a_returning_device_gets_only_the_latest_command(chain):
     assert [sequence for n, sequence in chain.accepted if n == 3] == [2]
 
 
+@on_a_chain
+async def test_a_neighbor_with_an_older_command_is_not_logged(chain, capsys):
+    await chain.submit(start(1))
+    chain.away = {3}
+    await chain.submit(start(2))
+    chain.away = set()
+    chain.boot(3)  # so that it advertises first
+    await trio.sleep(15)
+    assert chain.accepted[-1] == (3, 2)
+    assert "rejected" not in capsys.readouterr().err
+
+
 @pytest.mark.parametrize(
     ("signed", "kind"),
     [

@@ -1,4 +1,4 @@
-"""Executes a verified command, with the same functions of the agent that the laptop calls over SSH."""
+"""Executes a verified start command, with the same functions of the agent that the laptop calls over SSH."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from typing import Any
 
 import trio
 
-from roamcast.emulation.fleet.device import agent, executor
+from roamcast.emulation.fleet.device import agent, start_command
 from roamcast.emulation.fleet.management import report
 from roamcast.emulation.fleet.management.endpoint import Endpoint
 from roamcast.emulation.fleet.management.protocol import ManagementProtocol
@@ -61,7 +61,7 @@ class Manager:
             return None
         try:
             if run and (setup := devices[self._endpoint.device]):
-                executor.start(run, setup, time.monotonic() - entry.clock.now(), self._config)
+                start_command.start(run, setup, time.monotonic() - entry.clock.now(), self._config)
             else:
                 agent.stop()
         except Exception as error:  # the device must stay reachable for a corrected command

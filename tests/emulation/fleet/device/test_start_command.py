@@ -3,8 +3,9 @@
 import cbor2
 import pytest
 
-from roamcast.emulation.fleet import FleetError, bundle, config
-from roamcast.emulation.fleet.device import agent, executor
+from roamcast.emulation.fleet import FleetError, bundle, config, mesh
+from roamcast.emulation.fleet.device import agent, start_command
+from roamcast.emulation.fleet.management import command
 from tests.support import pages, testbed
 
 
@@ -18,13 +19,21 @@ def load(folder, old="", new=""):
 
 def check(setup, deployed) -> str:
     node_file = bundle.files(*deployed)[agent.NODE_FILE].decode()
-    return executor.check(setup, bundle.manager(*deployed)["deployment"], node_file)
+    return start_command.check(setup, bundle.manager(*deployed)["deployment"], node_file)
 
 
 def test_new_settings_give_the_same_file_as_over_ssh(tmp_path):
     deployed = load(tmp_path)
     second = load(tmp_path, "[run]", 'node.strategy = "mpl"\n[run]')
     assert check(bundle.setup(*second), deployed).encode() == bundle.files(*second)[agent.NODE_FILE]
+
+
+def test_the_size_of_a_command_is_checked_without_a_device(tmp_path, monkeypatch):
+    fleet, device = load(tmp_path)
+    mesh.check_size(fleet, [device])
+    monkeypatch.setattr(command, "MAX_BYTES", 200)
+    with pytest.raises(FleetError, match="too large for the mesh"):
+        mesh.check_size(fleet, [device])
 
 
 @pytest.mark.parametrize(("old", "new"), [("channel = 1", "channel = 6"), ("[run]", "node.signatures = true\n[run]")])
