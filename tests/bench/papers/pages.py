@@ -97,11 +97,12 @@ def blocks(evaluation: Evaluation, page: Page, outcomes: dict[int, Outcome]) -> 
 
 
 def _summary(tables: Tables, seeds: int) -> str:
-    text = f"Seeds per point: {seeds}. The {tables.runs:,} runs took {tables.seconds:,.0f} s of processor time.\n"
+    text = f"Seeds per point: {seeds}; {tables.runs:,} runs"
     if tables.compared:
-        text += f"They ended with {tables.wrong:,} wrong table entries.\n"
+        text += f"; {tables.wrong:,} wrong table entries"
     if tables.other_code:
-        text += f"{tables.other_code:,} runs were kept from an earlier commit.\n"
+        text += f"; {tables.other_code:,} runs from an earlier commit"
+    text += ".\n"
     if tables.unsafe:
         text += f"**{tables.unsafe:,} runs violate safety.**\n"
     return text
