@@ -71,7 +71,7 @@ def test_a_brief_contact_has_rare_beacons_and_only_a_lasting_one_gets_a_tree():
     assert not world.of_kind("link_gained")
     world.run(110.0)
     assert len(world.of_kind("link_gained")) == 2
-    assert not world.of_kind("link_lost")  # the leader's beacons have resumed
+    assert world.sent("LEADER") > 10
 
 
 @pytest.mark.parametrize("publisher", [0, 1])
