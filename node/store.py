@@ -173,9 +173,6 @@ class EventStore:
                 callback(entry)
 
     def _append(self, entry: StoredEvent, pool: _Pool, now: float) -> None:
-        if entry.pool is pool and entry.serial == self._serial:  # two protocols store a new event in turn
-            entry.added_at = now
-            return
         if entry.pool is not None:
             self._unlink(entry, entry.pool)
         self._serial += 1

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from functools import cache, lru_cache
+from functools import cache
 from typing import Final
 
 from roamcast.node import wire
@@ -61,7 +61,6 @@ def beacons_until_timeout(loss: float, minimum: int) -> int:
     return max(minimum, min(MAX_MISSED_BEACONS, math.ceil(math.log(FALSE_TIMEOUT_PROBABILITY) / math.log(loss))))
 
 
-@lru_cache(maxsize=4096)  # new links pass through the same few values
 def _thresholds(loss: float, min_missed: int) -> tuple[int, int, int]:
     """Return the probe schedule and the beacons until the timeout. The tuple is a rising step function of the loss."""
     missed, probes = probe_schedule(loss)

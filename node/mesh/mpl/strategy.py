@@ -113,10 +113,8 @@ class Mpl(MeshStrategy):
     def _summary_received(self, sender: Peer, summary: wire.MplSummary) -> None:
         tags = split_tags(summary.tags)
         self._summaries.received(summary.span / 1000, tags)
-        known = self._history.by_tag
-        if known.keys() >= set(tags):
-            return
         max_age = self.now() - self._summaries.wanted_since
+        known = self._history.by_tag
         listed = zip(tags, summary.ages, strict=False)
         missing = {tag: age for tag, age in listed if tag not in known and age <= max_age}
         self._requests.add(sender.node, missing, SETTLING_TIME if summary.span else 0.0)
