@@ -45,23 +45,27 @@ def describe(path: Path) -> str:
     return re.split(r"(?<=[.?]) ", " ".join(line.lstrip("# ") for line in comment))[0]
 
 
-def copy(name: str, folder: Path) -> list[Path]:
-    """Copy an example with its bases and traces into `folder`, and return the copies, the example's own first.
+def copy(name: str, folder: Path) -> dict[Path, bool]:
+    """Copy an example with its bases and traces into `folder`. Those that the user has edited there are kept.
+
+    Returns:
+        Whether each file was written, beginning with the example's own.
 
     Raises:
-        ScenarioError: The name is unknown, or `folder` has a different file of the same name. Nothing was written.
+        ScenarioError: The name is unknown, or `folder` has an edited copy of the example itself. Nothing was written.
         OSError: The folder is not writable.
     """
     known = scenarios() | studies()
     if name not in known:
         raise ScenarioError([f"{name}: no such example; {suggest(name, known)}"])
     copies = {folder / file: data for file, data in _contents(known[name]).items()}
-    if edited := [path for path, data in copies.items() if path.exists() and path.read_bytes() != data]:
-        raise ScenarioError(f"{path}: exists and differs; rename it, or give another folder" for path in edited)
+    edited = {path for path, data in copies.items() if path.exists() and path.read_bytes() != data}
+    if (own := folder / known[name].name) in edited:
+        raise ScenarioError([f"{own}: exists and differs; rename it, or give another folder with --out"])
     folder.mkdir(parents=True, exist_ok=True)
-    for path, data in copies.items():
-        path.write_bytes(data)
-    return list(copies)
+    for path in copies.keys() - edited:
+        path.write_bytes(copies[path])
+    return {path: path not in edited for path in copies}
 
 
 def _contents(path: Path) -> dict[str, bytes]:

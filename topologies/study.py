@@ -118,7 +118,8 @@ def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Stu
         raise ScenarioError(
             [
                 f"{path}: found no seeds, no grid and no settings; "
-                "give a study (docs/how-to/simulate/sweeps.md), not a scenario"
+                "give a study (docs/how-to/simulate/sweeps.md), not a scenario; "
+                "to repeat a scenario, use `roamcast run` with --seeds 1-10"
             ]
         )
     try:

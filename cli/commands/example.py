@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import argparse
 import shlex
-import textwrap
 from pathlib import Path
 
 from roamcast.cli.errors import UserError
 
 HELP = "list the shipped scenarios and studies, or copy one to edit"
-MAX_DESCRIPTION_LENGTH = 100  # characters
 
 
 class Arguments(argparse.Namespace):
@@ -35,14 +33,16 @@ def run(args: Arguments) -> int:
         ):
             print(f"{title}:")
             for name, path in files.items():
-                print(f"  {name:<16} {textwrap.shorten(examples.describe(path), MAX_DESCRIPTION_LENGTH)}")
+                print(f"  {name:<16} {examples.describe(path)}")
         print("To copy one and edit it: roamcast example NAME")
         return 0
+    name = Path(args.name).stem  # the documentation often gives the path in a checkout
     try:
-        copies = examples.copy(args.name, args.out)
+        copies = examples.copy(name, args.out)
     except OSError as error:
         raise UserError(f"{error.filename or args.out}: {error.strerror}; give a writable folder with --out") from None
-    command = "sweep" if args.name in examples.studies() else "run"
-    print(f"Wrote {', '.join(map(str, copies))}")
-    print(f"After editing: roamcast {command} {shlex.quote(str(copies[0]))}")
+    command = "sweep" if name in examples.studies() else "run"
+    for path, written in copies.items():
+        print(f"Wrote {path}" if written else f"Kept your edited {path}")
+    print(f"After editing: roamcast {command} {shlex.quote(str(next(iter(copies))))}")
     return 0

@@ -43,7 +43,7 @@ def test_a_missing_file_is_not_replaced_by_an_example(name):
 
 @pytest.mark.parametrize("name", examples.scenarios() | examples.studies())
 def test_a_copy_refers_only_to_copies(name, tmp_path):
-    copies = examples.copy(name, tmp_path / "new")
+    copies = list(examples.copy(name, tmp_path / "new"))
     assert {path for path, _ in loader.read_layers(copies[0])} <= set(copies)
     if trace := tomllib.loads(copies[0].read_text()).get("mobility", {}).get("trace"):
         assert tmp_path / "new" / trace in copies
@@ -54,10 +54,11 @@ def test_an_edited_copy_takes_precedence_and_is_never_overwritten(tmp_path):
     assert "roamcast run park-12.toml" in here("example", "park-12", cwd=tmp_path).stdout
     copy = Path("park-12.toml")
     copy.write_text(copy.read_text().replace("duration = 120", "duration = 77"))
-    result = here("example", "park-beacons", cwd=tmp_path)
+    result = here("example", "topologies/park-12.toml", cwd=tmp_path)
     assert result.returncode == 2
     assert "park-12.toml: exists and differs" in result.stderr
-    assert not Path("park-beacons.toml").exists()
+    assert "Kept your edited park-12.toml" in here("example", "park-beacons", cwd=tmp_path).stdout
+    assert Path("park-beacons.toml").exists()
     assert topologies.load("park-12").run.duration == 77
 
 
