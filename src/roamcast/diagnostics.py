@@ -54,7 +54,6 @@ SCENARIO_CODES: dict[str, str] = {
 }
 
 ANALYSIS_CODES: dict[str, str] = {
-    "beyond-bound": "Events arrived although the recorded radio links allowed no path.",
     "capture-problem": "A capture is damaged, was skipped, or disagrees with the records.",
     "changed-files": "Files of the run differ from those that the run wrote.",
     "clock-jump": "Times in a record file step back, or lie after the run's end.",
@@ -88,6 +87,7 @@ ANALYSIS_CODES: dict[str, str] = {
 
 # These describe a healthy run. Only the full table and the details of the report show them.
 INFO_CODES: dict[str, str] = {
+    "beyond-bound": "Events arrived although the recorded radio links allowed no path, as fading permits.",
     "capture-info": "How the captures were read.",
     "clock-accuracy": "Which clock the run used, or how well the nodes' clocks agree.",
     "excluded-pairs": "Subscriptions that ended before the deadline would change the delivery ratio.",
