@@ -388,7 +388,7 @@ class Broker:
         self.tree.suspected(peer, tries)
 
     def hello_received(self, peer: Peer, hello: wire.Hello, digests: list[Digest], repeated: bool) -> None:
-        if self.carrier is None or not self.neighbors.is_sparse():
+        if self.carrier is None or not self.neighbors.is_sparse():  # a brief contact is not worth a merge of trees
             self.tree.hello_received(peer, hello)
         if not repeated:
             self.routing.hello_received(peer.node, hello)

@@ -8,6 +8,7 @@ may differ in reach; each change is recorded as radio_up or radio_down.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from heapq import heappop, heappush, merge
 
 import numpy as np
@@ -57,7 +58,7 @@ class Neighborhood:
         self._next: Change | None = next(self._changes, None)
         self._apply_changes()
         if isinstance(propagation, LogDistance):
-            scheduler.call_at(scheduler.now() + TRUTH_INTERVAL, self._sample_links)
+            scheduler.call_at(scheduler.now() + TRUTH_INTERVAL, partial(self._sample_links, propagation))
 
     def delivery_ratio(self, sender: int, receiver: int) -> float:
         """Return the probability that a frame arrives now, if it does not collide."""
@@ -121,16 +122,15 @@ class Neighborhood:
         others = [other for other in self._reach[host] if other not in self._down]
         return tuple([other for other in others if _pair(host, other) not in self._cut] if self._cut else others)
 
-    def _sample_links(self) -> None:
+    def _sample_links(self, propagation: LogDistance) -> None:
         """Record the links that have appeared or vanished as their quality drifted."""
         now = self._scheduler.now()
-        assert isinstance(self._propagation, LogDistance)
-        for sender, linked in enumerate(self._propagation.linked(self.of, now)):
+        for sender, linked in enumerate(propagation.linked(self.of, now)):
             lossy = {receiver for receiver in linked if self._losses(sender, receiver)}
             for receiver in sorted((linked ^ self._recorded[sender]) | lossy, key=self.of[sender].index):
                 self._record_change(sender, receiver)
         if now + TRUTH_INTERVAL < self._end:
-            self._scheduler.call_at(now + TRUTH_INTERVAL, self._sample_links)
+            self._scheduler.call_at(now + TRUTH_INTERVAL, partial(self._sample_links, propagation))
 
     def _record_change(self, sender: int, receiver: int) -> None:
         recorded = self._recorded[sender]

@@ -32,15 +32,15 @@ FADING_SAMPLES = 8192
 class _Signal:
     """A frame or an acknowledgement on the air. Times are in s."""
 
-    __slots__ = ("array", "audible", "end", "peaks", "power", "reach", "reserved_until", "start")
+    __slots__ = ("audible", "end", "peaks", "power", "power_array", "reach_mask", "reserved_until", "start")
 
-    def __init__(self, start: float, end: float, reserved_until: float, power: np.ndarray, reach: int) -> None:
+    def __init__(self, start: float, end: float, reserved_until: float, power: np.ndarray, reach_mask: int) -> None:
         self.start = start
         self.end = end
         self.reserved_until = reserved_until  # including the acknowledgement
-        self.array = power
+        self.power_array = power
         self.power: list[float] = power.tolist()  # faster for single hosts
-        self.reach = reach  # a bitmap of the hosts that get any power
+        self.reach_mask = reach_mask  # a bitmap of the hosts that get any power
         self.audible: list[int] = []  # the hosts that would sense this signal alone
         self.peaks: dict[int, float] = {}  # the highest total power so far, at the hosts synchronized to this signal
 
@@ -140,7 +140,7 @@ class SinrChannel(Channel):
         if self._locked[sender].end > now + ROUNDING:
             self._unlock(sender)
         self._signals = [other for other in self._signals if other.end > now + ROUNDING]
-        others = [other for other in self._signals if other.reach & signal.reach]
+        others = [other for other in self._signals if other.reach_mask & signal.reach_mask]
         self._signals.append(signal)
         self._defer(signal.audible, now, reserved_until)
         self._synchronize(signal, self._superpose(signal, others, in_reach) if others else signal.power)
@@ -149,9 +149,9 @@ class SinrChannel(Channel):
     def _superpose(self, signal: _Signal, others: list[_Signal], in_reach: np.ndarray) -> list[float]:
         """Let a new signal interfere with the others. Return the total power, which is valid for the hosts in reach."""
         now = signal.start
-        array = signal.array
+        array = signal.power_array
         for other in others:
-            array = array + other.array
+            array = array + other.power_array
         total: list[float] = array.tolist()
         for other in others:
             peaks = other.peaks

@@ -50,7 +50,7 @@ class BeaconBackoff:
         self._neighbors = 0
         self._since_beacon = 0
         self._since_change = 0
-        self._may_isolate = config.carry != "none" and self._max_factor > 1
+        self._has_sparse_mode = config.carry != "none" and self._max_factor > 1
         self._stays_sparse = config.carry == "epidemic" and config.tree == "maodv"
         self._hello_up = config.hello_up
         self._quick_beacons = 0  # still to be sent in sparse mode
@@ -72,7 +72,7 @@ class BeaconBackoff:
         self._quick_beacons = self._hello_up + 1
         self.sparse = self.sparse and self._stays_sparse and not end_sparse_mode
 
-    def is_sparse(self, hello: wire.Hello) -> bool:
+    def sender_is_sparse(self, hello: wire.Hello) -> bool:
         """Return whether the sender of a beacon seems to be in sparse mode."""
         return hello.interval >= self._sparse_interval and hello.heard_count <= MAX_SPARSE_NEIGHBORS and not hello.depth
 
@@ -82,7 +82,7 @@ class BeaconBackoff:
         if self.sparse:
             self._contact_time = self._contact_time + self.step if self._neighbors else 0
             self.sparse = self._contact_time <= BRIEF_CONTACT
-        elif self._may_isolate and self.silence > ISOLATION_TIME:
+        elif self._has_sparse_mode and self.silence > ISOLATION_TIME:
             self.sparse = True
             self._quick_beacons = self._contact_time = 0
         if self.sparse:

@@ -378,7 +378,7 @@ class Neighbors(Component):
             if entry.unlisted >= entry.max_unlisted:
                 self._down(entry, "one_way")
         if entry.two_way and hello is not None:
-            if self._backoff.sparse and not self._backoff.is_sparse(hello):
+            if self._backoff.sparse and not self._backoff.sender_is_sparse(hello):
                 self.end_sparse_mode()
             entry.digests = [digest for digest in hello.digests if digest[0] == self._local.node]
             self._listener.hello_received(entry.peer, hello, entry.digests, False)
