@@ -55,10 +55,11 @@ def test_files_referenced_in_the_code_exist():
 
 @pytest.mark.needs("git")
 def test_commits_cited_in_the_docs_are_in_the_history():
+    git = ["git", "-c", f"safe.directory={ROOT}"]
     if (
         not (ROOT / ".git").exists()
         or subprocess.run(
-            ["git", "rev-parse", "--is-shallow-repository"], cwd=ROOT, capture_output=True, text=True, check=False
+            [*git, "rev-parse", "--is-shallow-repository"], cwd=ROOT, capture_output=True, text=True, check=False
         ).stdout.strip()
         != "false"
     ):
@@ -72,7 +73,7 @@ def test_commits_cited_in_the_docs_are_in_the_history():
         one
         for one in sorted(named)
         if subprocess.run(
-            ["git", "merge-base", "--is-ancestor", one[0], "HEAD"], cwd=ROOT, capture_output=True, check=False
+            [*git, "merge-base", "--is-ancestor", one[0], "HEAD"], cwd=ROOT, capture_output=True, check=False
         ).returncode
     ]
     assert named

@@ -27,7 +27,7 @@ PAGE = "results/studies.md"
 def savings(results: Results) -> Iterator[list[str]]:
     """Yield the header and rows of the share of the strawman's bytes that each protocol saves."""
     sent = results.chart("bytes").points.pivot_table("mean", "line", "x", sort=False)
-    yield ["Bytes saved against `strawman`", *(f"{count} filters" for count in sent)]
+    yield ["Bytes saved against `strawman`", *(f"{count} filters per host" for count in sent)]
     for name, shares in (1 - sent / sent.loc["strawman"]).drop("strawman").iterrows():
         yield [f"`{name}`", *(f"{100 * share:.0f} %" for share in shares)]
 
