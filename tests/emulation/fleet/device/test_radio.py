@@ -1,11 +1,10 @@
 """When a radio is at home, and when in the cell. These cases take too long for test_wifi_tutorial.py's real radios."""
 
 import json
-import time
 
 import pytest
 
-from roamcast.emulation.fleet.device import agent, radio
+from roamcast.emulation.fleet.device import agent, player, radio
 from roamcast.node.host.network.nl80211 import Bss
 from roamcast.node.host.network.wifi_setup import Network, WirelessError
 
@@ -40,6 +39,12 @@ class Device:
             if networks[-1:] != [self.service.network]:
                 networks.append(self.service.network)
         return list(filter(None, networks))
+
+    def time(self):
+        return self.now
+
+    def monotonic(self):
+        return self.now
 
     def sleep(self, seconds):
         self.now += seconds
@@ -77,8 +82,8 @@ def device(tmp_path, monkeypatch):
         for name in names.split():
             monkeypatch.setattr(module, name, tmp_path / name)
     monkeypatch.setattr(agent, "ENABLED", tmp_path)
-    monkeypatch.setattr(time, "monotonic", lambda: device.now)
-    monkeypatch.setattr(time, "sleep", device.sleep)
+    for module in (radio, player):  # not globally, or the sleeping threads of a Spark session would advance the clock
+        monkeypatch.setattr(module, "time", device)
     monkeypatch.setattr(radio, "network_manager", device)
     monkeypatch.setattr(radio, "wifi_control", device)
     monkeypatch.setattr(radio, "Watchdog", lambda *_: device)
