@@ -126,6 +126,9 @@ def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name
     """Draw a panel per metric, and return the Markdown for the image."""
     figure = Figure(figsize=(7.5, 2.8), layout="constrained")
     x = np.arange(len(points))
+    styles = []
+    for part in data:
+        styles.append(protocol_style(STYLE_NAMES.get(part, part), styles))
     for axes, (metric, label) in zip(figure.subplots(1, len(METRICS)), METRICS.items(), strict=True):
         form = BY_KEY[metric].form
         factor, symbol = (1000, "ms") if form == "seconds" else (100, "%")
@@ -133,7 +136,7 @@ def _figure(data: Data, points: Mapping[str, str], unit: str, folder: Path, name
         for k, (part, samples) in enumerate(data.items()):
             estimates = [_estimate(samples, condition, metric) for condition in points.values()]
             means, low, high = factor * np.array([(one.mean, *one.interval(form)) for one in estimates]).T
-            style = protocol_style(STYLE_NAMES.get(part, part))._asdict() | ({} if lines else {"linestyle": "none"})
+            style = styles[k]._asdict() | ({} if lines else {"linestyle": "none"})
             shift = (0.06 if lines else 0.2) * (k - (len(data) - 1) / 2)
             axes.errorbar(x + shift, means, [means - low, high - means], label=LABELS[part], elinewidth=0.7, **style)
             all_means += [*means[means > 0]]
