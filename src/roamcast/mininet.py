@@ -36,7 +36,7 @@ class AttachError(RoamcastError):
 
 def import_mininet_wifi() -> None:
     """Make `mn_wifi` importable with Debian's Mininet and without its optional libraries. Raises ImportError."""
-    _load("imports").import_mininet_wifi()
+    _load("lazy_imports").import_mininet_wifi()
 
 
 def attach(
