@@ -61,7 +61,7 @@ def copy(name: str, folder: Path) -> dict[Path, bool]:
     copies = {folder / file: data for file, data in _contents(known[name]).items()}
     edited = {path for path, data in copies.items() if path.exists() and path.read_bytes() != data}
     if (own := folder / known[name].name) in edited:
-        raise ScenarioError([f"{own}: exists and differs; rename it, or give another folder with --out"])
+        raise ScenarioError([f"{own}: exists and differs; rename it, or give another folder"])
     folder.mkdir(parents=True, exist_ok=True)
     for path in copies.keys() - edited:
         path.write_bytes(copies[path])

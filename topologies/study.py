@@ -119,7 +119,7 @@ def build(path: Path, tables: dict[str, Any], base: Layers | None = None) -> Stu
             [
                 f"{path}: found no seeds, no grid and no settings; "
                 "give a study (docs/how-to/simulate/sweeps.md), not a scenario; "
-                "to repeat a scenario, use `roamcast run` with --seeds 1-10"
+                "to repeat a scenario, give `roamcast run` several seeds"
             ]
         )
     try:
