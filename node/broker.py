@@ -48,9 +48,7 @@ from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.catch_up import CatchUp
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.outages import Outages
 from roamcast.node.routing.overhearing import Overhearing
-from roamcast.node.routing.propagation import MERGE_WINDOW, PropagatingStrategy
 from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
@@ -119,14 +117,12 @@ class Broker:
             neighbors=self.neighbors,
             transport=OneHopTransport(endpoint, self.neighbors, self.source_router, self),
             is_congested=self.links.is_congested,
-            measures_outages=True,
             observe=self._observe,
         )
         self.tree = core.tree
         self.routing = core.routing
         self.store = core.store
         self.settings_check = SettingsCheck(endpoint, self.links, self.tree, check_diameter="renewals" in core.features)
-        self.outages = self._create_outages()
         self.optimizer = self._create_optimizer()
         self.make_before_break = self._create_make_before_break()
 
@@ -142,9 +138,7 @@ class Broker:
         self.sessions.on_catch_up = self._catch_up
 
         self._injector: Injector | None = None
-        core.add(
-            self.settings_check, self.sessions, self.outages, self.catch_up, self.optimizer, self.make_before_break
-        )
+        core.add(self.settings_check, self.sessions, self.catch_up, self.optimizer, self.make_before_break)
         self._register_handlers()
         if config.carry != "none":
             self._require_carrier()
@@ -155,11 +149,6 @@ class Broker:
             endpoint=self.endpoint, neighbors=self.neighbors, relay=self.relay, channels=self.links, listener=listener
         )
         return TREES[self.config.tree](ctx)
-
-    def _create_outages(self) -> Outages | None:
-        if not isinstance(self.routing, PropagatingStrategy) or self.config.replay_window <= MERGE_WINDOW:
-            return None
-        return Outages(self.endpoint, self.links, self.tree, self.routing, self._monitor, self.store)
 
     def _require_carrier(self) -> Carrier:
         """Return the carrier. Without the setting `carry`, the first retained event creates it."""

@@ -33,9 +33,6 @@ class Component:
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         """Called when a two-way neighbor is lost. `reason` is silent, one_way, restarted or channel."""
 
-    def link_opened(self, link: LinkId) -> None:
-        """Called when a repair or merge has opened a link's channel, before any subscription is sent over the link."""
-
     def link_gained(self, link: LinkId) -> None:
         """Called when the routing has a new tree link, from a repair, a merge or a planned exchange."""
 

@@ -91,7 +91,6 @@ class RoutingCore:
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
         is_congested: Callable[[], bool] = bool,
-        measures_outages: bool = False,
         observe: EventObserver = _ignore_event,
     ) -> None:
         config = endpoint.config
@@ -124,7 +123,6 @@ class RoutingCore:
             has_room=channels.accepts_control,
             is_congested=is_congested,
             announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
-            measures_outages=measures_outages,
             observe=observe,
         )
         self.routing = (strategy or self._selected_strategy())(ctx)
@@ -263,8 +261,6 @@ class RoutingCore:
         self._committed_links[link] = None
         self._record_link("link_gained", link)
         self._channels.open(link)
-        for component in self.components:
-            component.link_opened(link)
         self.reconciler.gained(link)
         for component in self.components:
             component.link_gained(link)
@@ -286,7 +282,7 @@ class RoutingCore:
             path=None if path is None else list(path),
             role=role,
         )
-        if role in reconcile.NEW_ENDS:
+        if role in reconcile.NEW_ENDS and path is not None:  # without a path, the link may lead into another tree
             self.tree_routing.note_repair(new)
         self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
 

@@ -36,6 +36,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
         super().__init__(ctx)
         assert isinstance(ctx.tree, Maodv), "required by config.toml"
         self._ctx = ctx
+        self._started_at = -math.inf  # s
         self._tree = ctx.tree
         self._offered_load = OfferedLoad()
         self._estimator = ConditionEstimator(ctx, self._offered_load)
@@ -50,6 +51,7 @@ class AdaptiveForwarding(SubscriptionForwarding):
 
     def start(self) -> None:
         super().start()
+        self._started_at = self._env.now()
         self._estimator.start()
 
     def mode(self) -> str:

@@ -38,7 +38,7 @@ from roamcast.node.types import LinkId
 from roamcast.node.util.fsm import State, Transitions, transition
 
 # Unaffected by an exchange
-BACKFILL = frozenset({wire.Late, wire.BackfillOffer, wire.BackfillRequest, wire.History, wire.Outage, wire.CatchUp})
+BACKFILL = frozenset({wire.Late, wire.BackfillOffer, wire.BackfillRequest, wire.CatchUp})
 TABLE_UPDATES = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})
 REQUEST_BACKFILL = wire.Sub((), 0)  # relayed to a new end: request a backfill over the new link
 SEND_BACKFILL = wire.Sub((), MAX_SINCE)  # relayed to a new end: send a backfill over the new link

@@ -18,6 +18,7 @@ from roamcast.node.interfaces import PUBLISHERS, Digest
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.overrides import AllFilters
+from roamcast.node.routing.propagation import MAX_SINCE
 from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -53,8 +54,8 @@ class AdvertisedForwarding(SubscriptionForwarding):
 
     def _pull(self, link: LinkId, advertisement: Filter) -> None:
         """Send the subscriptions that overlap a new advertisement, and ask for the events they may have missed."""
-        # No broker knows how long the advertisement took to get here, so ask for as much as after a merge.
-        since = self._merged_since(link)
+        # No broker knows how long the advertisement took to get here, so ask for the whole window.
+        since = self._decode_since(MAX_SINCE)
         self._announcers[link].pull(advertisement.hash, since)
         self._note_changes(link)
 

@@ -2,7 +2,7 @@
 
 Our addition. CATCH_UP spreads through the tree, and each broker backfills the link on which the request arrived. Only
 the subscriber's broker keeps state: the tree may still be forming after a restart, so that broker repeats the request.
-A repetition is cheap, because no event is offered twice over one link. Later merges are left to outages.py.
+A repetition is cheap, because no event is offered twice over one link. Later merges have their own backfill.
 
 Times are in seconds on the local clock.
 """

@@ -43,11 +43,6 @@ class HierarchicalForwarding(SubscriptionForwarding):
         super().add_link(link, held)
         self._backfill_parent()
 
-    def extend_backfill(self, link: LinkId, since: float) -> None:
-        super().extend_backfill(link, since)
-        if link == self._parent_link():
-            self.backfill(link, [WILDCARD], since)
-
     def _backfill_parent(self) -> None:
         """Send the events that a new parent missed. A parent gets all events, so it never requests them."""
         uplink = self._parent_link()

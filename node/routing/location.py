@@ -18,6 +18,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.location.attributes import area_of, destination_of, origin_of
 from roamcast.node.location.geometry import EVERYWHERE, MAX_COORDINATE, Area, Point, Rectangle, bounding_box
 from roamcast.node.routing.overrides import AllFilters
+from roamcast.node.routing.propagation import MAX_SINCE
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop
@@ -131,7 +132,7 @@ class LocationForwarding(SubscriptionForwarding):
             return
         self.locations[link] = new
         self._announce_boxes()
-        since = self._merged_since(link)
+        since = self._decode_since(MAX_SINCE)
         for subscription in self.table.distinct():
             area = area_of(subscription)
             if _reaches(area, old) == _reaches(area, new):

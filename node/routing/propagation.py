@@ -13,15 +13,13 @@ from roamcast.node.routing.backfill import Backfill, RecentEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import BoundedDict, SeenSet
+from roamcast.node.util.containers import SeenSet
 
 TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others
 REPAIR_WINDOW = 6.0  # s; the longest outage assumed before a repair: a weak or busy link stalls long before it closes
-MERGE_WINDOW = 10.0  # s; the same for any other link, unless outages.py finds a longer outage
-EXTENSION_TIME = 5.0  # s within which a new link's subscriptions arrive
 SINCE_UNIT = 0.01  # s, the unit of `since` in messages
-MAX_SINCE = 65535
+MAX_SINCE = 65535  # in units of SINCE_UNIT; exceeds any window
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -31,8 +29,6 @@ class PropagatingStrategy(TreeStrategy):
     def __init__(self, ctx: Context, window: float) -> None:
         super().__init__(ctx)
         self._window = window
-        self._merge_window = min(window, MERGE_WINDOW) if ctx.measures_outages else window
-        self._extensions: BoundedDict[LinkId, tuple[float, float]] = BoundedDict(MAX_REPAIRS)  # since, valid until
         config = ctx.endpoint.config
         tables = TABLES.get(config.strategy, 1) * (2 if config.advertisements == "on" else 1)
         self.table.share_capacity(tables)
@@ -40,7 +36,7 @@ class PropagatingStrategy(TreeStrategy):
         self._has_room = ctx.has_room
         # Links with a wildcard entry because the table was full. Their peers do not know, so no UNSUB removes it.
         self._fallback_links: set[LinkId] = set()
-        self._started_at = -math.inf  # s; nothing was missed before
+        self._needed_since = -math.inf  # s; this node's start, or the earliest time that a neighbor has asked for
         self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)
         self._backfill: Backfill | None = None
         if self._window:
@@ -49,14 +45,13 @@ class PropagatingStrategy(TreeStrategy):
             self.link_handlers[wire.BackfillRequest] = self._backfill.request_received
 
     def start(self) -> None:
-        self._started_at = self._env.now()
+        self._needed_since = self._env.now()
 
     def share_backfill(self, router: PropagatingStrategy) -> None:
         """Use the event cache of `router`, which forwards events on behalf of this strategy."""
         self._backfill = router._backfill
         self._repairs = router._repairs
-        self._started_at = router._started_at
-        self._extensions = router._extensions
+        self._needed_since = router._needed_since
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link)
@@ -67,13 +62,9 @@ class PropagatingStrategy(TreeStrategy):
     def note_repair(self, link: LinkId) -> None:
         self._repairs.add_if_new(link)
 
-    def extend_backfill(self, link: LinkId, since: float) -> None:
-        """Let the backfill requests of a new link reach back to `since` (s)."""
-        now = self._env.now()
-        self._extensions.put(link, (max(since, now - self._window), now + EXTENSION_TIME))
-
     def backfill(self, link: LinkId, filters: Collection[Filter], since: float | None) -> None:
         if self._backfill is not None and since is not None and filters:
+            self._needed_since = min(self._needed_since, since)  # a restarted node may bridge two older trees
             self._backfill.start(link, filters, since)
 
     def is_backfilling(self, link: LinkId) -> bool:
@@ -94,20 +85,15 @@ class PropagatingStrategy(TreeStrategy):
         """Return the time (s) from which a new link may have missed events, or None without backfill."""
         if not self._window:
             return None
-        window = min(REPAIR_WINDOW, self._window) if link in self._repairs else self._merge_window
-        return max(self._env.now() - window, self._started_at)
+        # Two trees may have been apart for any time. Backfill offers ids first, so asking for too much costs little.
+        window = min(REPAIR_WINDOW, self._window) if link in self._repairs else self._window
+        return max(self._env.now() - window, self._needed_since)
 
-    def _merged_since(self, link: LinkId) -> float | None:
-        """Return the time (s) from which to backfill if the link has just joined two trees."""
-        return self._decode_since(link, round(self._merge_window / SINCE_UNIT))
-
-    def _decode_since(self, link: LinkId, ago: int | None) -> float | None:
+    def _decode_since(self, ago: int | None) -> float | None:
         """Convert a SUB's `since` to local time (s), limited to the backfill window."""
         if ago is None or not self._window:
             return None
-        since = self._env.now() - min(ago * SINCE_UNIT, self._window)
-        extended, valid_until = self._extensions.get(link, (since, math.inf))
-        return min(since, extended) if self._env.now() <= valid_until else since
+        return self._env.now() - min(ago * SINCE_UNIT, self._window)
 
     def _encode_since(self, since: float | None) -> int | None:
         """Convert local time (s) to a SUB's `since`."""

@@ -57,7 +57,6 @@ class Context:
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
     # triggers the wildcard at once.
     announcements_may_wait: bool
-    measures_outages: bool  # True if outages.py runs. Otherwise a merge backfills the whole window.
     observe: EventObserver  # for carrying
 
 

@@ -277,7 +277,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return
-        since = self._decode_since(link, ago)
+        since = self._decode_since(ago)
         filters = [
             subscription
             for subscription in filters
@@ -286,11 +286,6 @@ class SubscriptionForwarding(PropagatingStrategy):
         self._resync.changed(link)
         self.flush()
         self.backfill(link, filters, since)
-
-    def extend_backfill(self, link: LinkId, since: float) -> None:
-        super().extend_backfill(link, since)
-        if filters := self.table.filters_of(link):  # these have arrived already
-            self.handle_sub(link, list(filters.values()), 0)
 
     def _unsub_received(self, link: LinkId, message: wire.Unsub | wire.Unadv) -> None:
         if link not in self.links:

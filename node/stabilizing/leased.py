@@ -114,7 +114,7 @@ class Leased(PropagatingStrategy):
             return
         new = []
         renewed = []
-        since = self._decode_since(link, message.since)
+        since = self._decode_since(message.since)
         for subscription in message.filters:
             # A filter that does not fit renews the wildcard instead, which expires once all filters fit.
             entry = (

@@ -28,8 +28,6 @@ __all__ = [
     "Late",
     "BackfillOffer",
     "BackfillRequest",
-    "History",
-    "Outage",
     "CatchUp",
     "Contact",
     "CarryOffer",
@@ -493,46 +491,6 @@ class BackfillRequest(Message):
 
     def astuple(self) -> tuple[Any, ...]:
         return (self.wanted,)
-
-
-@final
-class History(Message):
-    """The first message on a new tree link. It lets the receiver compute how long the two were in different trees."""
-
-    __slots__ = ("leaders", "outages")
-    _fields: ClassVar = ("leaders", "outages")
-    code: ClassVar = 200
-    name: ClassVar = "HISTORY"
-    family: ClassVar = "recovery"
-    scope: ClassVar = "link"
-
-    def __init__(self, leaders: tuple[tuple[NodeId, int], ...], outages: tuple[tuple[int, int], ...]) -> None:
-        self.leaders: Final = leaders  # a recent leader of the sender, and the seconds since the sender last followed it
-        self.outages: Final = outages  # seconds since the start and since the end of a recent OUTAGE
-        self.encoded = b""
-
-    def astuple(self) -> tuple[Any, ...]:
-        return (self.leaders, self.outages)
-
-
-@final
-class Outage(Message):
-    """Spreads from a new link that has joined two trees after a long time apart."""
-
-    __slots__ = ("duration", "hop_count")
-    _fields: ClassVar = ("duration", "hop_count")
-    code: ClassVar = 201
-    name: ClassVar = "OUTAGE"
-    family: ClassVar = "recovery"
-    scope: ClassVar = "link"
-
-    def __init__(self, duration: int, hop_count: int) -> None:
-        self.duration: Final = duration  # s: how far back their events may differ
-        self.hop_count: Final = hop_count  # links crossed so far
-        self.encoded = b""
-
-    def astuple(self) -> tuple[Any, ...]:
-        return (self.duration, self.hop_count)
 
 
 @final

@@ -11,7 +11,6 @@ from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.faults import Injection
 from roamcast.node.filters import parse
 from roamcast.node.location.geometry import Position
-from roamcast.node.routing.propagation import MERGE_WINDOW
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld
@@ -205,13 +204,6 @@ def test_a_carrier_turns_beacons_on_and_a_contact_creates_the_peers_carrier():
 def test_a_strategys_messages_travel_in_the_beacons():
     world, _ = subscriber(strategy="structureless")
     assert world.sent("STRATEGY_CONTROL")
-
-
-@pytest.mark.parametrize(
-    ("config", "measured"), [({}, True), ({"replay_window": MERGE_WINDOW}, False), ({"strategy": "flood"}, False)]
-)
-def test_outages_are_measured_only_for_a_long_backfill(config, measured):
-    assert (ClientWorld(1, **config).brokers[0].outages is not None) == measured
 
 
 def test_leases_of_local_clients_are_renewed():

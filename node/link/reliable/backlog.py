@@ -22,7 +22,6 @@ from roamcast.node.link.reliable.segment import Segment
 URGENT: Final = frozenset(
     {wire.Leader, wire.Sub, wire.Unsub, wire.Owned, wire.Resync, wire.Snapshot, wire.Flush, wire.SubFlush}
     | {wire.Loc, wire.Adv, wire.Unadv, wire.AdvResync, wire.AdvSnapshot, wire.Settings, wire.BackfillRequest}
-    | {wire.History, wire.Outage}
 )
 BACKFILL: Final = frozenset({wire.Late, wire.BackfillOffer, wire.Carried})
 MIN_STANDING_BYTES: Final = 2400  # a shorter backlog leaves in two datagrams, so dropping gains nothing

@@ -110,20 +110,19 @@ def test_expired_events_are_not_sent():
     assert world.sent("LATE") == 2
 
 
-def test_a_short_outage_offers_no_old_events():
+def test_a_short_outage_resends_no_old_events():
     world = settled(2, (0, 1), subscribers=[1])
     publish_for_a_minute(world, 0)
     world.unlink(0, 1)
     world.run(4.0)
     world.meet(0, 1)
-    assert world.sent("HISTORY") == 2
-    assert not world.sent("BACKFILL_OFFER")
-    assert not world.sent("OUTAGE")
+    assert world.sent("BACKFILL_OFFER") == 1
+    assert not world.sent("LATE")
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("carry", ["none", "epidemic", "spray_and_wait"])
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", [*range(8), 27, 36])
 def test_after_random_partitions_every_event_has_arrived_once(seed, carry):
     rng = random.Random(seed)
     hosts = range(6)
