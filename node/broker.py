@@ -44,11 +44,11 @@ from roamcast.node.optimize.radio_costs import RadioCosts
 from roamcast.node.optimize.tap import Tap
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.overlay.tree import Tree, TreeClass
+from roamcast.node.recovery.catch_up import CatchUp
+from roamcast.node.recovery.overhearing import Overhearing
 from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
-from roamcast.node.routing.catch_up import CatchUp
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.overhearing import Overhearing
 from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
@@ -56,7 +56,7 @@ from roamcast.node.wire.events import AnyEvent, id_of, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 
 if TYPE_CHECKING:
-    from roamcast.node.carry.carrier import Carrier
+    from roamcast.node.recovery.carry.carrier import Carrier
 
 
 TREES: Mapping[str, TreeClass] = implementations("tree")  # by their names in schema/config.toml
@@ -153,7 +153,7 @@ class Broker:
     def _require_carrier(self) -> Carrier:
         """Return the carrier. Without the setting `carry`, the first retained event creates it."""
         if self.carrier is None:
-            from roamcast.node.carry import carrier
+            from roamcast.node.recovery.carry import carrier
 
             ctx = carrier.Context(
                 endpoint=self.endpoint,
@@ -474,7 +474,7 @@ class Broker:
         for subscription in filters:
             index.add(subscription, client)
         session = self.sessions.hops.get(client)
-        self.store.check_complete(max(since, self.endpoint.env.now() - self.config.replay_window))
+        self.store.check_complete(max(since, self.endpoint.env.now() - self.config.backfill_window))
         for entry in self.store.added_since(since):
             options = options_of(entry.event)
             if entry.published_at < since or options.is_value or not index.match(entry.event.attributes):

@@ -7,9 +7,10 @@ layer. The papers' simulators and the tests' oracles run the same class on ideal
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, cast
 
-from roamcast.node import exchange, optimize, reconcile, recovery, wire
+from roamcast.node import exchange, optimize, reconcile, wire
 from roamcast.node.component import Component
 from roamcast.node.config import implementations
 from roamcast.node.exchange.coordinator import Exchange
@@ -31,6 +32,8 @@ from roamcast.node.overlay import ExchangeableTree
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.recovery import gossip
+from roamcast.node.recovery.backfill import Backfill
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.location import LocationForwarding
@@ -43,7 +46,7 @@ from roamcast.node.types import LinkId, Route
 from roamcast.node.wire.events import AnyEvent, id_of, key_of
 
 if TYPE_CHECKING:
-    from roamcast.node.recovery.gossip import Gossip
+    from roamcast.node.recovery.gossip.base import Gossip
 
 StrategyFactory = Callable[[Context], Strategy]
 ReconcilerFactory = Callable[[reconcile.Context[Routing]], Reconciler]
@@ -51,7 +54,7 @@ ReconcilerFactory = Callable[[reconcile.Context[Routing]], Reconciler]
 # The replaceable components, by their names in schema/config.toml.
 STRATEGIES: Mapping[str, StrategyFactory] = implementations("strategy")
 RECONCILERS: Mapping[str, ReconcilerFactory] = implementations("reconcile")
-RECOVERIES: Mapping[str, Callable[[recovery.Context], Gossip]] = implementations("recovery")
+RECOVERIES: Mapping[str, Callable[[gossip.Context], Gossip]] = implementations("recovery")
 OPTIMIZERS: Mapping[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
 
 
@@ -90,7 +93,7 @@ class RoutingCore:
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
-        is_congested: Callable[[], bool] = bool,
+        is_congested: Callable[[], bool] = lambda: False,
         observe: EventObserver = _ignore_event,
     ) -> None:
         config = endpoint.config
@@ -117,6 +120,7 @@ class RoutingCore:
             seen=self.seen,
             store=self.store,
             recovery=self.recovery,
+            create_backfill=partial(Backfill, endpoint.env, self.store),
             record_events=record_events,
             neighbors=neighbors,
             transport=transport,
@@ -145,7 +149,7 @@ class RoutingCore:
         name = self._endpoint.config.recovery
         if name == "none":
             return None
-        ctx = recovery.Context(
+        ctx = gossip.Context(
             endpoint=self._endpoint,
             channels=self._channels,
             source_router=self._source_router,

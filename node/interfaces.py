@@ -7,7 +7,7 @@ therefore receive their collaborators as these Protocols. A lower layer notifies
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
 from roamcast.node import wire
@@ -249,8 +249,31 @@ class Delivery(Protocol):
         """
 
 
+EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
+ForwardEvent = Callable[[AnyEvent, None, list[LinkId], float], object]  # sends a late event, with its publication time
+
+
+class BackfillSender(Protocol):
+    """recovery/backfill.py, as the routing sees it. Times are in seconds."""
+
+    def add(self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]) -> None:
+        """Store an event that arrived over `in_link` and leaves over `links`. Only a late one has `published_at`."""
+
+    def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
+        """Offer the matching events that arrived since `since` and have not crossed the link."""
+
+    def request_received(self, link: LinkId, message: wire.BackfillRequest) -> None:
+        """Send the requested events, and offer the next batch."""
+
+    def is_pending(self, link: LinkId) -> bool:
+        """Return whether events still wait to be sent over the link."""
+
+    def remove_link(self, link: LinkId) -> None:
+        """Drop a closed link's waiting events. Its replacement will request them again."""
+
+
 class Recovery(Protocol):
-    """An algorithm of recovery/. The routing notifies it of each event and each change of the table."""
+    """An algorithm of recovery/gossip/. The routing notifies it of each event and each change of the table."""
 
     def process_event(
         self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None

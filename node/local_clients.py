@@ -349,7 +349,7 @@ class LocalAdvertisements:
 
     def __init__(self, endpoint: LocalNode, routing: Advertiser | None) -> None:
         self._env = endpoint.env
-        self._linger = min(endpoint.config.replay_window, MAX_LINGER)
+        self._linger = min(endpoint.config.backfill_window, MAX_LINGER)
         self._routing = routing
         self._by_client: dict[str, dict[Filter, None]] = {}
         self._reference_counts: Counter[Filter] = Counter()  # 0 while the filter lingers

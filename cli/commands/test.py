@@ -54,7 +54,7 @@ STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "m
 # Tracing makes simulations two or three times slower and disturbs real-time tests. Coverage is therefore measured in a
 # pass of its own, over the default tier's tests of these packages.
 COVERED_PACKAGES = (
-    "node/carry",
+    "node/adaptive",
     "node/link",
     "node/mesh",
     "node/overlay",

@@ -14,9 +14,9 @@ from roamcast.node import capacity, wire
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.reliable.channels import ChannelManager
+from roamcast.node.recovery.catch_up import REQUEST_TIME
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.roaming.keepalive import state_digest
-from roamcast.node.routing.catch_up import REQUEST_TIME
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId

@@ -110,7 +110,7 @@ class AdvertisementForwarding(SubscriptionForwarding):
     """The advertisement layer. Calls `added` or `removed` after each change to a link's entries."""
 
     def __init__(self, ctx: Context, added: EntryCallback, removed: EntryCallback) -> None:
-        config = replace(ctx.endpoint.config, replay_window=0.0)  # no events pass through here
+        config = replace(ctx.endpoint.config, backfill_window=0.0)  # no events pass through here
         if config.forwarding == "simple":  # an advertisement does not name its publisher
             config = replace(config, forwarding="identity")
         layer_ctx = replace(ctx, channels=_AdvertisementAdapter(ctx.channels), table=SubscriptionTable(), recovery=None)

@@ -9,7 +9,6 @@ from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import WILDCARD
-from roamcast.node.routing.backfill import Backfill, RecentEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
@@ -38,10 +37,8 @@ class PropagatingStrategy(TreeStrategy):
         self._fallback_links: set[LinkId] = set()
         self._needed_since = -math.inf  # s; this node's start, or the earliest time that a neighbor has asked for
         self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)
-        self._backfill: Backfill | None = None
         if self._window:
-            self._recent = RecentEvents(self._window, ctx.store)
-            self._backfill = Backfill(self._env, ctx.channels, self._recent, self._forward)
+            self._backfill = ctx.create_backfill(ctx.channels, window, self._forward)
             self.link_handlers[wire.BackfillRequest] = self._backfill.request_received
 
     def start(self) -> None:

@@ -14,9 +14,11 @@ from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
+    BackfillSender,
     Broadcaster,
     Channels,
     Delivery,
+    ForwardEvent,
     Neighborhood,
     Recovery,
     TreeView,
@@ -49,6 +51,7 @@ class Context:
     seen: SeenEvents
     store: EventStore
     recovery: Recovery | None
+    create_backfill: Callable[[Channels, float, ForwardEvent], BackfillSender]  # the number is its window in seconds
     record_events: bool  # False for studies that count messages themselves
     neighbors: Neighborhood | None  # in a world with a radio
     transport: OneHopTransport | None  # likewise

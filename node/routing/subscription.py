@@ -41,9 +41,9 @@ class SubscriptionForwarding(PropagatingStrategy):
     """Simple, identity-based, covering or merging forwarding. Table changes accumulate until `flush` sends them."""
 
     def __init__(self, ctx: Context, config: NodeConfig | None = None) -> None:
-        """`config` replaces the node's `forwarding` and `replay_window`."""
+        """`config` replaces the node's `forwarding` and `backfill_window`."""
         config = config or ctx.endpoint.config
-        super().__init__(ctx, config.replay_window)
+        super().__init__(ctx, config.backfill_window)
         forwarding = config.forwarding
         self._covering = forwarding in ("covering", "merging")
         self._merging = forwarding == "merging"

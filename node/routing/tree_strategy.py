@@ -1,7 +1,7 @@
 """The base of the strategies that forward events over the reliable links of an overlay tree.
 
-A *late* event is an earlier one that is resent from a cache (backfill.py); only late events come with a `published_at`
-argument.
+A *late* event is an earlier one that is resent from a cache (recovery/backfill.py); only late events come with a
+`published_at` argument.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from typing import ClassVar
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
+    BackfillSender,
     Digest,
 )
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
-from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import FilterHash
@@ -35,7 +35,7 @@ class TreeStrategy(Strategy):
         self._channels = ctx.channels
         self._recovery = ctx.recovery
         self._record_events = ctx.record_events
-        self._recent: RecentEvents | None = None  # the cache for backfill
+        self._backfill: BackfillSender | None = None
         self.blocked_link: LinkId | None = None  # closed to events during an exchange (node/exchange/colors.py)
         self.link_handlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
@@ -122,9 +122,8 @@ class TreeStrategy(Strategy):
             event, clients = self._recovery.process_event(event, in_link, clients, published_at)
         if self._carries or event.options:
             self._observe(event, published_at, False)
-        if self._recent is not None:
-            now = self._env.now()
-            self._recent.add(event, now, now if published_at is None else published_at, in_link, links)
+        if self._backfill is not None:
+            self._backfill.add(event, published_at, in_link, links)
         if links:
             self._forward(event, in_link, links, published_at)
         for client in clients:

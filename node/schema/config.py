@@ -40,7 +40,7 @@ TREE_PROTOCOL_KEYS = (
     "retransmission",
     "carry",
 )
-MIN_BACKFILL = 1.0  # s of replay_window with advertisements
+MIN_BACKFILL = 1.0  # s of backfill_window with advertisements
 PLUGIN_HINT = f"a plugin, whose file {plugins.PARTS[1]} names (docs/how-to/simulate/plugins.md)"
 
 
@@ -242,8 +242,8 @@ def presets() -> dict[str, dict[str, Any]]:
 def preset_defaults(values: Mapping[str, Any]) -> dict[str, Any]:
     """Return the defaults that the preset of a [node] table changes. The table may be incomplete or invalid."""
     changed = dict(presets().get(str(values.get("preset")), {}))
-    if values.get("advertisements") == "on" and "replay_window" in changed:  # a new publisher needs backfill
-        changed["replay_window"] = max(changed["replay_window"], MIN_BACKFILL)
+    if values.get("advertisements") == "on" and "backfill_window" in changed:  # a new publisher needs backfill
+        changed["backfill_window"] = max(changed["backfill_window"], MIN_BACKFILL)
     return changed
 
 
@@ -300,9 +300,13 @@ def value_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
     except ValueError as error:
         yield "seeds", str(error), seeds.EXPECTED
     yield from _parameter_errors(values)
-    if values["advertisements"] == "on" and values["replay_window"] < MIN_BACKFILL:
-        found = f'{values["replay_window"]:g} with node.advertisements = "on"'
-        yield "replay_window", found, f"at least {MIN_BACKFILL:g}, because a new publisher's first events need backfill"
+    if values["advertisements"] == "on" and values["backfill_window"] < MIN_BACKFILL:
+        found = f'{values["backfill_window"]:g} with node.advertisements = "on"'
+        yield (
+            "backfill_window",
+            found,
+            f"at least {MIN_BACKFILL:g}, because a new publisher's first events need backfill",
+        )
 
 
 def conflicts(values: Mapping[str, Any]) -> Iterator[Finding]:
@@ -422,7 +426,7 @@ def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], st
     if values["hello_up"] == 1:  # the beacon that has just arrived is enough
         yield ("hello_window",), "node.hello_up above 1"
     if values["forwarding"] == "flooding":
-        yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"
+        yield ("hierarchical", "backfill_window", "hop_delay_min"), "subscriptions that are forwarded"
 
 
 def shared_settings(values: Mapping[str, Any]) -> dict[str, str]:

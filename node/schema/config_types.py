@@ -47,7 +47,7 @@ class Keys:
     merge_wait: float = 0.3  # s: how long a leader collects merge offers
     seeds: str = ""  # the brokers to contact first, as a list of ADDRESS or ADDRESS:PORT; in a scenario also hosts by id or name, and the first three if empty
     max_degree: int = 4  # maximum number of tree links of a broker on a fixed network; one of them is reserved for its parent
-    replay_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: no backfill
+    backfill_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: no backfill
     location_tables: bool = False  # send subscriptions and events for an area only towards that area; areas work without the tables too
     location_margin: int = 50  # m: the grid size of the location tables, and about how far a broker moves between two updates
     overhearing: bool = True  # deliver an event that was heard on its way to others if the tree does not bring it within a second; not with recovery or order

@@ -105,7 +105,7 @@ class ColoredRouting(TreeStrategy):
         super().__init__(replace(ctx, channels=self._event_adapter))
         self._config = config = ctx.endpoint.config
         self._tree = cast(ColoredOverlay, ctx.tree)  # config.toml refuses any other tree
-        self._new_table = partial(Table, ctx, replace(config, replay_window=0.0))
+        self._new_table = partial(Table, ctx, replace(config, backfill_window=0.0))
         self.old, self.current, self.new = self._new_table(), self._new_table(), self._new_table()
         self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join

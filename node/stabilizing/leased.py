@@ -33,7 +33,7 @@ class Leased(PropagatingStrategy):
     """The broker must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
 
     def __init__(self, ctx: Context) -> None:
-        super().__init__(ctx, ctx.endpoint.config.replay_window)
+        super().__init__(ctx, ctx.endpoint.config.backfill_window)
         self._config = config = ctx.endpoint.config
         self._tree = ctx.tree
         self._flooding = config.forwarding == "flooding"

@@ -75,7 +75,7 @@ class Wrapped(PropagatingStrategy):
     """The broker must call `start`, and renew subscriptions and advertisements once per refresh period."""
 
     def __init__(self, ctx: Context) -> None:
-        super().__init__(ctx, ctx.endpoint.config.replay_window)
+        super().__init__(ctx, ctx.endpoint.config.backfill_window)
         self._ctx = ctx
         self._config = config = ctx.endpoint.config
         self._tree = ctx.tree

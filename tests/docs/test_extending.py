@@ -168,7 +168,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
             "[strategy.near] supplies: found 'chairs', which is unknown; known are links, ends",
         ),
         (
-            ('"keys": ["replay_window"]', '"keys": ["window"]'),
+            ('"keys": ["backfill_window"]', '"keys": ["window"]'),
             "near.py",
             "[strategy.near] keys: found 'window', which is unknown",
         ),

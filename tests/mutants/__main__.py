@@ -18,7 +18,7 @@ from tests.mutants.selection import select_tests
 
 DEFAULT_PATHS = (
     "node/link",
-    "node/carry",
+    "node/recovery/carry",
     "node/mesh",
     "node/overlay/fixed",
     "node/mqtt",

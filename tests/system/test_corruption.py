@@ -28,7 +28,7 @@ from tests.support.real_time import safety
 TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}
 LEASED = {"strategy": "leased", **TIMES}
 WRAPPED = {"strategy": "wrapped", **TIMES}
-ADVERTISED = {"advertisements": "on", "replay_window": 1}
+ADVERTISED = {"advertisements": "on", "backfill_window": 1}
 UPWARD = {"hierarchical": True}
 EVERYTHING = ["tables", "clients", "flags", "clocks", "messages"]
 RESTART = [
@@ -50,7 +50,7 @@ def chain(node: dict, faults: list[dict], *subscribe: dict, publish=(), roam=(),
         {
             "run": {"duration": 16, "warm_up": 7, "deadline": 1, "capture": False, **settings},
             "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]},
-            "node": {"replay_window": 0, **node},
+            "node": {"backfill_window": 0, **node},
             "workload": {"subscribe": [*wanted, *subscribe], "publish": [*published, *publish], "roam": list(roam)},
             "faults": faults,
         }
@@ -246,7 +246,7 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
     "node, faults, said",
     [
         ({}, [corrupt(what=["flags"])], r'faults\[0\].what.*"flags", which this routing does not have'),
-        ({"strategy": "event", "replay_window": 5}, [corrupt()], 'use "clients"'),
+        ({"strategy": "event", "backfill_window": 5}, [corrupt()], 'use "clients"'),
         ({}, [corrupt(what=["tabels"])], '"tables"'),
         ({}, [corrupt(what=["tables"] * 2)], "more than once"),
         ({}, [corrupt(hosts=[3])], "from 0 to 2"),

@@ -36,7 +36,7 @@ def test_events_missed_during_a_one_minute_partition_are_recovered(tmp_path):
             run__duration=DURATION,
             run__capture=False,
             node__recovery=recovery,
-            node__replay_window=0,
+            node__backfill_window=0,
             run__window=[30.0, 130.0],
         )
         found[recovery] = cross_partition_deliveries(directory)

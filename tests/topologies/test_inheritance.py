@@ -47,10 +47,10 @@ def refused(folder: Path, text: str, overrides=None) -> list[str]:
 
 
 def test_a_scenario_merges_its_base_with_its_own_values(folder):
-    found = load(folder, 'base = "park.toml"\n[run]\nduration = 90\n[node]\nreplay_window = 0', {"run.seed": 4})
+    found = load(folder, 'base = "park.toml"\n[run]\nduration = 90\n[node]\nbackfill_window = 0', {"run.seed": 4})
     base = topologies.load(folder / "park.toml")
     assert (found.run.duration, found.run.warm_up, found.run.window, found.run.seed) == (90, 10, (10, 80), 4)
-    assert (found.run.name, found.node.replay_window) == ("mine", 0)
+    assert (found.run.name, found.node.backfill_window) == ("mine", 0)
     assert found.mobility == base.mobility
     (folder / "again.toml").write_text(found.to_toml())
     assert topologies.load(folder / "again.toml") == found, "what it extends is written out"
@@ -143,10 +143,10 @@ def test_the_depth_of_bases_is_limited(folder):
 
 def test_a_problem_names_the_file_that_has_the_key(folder):
     (folder / "wrong.toml").write_text('base = "park.toml"\n[run]\nwarm_up = -1\n[node]\nhello_intervall = 3')
-    message = refused(folder, 'base = "wrong.toml"\n[hosts]\ncount = 0', {"node.replay_window": -1})
+    message = refused(folder, 'base = "wrong.toml"\n[hosts]\ncount = 0', {"node.backfill_window": -1})
     assert sorted(problem.split(": found")[0] for problem in message) == [
         "mine.toml: hosts.count",
-        "mine.toml: node.replay_window",
+        "mine.toml: node.backfill_window",
         "wrong.toml: node.hello_intervall",
         "wrong.toml: run.warm_up",
     ]

@@ -111,7 +111,7 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
             'mine.toml: found two equivalent settings, "loss=0" and "loss=0.0": they make the same',
         ),
         (
-            'seeds = "1-3"\n[[settings]]\nlabel = "a"\n[[settings]]\nlabel = "b"\nnode.replay_window = 120',
+            'seeds = "1-3"\n[[settings]]\nlabel = "a"\n[[settings]]\nlabel = "b"\nnode.backfill_window = 120',
             'mine.toml: found two equivalent settings, "a" and "b": they make the same scenario; leave one out',
         ),
         (

@@ -30,8 +30,8 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
 
 def _stores_events(scenario: Scenario) -> bool:
     node = scenario.node
-    is_unused = any("replay_window" in names for names, _ in config.unused_keys(node.model_dump()))
-    return node.carry != "none" or node.strategy == "mpl" or (node.replay_window > 0 and not is_unused)
+    is_unused = any("backfill_window" in names for names, _ in config.unused_keys(node.model_dump()))
+    return node.carry != "none" or node.strategy == "mpl" or (node.backfill_window > 0 and not is_unused)
 
 
 def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str]]:
@@ -44,7 +44,7 @@ def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str
         names = _ROAMING_CLIENT if scenario.has_external_programs else _ROAMING_CLIENT + _ROAMING_BROKER
         yield "node", names, "roaming hosts (workload.roam)"
     if workload.catch_up and not _stores_events(scenario):
-        yield "workload", ("catch_up",), "stored events: a strategy with node.replay_window, or node.carry"
+        yield "workload", ("catch_up",), "stored events: a strategy with node.backfill_window, or node.carry"
     is_inherited = any(table.payload == workload.payload for table in workload.sources.values())
     generated = _GENERATED_EVENTS if is_inherited else (*_GENERATED_EVENTS, "payload")
     if not workload.kinds:

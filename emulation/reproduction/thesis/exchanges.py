@@ -68,7 +68,7 @@ class Experiment:
             order=given.algorithm if planned else "none",
             exchange_wait=STRETCH / 10,
             digest=False,
-            replay_window=0,
+            backfill_window=0,
         )
         delays = _between_brokers(given.seed, given.brokers, LONGEST, given.domains) + PROCESSING
         edges = graph.labelled(given.brokers, given.brokers, stream(given.seed, "tree"))

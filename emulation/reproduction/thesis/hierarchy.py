@@ -52,7 +52,7 @@ def config(refresh: float) -> NodeConfig:
         diameter=DIAMETER,
         hop_delay_min=DELAY,
         hop_delay_max=DELAY,
-        replay_window=0.0,
+        backfill_window=0.0,
     )
 
 

@@ -57,7 +57,7 @@ class Settings(NamedTuple):
             optimize_cache=self.cache,
             optimize_filter=self.cache * BITS_PER_ID // 8,
             exchange_wait=EXCHANGE_WAIT,
-            replay_window=0.0,
+            backfill_window=0.0,
         )
 
 

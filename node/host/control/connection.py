@@ -33,7 +33,7 @@ from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 from roamcast.node.wire.pending_values import PendingValues, unique_key
 
 if TYPE_CHECKING:
-    from roamcast.node.carry.retained import RetainedValues
+    from roamcast.node.recovery.carry.retained import RetainedValues
 
 MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
 MIN_QUEUED_EVENTS, HARD_QUEUE_BYTES = 8, 3 << 20  # a burst of large events may exceed it, up to this size

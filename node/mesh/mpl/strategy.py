@@ -29,7 +29,7 @@ class Header(NamedTuple):
 
 
 class Mpl(MeshStrategy):
-    """Floods each event with suppression, and repairs losses from the neighbors' stores for `replay_window` seconds."""
+    """Floods each event with suppression, and repairs losses from the neighbors' stores within `backfill_window`."""
 
     header = Header
 

@@ -47,7 +47,7 @@ class Summaries:
         self._offers: dict[Tag, Entry] = {}
         self._outage_start = math.inf  # of the events to add to the next offer
         self._scheduled = False
-        self.window = max(node.config.replay_window, MIN_WINDOW)  # for which events are repaired
+        self.window = max(node.config.backfill_window, MIN_WINDOW)  # for which events are repaired
         self.trickle = Trickle(REDUNDANCY, MAX_INTERVAL)
 
     def for_beacon(self) -> tuple[wire.Message, ...]:

@@ -102,7 +102,7 @@ def test_several_settings_are_compared_in_one_report(seeds):
     others = []
     for seed in (1, 2):
         log = network(6, 40.0, seed, radius=200.0, side=350.0, kinds=3, loss=0.4, deadline=5.0)
-        log.scenario["node"]["replay_window"] = 0
+        log.scenario["node"]["backfill_window"] = 0
         others.append(log.write(folder / f"<other>-{seed}"))
         analyse_run(others[-1], report=True)
     report = load([folder / "seed-1", folder / "seed-2", *others]).compare()

@@ -61,7 +61,7 @@ def scenario(
         },
         "mobility": {"model": "static", "positions": positions},
         "radio": {"range": 110},
-        "node": {"replay_window": 0},
+        "node": {"backfill_window": 0},
         "workload": {"subscribe": [{"hosts": subscribers, "filter": WANTED}], "publish": list(published), "payload": 0},
         "faults": sorted(faults or [], key=lambda fault: fault["at"]),
     }
@@ -133,7 +133,7 @@ def seeking(times: int) -> Table:
         (burst(t + 1.05, t + 1.2) for t in injection_times(times)),
         [1, 2, 3],
         flips(times, 0.8),
-        node={"replay_window": 0, "request_attempts": 6},
+        node={"backfill_window": 0, "request_attempts": 6},
     )
 
 
@@ -181,7 +181,7 @@ def held_back(times: int) -> Table:
         published,
         [0, 2],
         faults,
-        node={"replay_window": 0, "reconcile": "informed", "activate_wait": 8, "digest": False},
+        node={"backfill_window": 0, "reconcile": "informed", "activate_wait": 8, "digest": False},
     )
 
 
@@ -210,7 +210,7 @@ def full_channel(times: int) -> Table:
         ROW,
         [event for t in injection_times(times) for event in at_once(t, 50, text="y" * 900)],
         [4],
-        node={"replay_window": 0, "channel_queue": 4096},
+        node={"backfill_window": 0, "channel_queue": 4096},
     )
 
 
@@ -222,7 +222,7 @@ def full_radio(times: int) -> Table:
         [event for t in injection_times(times) for event in at_once(t, 50, text="y" * 900)],
         [1],
         radio={"range": 110, "queue": 2},
-        node={"replay_window": 0, "retransmission": False},
+        node={"backfill_window": 0, "retransmission": False},
     )
 
 
@@ -238,7 +238,7 @@ def bad_radio(times: int) -> Table:
         (burst(t, t + 9, every=0.05) for t in injection_times(times)),
         [1, 2],
         radio={"range": 110, "retries": 0, "links": [{"from": 0, "to": 1, "loss": 0.1}]},
-        node={"replay_window": 0, "retransmission": False},
+        node={"backfill_window": 0, "retransmission": False},
     )
 
 

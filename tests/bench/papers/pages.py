@@ -154,7 +154,7 @@ def _full_rate_table(folder: Path, seeds: int) -> str:
 # ---- layered: colored trees over radio
 RADIO_NODES = {
     "MAODV": {"strategy": "subscription"},
-    "MAODV with `replay_window = 0`": {"strategy": "subscription", "replay_window": 0},
+    "MAODV with `backfill_window = 0`": {"strategy": "subscription", "backfill_window": 0},
     "colored, as above": {"tree": "colored", "strategy": "colored", "diameter": 11, "refresh": 3, "lease": 10},
 }
 RADIO_COLUMNS = {  # heading -> metric, factor, decimals

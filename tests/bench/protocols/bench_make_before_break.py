@@ -36,7 +36,7 @@ DEADLINE = 5  # s
 FADING = {"radio.model": "log_distance", "radio.tx_power": 13.1, "radio.shadowing": 0}
 VARIANTS: dict[str, dict[str, object]] = {
     "": FADING,
-    "no replay": FADING | {"node.replay_window": 0},
+    "no replay": FADING | {"node.backfill_window": 0},
     "shadowing": FADING | {"radio.shadowing": 4},
     "no signal": FADING | {"node.weak_signal": -127},
     "unit disk": {"radio.range": 150},

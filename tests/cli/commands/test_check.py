@@ -68,7 +68,7 @@ def check(tmp_path, capsys, monkeypatch):
         ("diameter = 3", 0, "the tree does not enforce it, and 5 brokers can reach 4"),
         ("variant = 2", 0, "node.variant: has no effect"),
         ('digest = false\nreconcile = "strawman"', 0, "node.reconcile: has no effect"),
-        ('forwarding = "flooding"\nreplay_window = 3', 0, "node.replay_window: has no effect"),
+        ('forwarding = "flooding"\nbackfill_window = 3', 0, "node.backfill_window: has no effect"),
         ("hop_delay_min = 0.25\nlease = 10.5", 0, "only if no hop ever takes less than 0.25 s"),
         ("diameter = 100\nhop_delay_max = 3600", 2, "no lease is long enough"),
         ('[[faults]]\nat = 30\naction = "corrupt"\nwhat = ["messages"]\nduration = 50', 0, "raise run.duration"),
@@ -106,5 +106,5 @@ def test_stabilization_output_for_the_wrapped_strategy(check, more, code, said):
 
 
 @pytest.mark.parametrize(("strategy", "unused"), [("hierarchical", False), ("event", True)])
-def test_the_replay_window_is_unused_only_where_nothing_replays(check, strategy, unused):
-    assert ("replay_window: has no effect" in check("replay_window = 5", strategy)[1]) == unused
+def test_the_backfill_window_is_unused_only_where_nothing_replays(check, strategy, unused):
+    assert ("backfill_window: has no effect" in check("backfill_window = 5", strategy)[1]) == unused

@@ -182,8 +182,8 @@ def test_every_field_but_the_hop_count_is_signed():
 )
 @pytest.mark.parametrize("on", [False, True])
 def test_altered_unsigned_fields_do_not_suppress_an_event(config, send, on):
-    group = Group(on, replay_window=10, **config)
-    group.run(group.config.replay_window)
+    group = Group(on, backfill_window=10, **config)
+    group.run(group.config.backfill_window)
     send(group, group.next_event())
     group.run(1)
     assert bool(group.got[BEHIND]) == on

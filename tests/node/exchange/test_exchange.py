@@ -161,7 +161,7 @@ def test_the_tree_may_refuse(node, method):
 @pytest.mark.parametrize("number", range(45))
 def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
     """Channels are FIFO, so later exchange messages on that link are dropped too. The channel itself does not fail."""
-    world = Line(order="causal", replay_window=10)
+    world = Line(order="causal", backfill_window=10)
     seen = []
 
     def discards(sender, receiver, message):
@@ -181,7 +181,7 @@ def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
 
 
 def test_fallback_resynchronizes_the_old_link():
-    world, _ = stalled(replay_window=10)
+    world, _ = stalled(backfill_window=10)
     world.cores[7].clients.unsubscribe("in", "x >= 0 and to = 7")
     world.cores[1].link_message(world.link(1, 6), wire.Sub((parse("x >= 0 and to = 6"),), 100))
     world.run(1)
@@ -303,7 +303,7 @@ def test_early_tree_messages_wait_in_a_bounded_queue():
 
 
 def test_withheld_backfill_request_uses_the_new_link():
-    world = Line(replay_window=10)
+    world = Line(backfill_window=10)
     world.exchange(CYCLE, OLD)
     world.until(
         lambda: world.cores[2].exchange.participant and world.cores[2].exchange.participant.phase.name != "LOCKED"
@@ -318,7 +318,7 @@ def test_withheld_backfill_request_uses_the_new_link():
 @pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
 @pytest.mark.parametrize("publisher", [0, 1, 2, 6], ids=["new end", "middle", "old end", "off the cycle"])
 def test_long_backfill_continues_over_the_new_link(publisher, forwarding):
-    world = Line(replay_window=10, forwarding=forwarding, reconcile="strawman")
+    world = Line(backfill_window=10, forwarding=forwarding, reconcile="strawman")
     world.cut(4, 7)
     world.run(1)
     clients = world.cores[publisher].clients
@@ -336,7 +336,7 @@ def test_long_backfill_continues_over_the_new_link(publisher, forwarding):
 
 
 def test_backfill_includes_black_events_in_flight():
-    world = Line(replay_window=10, reconcile="strawman")
+    world = Line(backfill_window=10, reconcile="strawman")
     world.cores[0].clients.attach("in", lambda event: None)
     world.cores[0].clients.subscribe("in", "to = 7")  # attracts black events to the new end
     world.cut(4, 7)

@@ -32,7 +32,7 @@ class FadingWorld(World):
         self.usual = usual
         self.signals = {}
         self.losses = {}
-        super().__init__(nodes, **{"replay_window": 0, "digest": True} | config)
+        super().__init__(nodes, **{"backfill_window": 0, "digest": True} | config)
 
     def arrive(self, sender, receiver, datagram):
         signal = self.signals.get(frozenset((sender, receiver)), self.usual)

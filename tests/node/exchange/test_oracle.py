@@ -46,7 +46,7 @@ def test_recovery_does_not_disturb_an_exchange_or_its_order(recovery, histories)
 def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, histories):
     """Backfill is off, except for subscriber pull, which cannot help a pattern's only subscriber."""
     window = 10 if recovery == "subscriber_pull" else 0
-    counts = sweep(range(histories), "links", recovery=recovery, gossip_interval=FAST_GOSSIP, replay_window=window)
+    counts = sweep(range(histories), "links", recovery=recovery, gossip_interval=FAST_GOSSIP, backfill_window=window)
     assert counts["link_lost"]
     assert counts["done"]
     assert counts["event_recovered"]
@@ -54,7 +54,7 @@ def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, hist
 
 @pytest.mark.parametrize(("recovery", "seed"), [("combined", 444), ("publisher_pull", 533)])
 def test_a_pull_detects_the_loss_of_an_event_that_could_not_cross_the_new_link(recovery, seed):
-    assert sweep([seed], "links", recovery=recovery, gossip_interval=FAST_GOSSIP, replay_window=0)["event_recovered"]
+    assert sweep([seed], "links", recovery=recovery, gossip_interval=FAST_GOSSIP, backfill_window=0)["event_recovered"]
 
 
 @SIZES

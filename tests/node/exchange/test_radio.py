@@ -73,7 +73,7 @@ def test_incompatible_settings_are_refused(other):
 )
 def test_optimizer_with_reconciler_and_recovery_delivers_every_event_once(optimize, reconcile, recovery):
     """The optimizer links the ends of a line. That link then breaks, and only gossip can supply the lost events."""
-    settings = {"optimize_interval": 1.0, "gossip_interval": 0.2, "replay_window": 0}
+    settings = {"optimize_interval": 1.0, "gossip_interval": 0.2, "backfill_window": 0}
     world = RadioWorld(4, optimize=optimize, reconcile=reconcile, recovery=recovery, **settings)
     received = []
     world.link(0, 1, 2, 3)

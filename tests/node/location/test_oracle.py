@@ -120,7 +120,7 @@ class History:
         deliveries = self.probe()
         for host in self.hosts:
             self.move(host)
-        if not self.world.config.replay_window:  # backfill otherwise covers the time that the tables take to follow
+        if not self.world.config.backfill_window:  # backfill otherwise covers the time that the tables take to follow
             self.world.run(0.5)
         return deliveries + self.probe()
 
@@ -140,7 +140,7 @@ def check_tables(seeds: range) -> None:
             location_margin=choose([1, 10, 50]),
             forwarding=forwarding,
             reconcile=choose(["strawman", "timed", *(["notified"] if forwarding in ("identity", "covering") else [])]),
-            replay_window=choose([0.0, 10.0, 120.0]),
+            backfill_window=choose([0.0, 10.0, 120.0]),
         )
         assert isinstance(history.world.brokers[0].routing, LocationForwarding)
         deliveries += history.run()

@@ -102,7 +102,7 @@ def test_events_from_a_partitioned_broker_arrive_late():
     assert late == set(map(str, kept))
 
 
-@pytest.mark.parametrize("options", [{}, {"replay_window": 0}], ids=["backfill", "handoff alone"])
+@pytest.mark.parametrize("options", [{}, {"backfill_window": 0}], ids=["backfill", "handoff alone"])
 def test_late_events_are_marked_recovered(options):
     world = world_with_device(handoff_wait=1.5, **options)
     usual = []

@@ -31,7 +31,7 @@ WINDOW = 4.0  # s of backfill, and of lingering
 def tree(*edges, **config):
     """Scripted brokers with one client each, "c"; returns the world and each node's clients."""
     world = TreeWorld(
-        len(edges) + 1, edges=edges, strategy=AdvertisedForwarding, advertisements="on", replay_window=60, **config
+        len(edges) + 1, edges=edges, strategy=AdvertisedForwarding, advertisements="on", backfill_window=60, **config
     )
     for core in world.cores:
         core.attach("c")
@@ -46,7 +46,7 @@ def sent(world, name):
 
 def chain(nodes, **config):
     """Return a chain of brokers whose last one subscribes to `x > 0`, and the values of x that it receives."""
-    world = RadioWorld(nodes, advertisements="on", replay_window=WINDOW, **config)
+    world = RadioWorld(nodes, advertisements="on", backfill_window=WINDOW, **config)
     received = []
     world.link(*range(nodes))
     for broker in world.brokers.values():
@@ -256,8 +256,8 @@ def test_a_neighbors_advertisements_are_bounded(monkeypatch):
 
 
 def test_advertisements_need_backfill():
-    ((key, _, remedy),) = NodeConfig(advertisements="on", replay_window=0.0).errors()
-    assert key == "replay_window"
+    ((key, _, remedy),) = NodeConfig(advertisements="on", backfill_window=0.0).errors()
+    assert key == "backfill_window"
     assert remedy.startswith("at least 1, because")
 
 

@@ -24,7 +24,7 @@ def row(**config):
 
 @pytest.fixture
 def world():
-    return row(replay_window=10.0)
+    return row(backfill_window=10.0)
 
 
 def holders(world):

@@ -21,7 +21,7 @@ OTHER = LinkId(0, 4, 4)
 
 def core_of_two(**options):
     """Return one of two linked brokers, with a client, and the link."""
-    world = TreeWorld(2, edges=[(0, 1)], replay_window=60, **options)
+    world = TreeWorld(2, edges=[(0, 1)], backfill_window=60, **options)
     core = world.cores[0]
     core.env.time = 100.0
     core.attach("c")

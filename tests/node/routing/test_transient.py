@@ -10,8 +10,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node.core import RECONCILERS
+from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing import tree_strategy
-from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from tests.node.support.faulty_reconcilers import MUTANTS
 from tests.node.support.transient_oracle import (

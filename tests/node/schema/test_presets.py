@@ -21,7 +21,7 @@ from tests.support.study import BASE, STUDY, write_study
 
 PRESET = {"preset": "published"}
 PUBLISHED = {
-    "replay_window": 0,
+    "backfill_window": 0,
     "overhearing": False,
     "parent_selection": "nearest",
     "multicast": False,
@@ -44,7 +44,7 @@ def write_scenario(folder, node):
     [
         ({}, {}, []),
         (USUAL, USUAL, []),
-        ({"advertisements": "on"}, {"replay_window": 1}, []),
+        ({"advertisements": "on"}, {"backfill_window": 1}, []),
         ({"strategy": "flood"}, {}, []),
         ({"strategy": "flood", "digest": False}, {}, ["digest"]),
     ],
@@ -66,7 +66,7 @@ def test_scenarios_node_files_and_python_agree_on_values_and_warnings(tmp_path, 
         (PRESET | {"digest": True}, {}, PUBLISHED | {"digest": True}),
         (PRESET, {"node.preset": "none"}, USUAL),
         (PRESET, {"node.strategy": "flood"}, PUBLISHED),
-        ({"replay_window": 5}, {"node.preset": "published"}, PUBLISHED | {"replay_window": 5}),
+        ({"backfill_window": 5}, {"node.preset": "published"}, PUBLISHED | {"backfill_window": 5}),
         ({}, {"node.preset": "published", "node.digest": True}, PUBLISHED | {"digest": True}),
     ],
 )
@@ -84,7 +84,7 @@ def test_overrides_act_on_a_repeated_run_as_on_its_scenario(tmp_path, first, ove
     ("first", "changes", "strategy"),
     [
         ({}, {}, "adaptive"),
-        ({}, {"replay_window": 60.0}, "adaptive"),
+        ({}, {"backfill_window": 60.0}, "adaptive"),
         ({}, PRESET, "subscription"),
         (PRESET, {"preset": "none"}, "adaptive"),
         ({}, {"reconcile": "timed"}, "subscription"),
@@ -123,7 +123,7 @@ def test_commands_show_the_preset_and_its_overrides(tmp_path, command):
     write_scenario(tmp_path, {"digest": True})
     done = here(*command.split(), "x.toml", "--set", "node.preset=published", cwd=tmp_path)
     assert done.returncode == 0
-    assert 'node.preset = "published": replay_window = 0, ' in done.stdout + done.stderr
+    assert 'node.preset = "published": backfill_window = 0, ' in done.stdout + done.stderr
     assert "digest = true (overridden)" in done.stdout + done.stderr
 
 

@@ -114,7 +114,7 @@ def test_refused_join_opens_no_link():
 @pytest.mark.parametrize(
     ("forged", "config"),
     [
-        ("events", {"replay_window": 30.0}),
+        ("events", {"backfill_window": 30.0}),
         ("events", {"recovery": "push"}),
         ("events", {"recovery": "combined"}),
         ("counters", {"recovery": "combined"}),

@@ -182,7 +182,7 @@ def test_the_published_rule_loses_events_without_any_fault():
 
 @pytest.mark.parametrize(("forwarding", "recent"), [("identity", ONE), ("covering", WIDE)])
 def test_backfill_passes_a_broker_that_has_just_subscribed(forwarding, recent):
-    world = chain(3, forwarding=forwarding, variant=2, replay_window=10.0)
+    world = chain(3, forwarding=forwarding, variant=2, backfill_window=10.0)
     world.run(1)
     world.cut(2)
     world.brokers[2].subscribe("a", ONE)

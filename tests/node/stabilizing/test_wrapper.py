@@ -301,7 +301,7 @@ class Radio(RadioWorld):
 
 @pytest.mark.parametrize(("forwarding", "shape"), list(zip(("simple", "merging", "identity"), SHAPES)))
 def test_brokers_heal_after_corruption_and_the_loss_of_the_root(forwarding, shape):
-    world = Radio(forwarding=forwarding, replay_window=0.0, **shape)
+    world = Radio(forwarding=forwarding, backfill_window=0.0, **shape)
     assert world.delivers_all(4)
     assert world.leaders() == {0}
     world.crash(0)

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from roamcast.node import wire
-from roamcast.node.carry.carrier import Carrier, Context
+from roamcast.node.recovery.carry.carrier import Carrier, Context
 from roamcast.node.store import EventStore
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import LoneHost

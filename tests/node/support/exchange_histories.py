@@ -39,7 +39,7 @@ class History:
         if config["forwarding"] == "simple" and config.keys() & {"recovery", "reconcile"}:
             config["forwarding"] = FORWARDINGS[1 + seed % 2]  # these work only with identity and covering
         if faults:
-            config = {"replay_window": 10, "reconcile": rng.choice(("strawman", "timed")), **config}
+            config = {"backfill_window": 10, "reconcile": rng.choice(("strawman", "timed")), **config}
         edges = [(node, rng.randrange(max(node - 3, 0), node)) for node in range(1, self.nodes)]
         self.world = ExchangeWorld(self.nodes, edges, seed, **config)
         self.subscriptions = defaultdict(set)  # (node, client) -> filters

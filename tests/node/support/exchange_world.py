@@ -115,7 +115,7 @@ class ExchangeWorld(ClockedWorld):
         self.seed = seed
         self.rng = random.Random(f"{seed} links")
         self.paces = paces
-        self.config = NodeConfig(**{"strategy": "subscription", "digest": False, "replay_window": 0, **config})
+        self.config = NodeConfig(**{"strategy": "subscription", "digest": False, "backfill_window": 0, **config})
         self.records = []
         self.sent = []
         self.drops = Counter()

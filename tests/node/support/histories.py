@@ -45,7 +45,7 @@ class History:
 
     def __init__(self, nodes, edges, reconciler, filters=len(FILTERS), **config):
         self.filters = filters  # how many filters to use; fewer filters interact more often
-        self.world = TreeWorld(nodes, reconciler=reconciler, edges=edges, replay_window=60, **config)
+        self.world = TreeWorld(nodes, reconciler=reconciler, edges=edges, backfill_window=60, **config)
         self.lines = []
         self.broken = []  # links that were cut and may be replaced
         self.published = {}

@@ -129,7 +129,7 @@ class World(ClockedWorld):
         self._check = None
         brokers = len(parents) + 1
         timing = {"refresh": REFRESH, "hop_delay_min": FAST, "hop_delay_max": SLOW}
-        values = schema.defaults() | {"strategy": self.strategy, "replay_window": 0.0, **timing, **config}
+        values = schema.defaults() | {"strategy": self.strategy, "backfill_window": 0.0, **timing, **config}
         values["lease"] = config.get("lease") or self.lease(values, brokers)
         self.config = NodeConfig(**values)
         self.bound = stabilization.bound(values, brokers).seconds

@@ -8,7 +8,7 @@ from functools import cached_property
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
-from roamcast.node.recovery import Context
+from roamcast.node.recovery.gossip import Context
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.store import EventStore

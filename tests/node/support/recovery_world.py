@@ -30,7 +30,7 @@ class RecoveryWorld(RadioWorld):
                 "cache_lifetime": 600.0,
                 "lost_patience": 60.0,
                 "cache_bytes": 1 << 20,
-                "replay_window": 0,
+                "backfill_window": 0,
                 **config,
             },
         )  # no backfill

@@ -120,7 +120,7 @@ def exchange(protocol, seed, forwarding="identity", flush="broadcast", publish=F
         forwarding,
         protocol,
         flush=flush,
-        replay_window=60 if publish else 0,
+        backfill_window=60 if publish else 0,
         edges=[(node, node - 1 - rng.randrange(min(node, 3))) for node in range(1, count)],
     )
     publications = Publications(world, random.Random(f"publications {seed}"))

@@ -165,7 +165,7 @@ class TreeWorld:
         self, nodes, forwarding="identity", reconciler=Strawman, edges=(), strategy=SubscriptionForwarding, **config
     ):
         config.setdefault("reconcile", next((name for name in RECONCILERS if RECONCILERS[name] is reconciler), "timed"))
-        config = NodeConfig(forwarding=forwarding, digest=False, **{"replay_window": 0, **config})
+        config = NodeConfig(forwarding=forwarding, digest=False, **{"backfill_window": 0, **config})
         self.script = Script(nodes, self._notify, rooted=strategy is HierarchicalForwarding)
         self.queues = {}  # (link, receiver) -> deque of messages
         self.open = set()  # (link, node): this end knows the link and has not heard of its loss

@@ -54,7 +54,7 @@ NEEDS = {  # other settings that a choice or key requires
     "colored": COLORED,
     "leased": {"forwarding": "covering", **LEASES},
     "wrapped": LEASES,
-    "recovery": {"retransmission": False, "replay_window": 0.0, "cache_bytes": 2000},
+    "recovery": {"retransmission": False, "backfill_window": 0.0, "cache_bytes": 2000},
 }
 VALUES = {
     "weak_signal": (-75.0,),

@@ -38,7 +38,7 @@ def test_every_run_is_a_scenario_and_protocols_differ_in_nothing_else():
         assert simulators.backend_for(given) is MEASURE
         scenario = build(given)
         assert scenario.run.window == (8.0, 31.0)
-        assert scenario.node.strategy == "flood" or scenario.node.replay_window == 0
+        assert scenario.node.strategy == "flood" or scenario.node.backfill_window == 0
         area = scenario.mobility.area[0] * scenario.mobility.area[1]
         assert area / len(scenario.names) == pytest.approx(12_000, rel=1e-3)
         rest = {key: value for key, value in given.items() if not key.startswith("node.")}

@@ -13,7 +13,7 @@ DELAYS = np.array([[0, 0.01, 0.005], [0.01, 0, 0.02], [0.005, 0.02, 0]])
 
 def line():
     """Brokers 0, 1 and 2 in a line, with a subscriber at 2; and the list of (time, broker, sequence) delivered."""
-    world = World(NodeConfig(order="fifo", digest=False, replay_window=0), DELAYS, [(0, 1), (1, 2)], seed=1)
+    world = World(NodeConfig(order="fifo", digest=False, backfill_window=0), DELAYS, [(0, 1), (1, 2)], seed=1)
     got = []
     world.on_delivered = lambda node, event: got.append((approx(world.clock.time), node, event.sequence))
     world.brokers[2].routing.subscribe(CLIENT, pattern(0))

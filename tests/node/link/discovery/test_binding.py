@@ -52,7 +52,7 @@ def test_four_datagrams_of_an_older_epoch_are_a_conflict_unless_the_restart_was_
 
 
 @pytest.mark.parametrize(("silence", "accepted"), [(5, False), (5.1, True)])
-def test_an_old_counter_restarts_the_replay_window_only_after_a_timeout(silence, accepted):
+def test_an_old_counter_restarts_the_backfill_window_only_after_a_timeout(silence, accepted):
     _, binding, old = bound(silence)
     assert [binding.accept(old, counter) for counter in (1, 1, 2)] == [accepted, False, accepted]
 

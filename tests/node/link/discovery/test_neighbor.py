@@ -30,7 +30,7 @@ def test_an_announced_interval_stays_between_a_quarter_and_eight_times_our_own(a
     assert clamp_interval(announced, own) == interval
 
 
-def test_the_replay_window_spans_64_counters():
+def test_the_backfill_window_spans_64_counters():
     entry = after_beacons()
     assert not entry.accept_counter(100)
     assert not entry.in_order

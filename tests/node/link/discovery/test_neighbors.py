@@ -345,7 +345,7 @@ def test_own_echo_is_not_a_conflict():
 
 
 @given(st.lists(st.integers(0, 300), max_size=200))
-def test_replay_window_matches_a_set(counters):
+def test_backfill_window_matches_a_set(counters):
     entry = Neighbor(Peer(1, 1), 100, 0.0, 1.0)
     seen = {100}
     highest = 100

@@ -64,7 +64,7 @@ def cell(hosts, extra=0, **config):
 
 
 @pytest.mark.parametrize("size", [0, 1120, 3000, 20_000])
-@pytest.mark.parametrize("config", [{}, SIGNED, {"replay_window": 0.0}], ids=["open", "signed", "no backfill"])
+@pytest.mark.parametrize("config", [{}, SIGNED, {"backfill_window": 0.0}], ids=["open", "signed", "no backfill"])
 def test_all_events_cross_a_lossy_chain(size, config):
     network = Network(4, range(4), **config)
     network.loss = 0.3
@@ -140,8 +140,8 @@ def test_a_single_old_event_is_found_among_many_newer_ones():
     network.assert_all_delivered_once()
 
 
-def test_events_beyond_the_replay_window_are_not_repaired():
-    network = Network(2, replay_window=10.0)
+def test_events_beyond_the_backfill_window_are_not_repaired():
+    network = Network(2, backfill_window=10.0)
     network.publish(0, interval=11.0)
     network.publish(0, interval=1.0)
     network.link(0, 1)

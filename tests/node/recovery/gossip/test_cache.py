@@ -10,8 +10,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import parse
-from roamcast.node.recovery import cache as caches
-from roamcast.node.recovery.cache import Cache
+from roamcast.node.recovery.gossip import cache as caches
+from roamcast.node.recovery.gossip.cache import Cache
 from roamcast.node.types import EventId
 from roamcast.node.wire.events import size_of
 from tests.node.support.client_world import event_store
@@ -22,7 +22,7 @@ A, B = b"a" * 16, b"b" * 16
 
 def make_cache(size, lifetime, eviction, clock, rng):
     env = SimpleNamespace(now=clock, random=rng, record=lambda *_, **__: None)
-    store = event_store(env, cache_bytes=size, cache_eviction=eviction, recovery="push", replay_window=0)
+    store = event_store(env, cache_bytes=size, cache_eviction=eviction, recovery="push", backfill_window=0)
     return Cache(store, lifetime, clock)
 
 

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.link.fragments import FRAGMENT_BYTES, Fragmenter
-from roamcast.node.recovery import digest
-from roamcast.node.recovery.counters import (
+from roamcast.node.recovery.gossip import digest
+from roamcast.node.recovery.gossip.counters import (
     MAX_TAGS,
 )
 from roamcast.node.types import Peer

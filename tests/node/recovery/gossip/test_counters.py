@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import parse
-from roamcast.node.recovery.counters import (
+from roamcast.node.recovery.gossip.counters import (
     MAX_COUNTED,
     MAX_COUNTERS,
     MAX_GAP,

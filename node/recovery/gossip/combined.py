@@ -5,8 +5,8 @@ Source: costa-epidemic-reliability, section 5. If the chosen algorithm has nobod
 
 from __future__ import annotations
 
-from roamcast.node.recovery.publisher_pull import PublisherPull
-from roamcast.node.recovery.subscriber_pull import SubscriberPull
+from roamcast.node.recovery.gossip.publisher_pull import PublisherPull
+from roamcast.node.recovery.gossip.subscriber_pull import SubscriberPull
 
 
 class Combined(SubscriberPull, PublisherPull):

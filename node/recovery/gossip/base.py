@@ -12,11 +12,11 @@ from roamcast.node import wire
 from roamcast.node.component import Component
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, covers
-from roamcast.node.recovery import Context
-from roamcast.node.recovery.cache import Cache
-from roamcast.node.recovery.digest import Digest, too_large
-from roamcast.node.recovery.lost import Loss
-from roamcast.node.recovery.replies import ReplyQueue
+from roamcast.node.recovery.gossip import Context
+from roamcast.node.recovery.gossip.cache import Cache
+from roamcast.node.recovery.gossip.digest import Digest, too_large
+from roamcast.node.recovery.gossip.lost import Loss
+from roamcast.node.recovery.gossip.replies import ReplyQueue
 from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record
 from roamcast.node.util.ratelimit import Limit, Rate

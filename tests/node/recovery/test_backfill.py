@@ -9,8 +9,8 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.core import RECONCILERS
 from roamcast.node.filters import parse
-from roamcast.node.routing import backfill
-from roamcast.node.routing.backfill import RecentEvents
+from roamcast.node.recovery import backfill
+from roamcast.node.recovery.backfill import RecentEvents
 from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.types import LinkId
 from tests.node.support.client_world import event_store
@@ -65,9 +65,9 @@ def test_a_missed_event_is_delivered_once_and_flagged(apart, publish_after, prot
 
 
 def test_events_older_than_the_window_are_not_sent():
-    _, received = partition_and_merge(8.0, 0.0, replay_window=4)
+    _, received = partition_and_merge(8.0, 0.0, backfill_window=4)
     assert received == [(1, False)]
-    world, received = partition_and_merge(4.0, 2.0, replay_window=0)
+    world, received = partition_and_merge(4.0, 2.0, backfill_window=0)
     assert received == [(1, False)]
     assert not world.of_kind("backfilled")
 
@@ -75,7 +75,7 @@ def test_events_older_than_the_window_are_not_sent():
 def test_a_new_subscriber_gets_no_earlier_events():
     _, received = partition_and_merge(4.0, 2.0, subscribe_late=True)
     assert received == []
-    world = TreeWorld(3, edges=[(0, 1), (1, 2)], replay_window=60)
+    world = TreeWorld(3, edges=[(0, 1), (1, 2)], backfill_window=60)
     for core in world.cores:
         core.attach("c")
     world.cores[0].clients.publish("c", {"kind": "a"})
@@ -97,20 +97,20 @@ def test_clock_offsets_do_not_matter():
 
 
 def test_forwarded_requests_are_limited_to_the_window():
-    world = TreeWorld(3, edges=[(0, 1), (1, 2)], replay_window=5)
+    world = TreeWorld(3, edges=[(0, 1), (1, 2)], backfill_window=5)
     for core in world.cores:
         core.attach("c")
     link = world.links[frozenset((0, 1))]
     world.cores[1].env.time = 1000.0
     world.cores[1].receive(link, wire.Sub((parse('kind = "a"'),), 60000))
     assert [message.since for _, _, message in world.cores[1].take_sent()] == [500]
-    world = TreeWorld(3, edges=[(0, 1), (1, 2)], replay_window=0)
+    world = TreeWorld(3, edges=[(0, 1), (1, 2)], backfill_window=0)
     world.cores[1].receive(world.links[frozenset((0, 1))], wire.Sub((parse('kind = "a"'),), 60000))
     assert [message.since for _, _, message in world.cores[1].take_sent()] == [None]
 
 
 def test_a_request_stops_at_a_broker_that_has_the_events():
-    world = TreeWorld(5, edges=[(0, 1), (1, 2), (2, 3), (3, 4)], replay_window=60, reconciler=RECONCILERS["timed"])
+    world = TreeWorld(5, edges=[(0, 1), (1, 2), (2, 3), (3, 4)], backfill_window=60, reconciler=RECONCILERS["timed"])
     for core in world.cores:
         core.attach("c")
     world.cores[0].clients.subscribe("c", 'kind = "a"')
@@ -125,7 +125,7 @@ def test_a_request_stops_at_a_broker_that_has_the_events():
 
 
 def test_a_repair_requests_less_backfill_than_a_merge():
-    world = TreeWorld(3, edges=[(0, 1)], replay_window=60)
+    world = TreeWorld(3, edges=[(0, 1)], backfill_window=60)
     routing = world.cores[0].routing
     routing.note_repair(LINK)
     world.cores[0].env.time = 1000.0
@@ -136,7 +136,7 @@ def test_a_repair_requests_less_backfill_than_a_merge():
 
 def repaired_tree(count, size=0, **config):
     """Publish `count` events while two brokers are disconnected. Return the world and the new link."""
-    world = TreeWorld(2, edges=[(0, 1)], **{"replay_window": 10, **config})
+    world = TreeWorld(2, edges=[(0, 1)], **{"backfill_window": 10, **config})
     for core in world.cores:
         core.attach("c")
     world.cores[1].clients.subscribe("c", ALL)

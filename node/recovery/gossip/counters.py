@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.recovery import Context
+from roamcast.node.recovery.gossip import Context
 from roamcast.node.routing.duplicates import STALE_AFTER
 from roamcast.node.types import Epoch, LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict

@@ -7,9 +7,9 @@ it has sent from the digest. Otherwise every cache on the route would send them 
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.recovery import Context
-from roamcast.node.recovery.digest import pack, unpack
-from roamcast.node.recovery.pull import Pull
+from roamcast.node.recovery.gossip import Context
+from roamcast.node.recovery.gossip.digest import pack, unpack
+from roamcast.node.recovery.gossip.pull import Pull
 from roamcast.node.types import LinkId
 
 

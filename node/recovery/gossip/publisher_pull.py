@@ -7,9 +7,9 @@ an event replies, and removes it from the digest.
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.recovery import Context
-from roamcast.node.recovery.digest import pack, unpack
-from roamcast.node.recovery.pull import Pull
+from roamcast.node.recovery.gossip import Context
+from roamcast.node.recovery.gossip.digest import pack, unpack
+from roamcast.node.recovery.gossip.pull import Pull
 from roamcast.node.types import NodeId, Route, route_index
 from roamcast.node.util.containers import BoundedDict
 

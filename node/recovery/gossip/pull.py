@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.recovery import Context
-from roamcast.node.recovery.counters import CounterAnnouncer, CounterId, CounterTable, PublisherCounters, tags_of
-from roamcast.node.recovery.covered import CoveredPatterns
-from roamcast.node.recovery.gossip import MAX_ROUTE, Gossip
-from roamcast.node.recovery.lost import Loss, LostBuffer
+from roamcast.node.recovery.gossip import Context
+from roamcast.node.recovery.gossip.base import MAX_ROUTE, Gossip
+from roamcast.node.recovery.gossip.counters import CounterAnnouncer, CounterId, CounterTable, PublisherCounters, tags_of
+from roamcast.node.recovery.gossip.covered import CoveredPatterns
+from roamcast.node.recovery.gossip.lost import Loss, LostBuffer
 from roamcast.node.types import LinkId, Route, is_valid_route_record
 from roamcast.node.wire.events import AnyEvent
 

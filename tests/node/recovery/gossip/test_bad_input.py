@@ -9,15 +9,15 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core import RECOVERIES
-from roamcast.node.recovery.combined import Combined
-from roamcast.node.recovery.counters import MAX_COUNTERS
-from roamcast.node.recovery.digest import MAX_IDENTIFIERS
-from roamcast.node.recovery.gossip import MAX_MESSAGES
-from roamcast.node.recovery.lost import MAX_LOSSES
-from roamcast.node.recovery.publisher_pull import MAX_ROUTES, PublisherPull
-from roamcast.node.recovery.push import Push
-from roamcast.node.recovery.replies import MAX_QUEUED_REPLIES, MAX_RECENT_REPLIES
-from roamcast.node.recovery.subscriber_pull import SubscriberPull
+from roamcast.node.recovery.gossip.base import MAX_MESSAGES
+from roamcast.node.recovery.gossip.combined import Combined
+from roamcast.node.recovery.gossip.counters import MAX_COUNTERS
+from roamcast.node.recovery.gossip.digest import MAX_IDENTIFIERS
+from roamcast.node.recovery.gossip.lost import MAX_LOSSES
+from roamcast.node.recovery.gossip.publisher_pull import MAX_ROUTES, PublisherPull
+from roamcast.node.recovery.gossip.push import Push
+from roamcast.node.recovery.gossip.replies import MAX_QUEUED_REPLIES, MAX_RECENT_REPLIES
+from roamcast.node.recovery.gossip.subscriber_pull import SubscriberPull
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.recovery_harness import LOCAL, RecoveryHarness, event, hash_of, tagged

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.recovery.counters import EventTag, tags_of
+from roamcast.node.recovery.gossip.counters import EventTag, tags_of
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import EventId
 from roamcast.node.util.containers import BoundedDict

@@ -12,12 +12,12 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import RECOVERIES
 from roamcast.node.filters import parse
-from roamcast.node.recovery.combined import Combined
-from roamcast.node.recovery.gossip import BACKOFF_FACTOR, JITTER, MAX_BACKOFF, GossipInterval
-from roamcast.node.recovery.lost import MAX_LOSSES
-from roamcast.node.recovery.publisher_pull import PublisherPull
-from roamcast.node.recovery.push import Push
-from roamcast.node.recovery.subscriber_pull import SubscriberPull
+from roamcast.node.recovery.gossip.base import BACKOFF_FACTOR, JITTER, MAX_BACKOFF, GossipInterval
+from roamcast.node.recovery.gossip.combined import Combined
+from roamcast.node.recovery.gossip.lost import MAX_LOSSES
+from roamcast.node.recovery.gossip.publisher_pull import PublisherPull
+from roamcast.node.recovery.gossip.push import Push
+from roamcast.node.recovery.gossip.subscriber_pull import SubscriberPull
 from roamcast.node.types import EventId
 from tests.node.support.recovery_harness import (
     LOCAL,

@@ -1,4 +1,4 @@
-"""Backfill: resends the recent events that a link missed while the tree was broken (the setting `replay_window`).
+"""Backfill: resends the recent events that a link missed while the tree was broken (the setting `backfill_window`).
 
 Our addition; costa-epidemic-reliability recovers the same losses by gossip. A SUB over a new link states the time since
 which its filters may have missed events. It travels to the publishers, or to brokers that received all those events
@@ -12,25 +12,23 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter, Index
-from roamcast.node.interfaces import Channels
+from roamcast.node.interfaces import Channels, EventTest, ForwardEvent
 from roamcast.node.store import EventStore, StoredEvent
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, id_text
 
-MAX_OFFERED_EVENTS = 32  # in one offer
-MAX_OFFERED_BYTES = 16384  # the bytes are those of the events
+MAX_OFFERED_EVENTS = 32  # events in one offer
+MAX_OFFERED_BYTES = 16384  # bytes of the events in one offer
 # A large event can be under way for much longer than an outage, so it is offered even if it is older.
 LARGE_EVENT_BYTES = 16384
 TRANSFER_TIME = 30.0  # s
 OFFER_TIMEOUT: Final = 30.0  # s; an unanswered offer must not block the link forever
-
-EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
 
 
 class RecentEvents:
@@ -93,27 +91,26 @@ class _Transfer:
 
 
 class Backfill:
-    """Offers the ids of cached events in batches, and sends the requested events with `forward`.
+    """Offers the ids of cached events in batches, and sends the requested events with `forward`. A `BackfillSender`.
 
     Each offer follows the events of the previous one through the channel, so one batch at most waits there.
     Events that leave the cache while they wait are dropped, and counted in the record `backfilled`.
     """
 
     def __init__(
-        self,
-        env: Runtime,
-        channels: Channels,
-        recent: RecentEvents,
-        forward: Callable[[AnyEvent, None, list[LinkId], float], object],
+        self, env: Runtime, store: EventStore, channels: Channels, window: float, forward: ForwardEvent
     ) -> None:
         self._env = env
         self._channels = channels
-        self._recent = recent
+        self._recent = RecentEvents(window, store)
         self._forward = forward
         self._links: dict[LinkId, _Transfer] = {}
 
+    def add(self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]) -> None:
+        now = self._env.now()
+        self._recent.add(event, now, now if published_at is None else published_at, in_link, links)
+
     def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
-        """Offer the matching events that arrived since `since` (s) and have not crossed the link."""
         transfer = self._links.setdefault(link, _Transfer())
         transfer.waiting.extend(self._recent.missed(link, filters, since, only))
         self._drop_evicted(link, transfer)
@@ -122,7 +119,6 @@ class Backfill:
             self._offer(link, transfer)
 
     def request_received(self, link: LinkId, message: wire.BackfillRequest) -> None:
-        """Send the requested events, and offer the next batch."""
         if (transfer := self._links.get(link)) is None:
             return
         wanted = [entry for index, entry in enumerate(transfer.offered) if message.wanted >> index & 1]
@@ -133,11 +129,9 @@ class Backfill:
         self._offer(link, transfer)
 
     def is_pending(self, link: LinkId) -> bool:
-        """Return whether events still wait to be sent over the link."""
         return link in self._links and bool(self._links[link].offered)
 
     def remove_link(self, link: LinkId) -> None:
-        """Drop a closed link's waiting events. Its replacement will request them again."""
         self._recent.store.remove_link(link)
         if (transfer := self._links.pop(link, None)) is not None:
             self._record(link, [], len(transfer.offered) + len(transfer.waiting))

@@ -9,7 +9,7 @@ import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from roamcast.node.recovery.counters import EventTag
+from roamcast.node.recovery.gossip.counters import EventTag
 from roamcast.node.types import Epoch, NodeId
 from roamcast.node.util.containers import BoundedDict
 

@@ -21,7 +21,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter, Index, covers
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import LinkHandlers
-from roamcast.node.recovery import Context
+from roamcast.node.recovery.gossip import Context
 from roamcast.node.routing.table import FilterHash, batches, digest_of
 from roamcast.node.types import LinkId
 

@@ -6,10 +6,10 @@ Source: costa-epidemic-reliability, section 4.1 and figure 2.
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.recovery import Context
-from roamcast.node.recovery.digest import Digest, pack, select, unpack
-from roamcast.node.recovery.gossip import Gossip
-from roamcast.node.recovery.lost import MAX_LOSSES, Loss
+from roamcast.node.recovery.gossip import Context
+from roamcast.node.recovery.gossip.base import Gossip
+from roamcast.node.recovery.gossip.digest import Digest, pack, select, unpack
+from roamcast.node.recovery.gossip.lost import MAX_LOSSES, Loss
 from roamcast.node.types import EventId, LinkId, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent, id_of

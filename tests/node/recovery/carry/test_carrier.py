@@ -8,7 +8,7 @@ from tests.node.support.client_world import ClientWorld
 
 
 def apart(nodes, subscribers, carry="epidemic", **config):
-    world = ClientWorld(nodes, carry=carry, **{"replay_window": 0} | config)
+    world = ClientWorld(nodes, carry=carry, **{"backfill_window": 0} | config)
     world.subscribe(*subscribers)
     world.run(1.0)
     return world
@@ -19,7 +19,7 @@ def apart(nodes, subscribers, carry="epidemic", **config):
     "config",
     [
         {},
-        {"loss": 0.2, "replay_window": 120},
+        {"loss": 0.2, "backfill_window": 120},
         {"recovery": "combined"},
         {"strategy": "flood", "tree": "none", "flood_beacons": False},
         {"strategy": "structureless", "tree": "none"},

@@ -91,7 +91,7 @@ class CatchUp(Component):
         if link not in self._routing.links:
             self._node.dropped("dead_link")
         elif self._node.limiter.allow("catch_up_requests", link.other_end(self._node.local.node)):
-            since = self._env.now() - min(message.since / 1000, self._node.config.replay_window)
+            since = self._env.now() - min(message.since / 1000, self._node.config.backfill_window)
             self._routing.extend_repair(since)
             self._routing.backfill(link, message.filters, since)
             if message.hop_count < MAX_HOPS:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.routing.overhearing import HOLD_TIME
+from roamcast.node.recovery.overhearing import HOLD_TIME
 from tests.node.support.radio_world import send_on_link, tree_of
 
 EVENT = wire.Event(9, 1, 1, 0.5, 1, {"kind": "a"}, b"")

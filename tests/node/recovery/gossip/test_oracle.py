@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from roamcast.node.broker import Broker
 from roamcast.node.core import RECOVERIES
-from roamcast.node.recovery.combined import Combined
-from roamcast.node.recovery.push import Push
+from roamcast.node.recovery.gossip.combined import Combined
+from roamcast.node.recovery.gossip.push import Push
 from tests.node.support.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
 from tests.support.examples import examples
 

@@ -17,12 +17,12 @@ from itertools import islice, takewhile
 
 from roamcast.node import wire
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
-from roamcast.node.carry.retained import RetainedValues
 from roamcast.node.component import Component
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import Neighborhood, Radio, TreeView
 from roamcast.node.link.reliable.channels import ChannelManager
+from roamcast.node.recovery.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
+from roamcast.node.recovery.carry.retained import RetainedValues
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.store import EventStore, StoredEvent
@@ -74,7 +74,7 @@ class Carrier(Component):
         self._config = config = ctx.endpoint.config
         self._sprays = config.carry == "spray_and_wait"
         self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self)
-        self.retained = RetainedValues(ctx.store, config.replay_window)
+        self.retained = RetainedValues(ctx.store, config.backfill_window)
         self._delivered = SeenEvents(env.now, config.signatures)  # by carrying, so other copies are duplicates
         self._replicas: dict[EventVersion, Replica] = {}  # by ascending serial
         self._discarded: SeenSet[EventVersion] = SeenSet(MAX_DISCARDED)

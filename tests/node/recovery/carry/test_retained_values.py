@@ -3,8 +3,8 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.carry.retained import RetainedValues
 from roamcast.node.filters import parse
+from roamcast.node.recovery.carry.retained import RetainedValues
 from roamcast.node.store import EventStore
 from roamcast.node.wire.options import MAX_REVISION, EventOptions
 from tests.node.support.lossy_air import LoneHost
