@@ -17,10 +17,11 @@ from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.component import Component
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core import OPTIMIZERS, RoutingCore
+from roamcast.node.delivery import EventDelivery
 from roamcast.node.environment import Environment
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.faults import Injection, Injector
-from roamcast.node.filters import Attributes, Filter, Index
+from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
     Digest,
     HopHandlers,
@@ -46,13 +47,12 @@ from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.overlay.tree import Tree, TreeClass
 from roamcast.node.recovery.catch_up import CatchUp
 from roamcast.node.recovery.overhearing import Overhearing
-from roamcast.node.roaming.session import Session
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.settings_check import SettingsCheck
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.wire.events import AnyEvent, id_of, untagged
+from roamcast.node.wire.events import AnyEvent, id_of
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, options_of
 
 if TYPE_CHECKING:
@@ -133,7 +133,10 @@ class Broker:
         self.sessions = Sessions(
             endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.signatures
         )
-        self.overhearing = self._create_overhearing(core.seen)
+        self.delivery = EventDelivery(endpoint, self.clients, self.sessions, self.store, self.signatures)
+        if config.is_active("overhearing"):
+            overhearing = Overhearing(endpoint, core.seen, self.clients, self.delivery, self.signatures)
+            self.links.on_overheard = overhearing.overheard
         self.catch_up = CatchUp(endpoint, self.links, self.routing, self._subscriptions)
         self.sessions.on_catch_up = self._catch_up
 
@@ -163,15 +166,13 @@ class Broker:
                 store=self.store,
                 signatures=self.signatures,
                 tree_links=self.core.tree_links,
-                subscribers=self._subscribers,
+                subscribers=self.delivery.subscribers,
                 was_routed=self.core.was_routed,
-                deliver=self.deliver,
+                deliver=self.delivery.deliver,
             )
             self.carrier = carrier.Carrier(ctx)
             self.core.add(self.carrier)
-            self.clients.next_revision = self.carrier.retained.next_revision
-            self.sessions.on_subscribed = self._subscribed
-            self.sessions.on_served = self._deliver_carried
+            self.delivery.use_carrier(self.carrier)
         return self.carrier
 
     def _create_optimizer(self) -> Optimizer | None:
@@ -188,13 +189,6 @@ class Broker:
         assert isinstance(tree, Maodv), "required by config.toml"
         assert exchange is not None, "required by config.toml"
         return MakeBeforeBreak(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
-
-    def _create_overhearing(self, seen: SeenEvents) -> Overhearing | None:
-        if not self.config.is_active("overhearing"):
-            return None
-        overhearing = Overhearing(self.endpoint, seen, self._deliver_overheard)
-        self.links.on_overheard = partial(self._overheard, overhearing)
-        return overhearing
 
     def _register_handlers(self) -> None:
         """Merge the handlers of the messages that radio neighbors send outside the channels."""
@@ -330,7 +324,7 @@ class Broker:
         parsed = self.clients.subscribe(client, subscription, since)
         if since:
             self._catch_up(client, [parsed], self.endpoint.env.now() - since / self.config.time_scale)
-        self._subscribed(client, [parsed])
+        self.delivery.schedule_retained(client, [parsed])
         return parsed
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
@@ -424,67 +418,18 @@ class Broker:
 
     # ---- Delivery ----------------------------------------------------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
-        if (event.options or self.carrier is not None) and not self._is_due(client, event, published_at):
-            return False
         if published_at is None:  # a late event may have crossed several trees
             self.settings_check.path_observed(event.hop_count)
-        elif self.signatures is not None:
-            published_at = self.signatures.clamp_publication_time(published_at)
         if self.optimizer is not None:
             self.optimizer.consumed(id_of(event))
-        session = self.sessions.hops.get(client)
-        if session is not None:
-            return session.deliver(untagged(event), published_at)
-        if client not in self.clients:  # a corrupt table entry can outlive its client
-            return False
-        subscribed_by = None if event.options and options_of(event).is_value else published_at
-        if subscribed_by is not None and not self.clients.was_subscribed(client, event.attributes, subscribed_by):
-            self.clients.report_tombstone(client, event)
-            return False
-        was_overheard = self.overhearing is not None and self.overhearing.was_delivered(event, published_at)
-        if was_overheard and not options_of(event).key and not self.clients.has_resumed(client):
-            return False
-        self.clients.deliver(client, untagged(event), recovered=published_at is not None)
-        return True
-
-    def _overheard(self, overhearing: Overhearing, sender: NodeId, message: wire.Message) -> None:
-        now = self.endpoint.env.now()
-        event, age = (message.event, message.age) if type(message) is wire.Late else (message, 0)
-        if type(event) is not wire.Event or not self.clients.has_subscriber(event.attributes, now):
-            return
-        if options_of(event).key:  # carrying brings retained events to every node
-            return
-        if overhearing.is_new(event) and (self.signatures is None or self.signatures.verify(message, sender)):
-            overhearing.hold(event, now - age / 1000)
-
-    def _deliver_overheard(self, event: wire.Event, published_at: float) -> None:
-        if self.signatures is not None:
-            published_at = self.signatures.clamp_publication_time(published_at)
-        for client in self.clients.subscribers(event.attributes, published_at):
-            if self._is_due(client, event, published_at):
-                self.clients.deliver(client, event, recovered=True)
+        return self.delivery.deliver(client, event, published_at)
 
     def _catch_up(self, client: str, filters: list[Filter], since: float) -> None:
         """Get a client or device the events published from `since` (s) on, from this node's store and the others'."""
         self.catch_up.request(filters, since)
-        self.env.call_later(0.0, partial(self._deliver_stored, client, filters, since))  # after the client's reply
+        self.delivery.schedule_stored(client, filters, since)
 
-    def _deliver_stored(self, client: str, filters: list[Filter], since: float) -> None:
-        index = Index()
-        for subscription in filters:
-            index.add(subscription, client)
-        session = self.sessions.hops.get(client)
-        self.store.check_complete(max(since, self.endpoint.env.now() - self.config.backfill_window))
-        for entry in self.store.added_since(since):
-            options = options_of(entry.event)
-            if entry.published_at < since or options.is_value or not index.match(entry.event.attributes):
-                continue
-            if session is None or options.key:
-                self.deliver(client, entry.event, entry.published_at)
-            else:
-                session.deliver_stored(untagged(entry.event), entry.published_at)
-
-    # ---- lifetimes, carried events and retained values -------------------------------------------------------------
+    # ---- carried events and retained values ------------------------------------------------------------------------
     def _observe(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
         if self.carrier is not None or options_of(event).key:
             self._require_carrier().observe(event, published_at, published_here)
@@ -493,40 +438,3 @@ class Broker:
 
     def _contact_received(self, sender: Peer, message: wire.Contact) -> None:
         self._require_carrier().contacts.contact_received(sender, message)
-
-    def _subscribers(self, attributes: Attributes) -> list[str]:
-        devices = [
-            hop
-            for hop, session in self.sessions.hops.items()
-            if any(subscription.matches(attributes) for subscription in session.filters.values())
-        ]
-        return self.clients.subscribers(attributes, self.endpoint.env.now()) + devices
-
-    def _is_due(self, client: str, event: AnyEvent, published_at: float | None) -> bool:
-        """Return False for an event that has expired, was replaced, or has reached the client by carrying."""
-        lifetime = self.store.lifetime(event)
-        if lifetime and published_at is not None and published_at + lifetime < self.endpoint.env.now():
-            return False
-        if self.clients.has_resumed(client) and not options_of(event).key:
-            return True
-        # A device has its own duplicate filter.
-        return self.carrier is None or self.carrier.admit(
-            client if client in self.clients else None, event, published_at
-        )
-
-    def _deliver_carried(self, session: Session) -> None:
-        """Send carried events to a device that has just attached. The device drops those that it has seen."""
-        room = self.config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events
-        for entry in self._require_carrier().latest(session.filters.values(), room):
-            session.deliver(untagged(entry.event), entry.published_at)
-
-    def _subscribed(self, client: str, filters: list[Filter]) -> None:
-        """Deliver the matching retained values, after the client's request has been answered."""
-
-        def deliver_values(carrier: Carrier) -> None:
-            for entry in carrier.retained.matching(filters):
-                if client in self._subscribers(entry.event.attributes):
-                    self.deliver(client, entry.event, entry.published_at)
-
-        if self.carrier is not None:
-            self.env.call_later(0.0, partial(deliver_values, self.carrier))

@@ -6,7 +6,6 @@ client needs its own queue.
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from textwrap import shorten
@@ -44,18 +43,19 @@ class RequestError(ValueError):
     """A client's request was refused. The message gives the reason and a remedy."""
 
 
-class _Receipts:
-    """The events that a resumed client has: the ids from before its restart, and all deliveries since."""
+class _Client:
+    """The state of one attached client."""
 
-    def __init__(self, earlier: Collection[str], delivered: SeenEvents) -> None:
-        self._earlier = frozenset(earlier)
-        self._delivered = delivered
-
-    def add_if_new(self, event: wire.Event, recovered: bool) -> bool:
-        if options_of(event).is_value:  # a restarted program needs the current state again
-            return True
-        published_at = -math.inf if recovered else None  # a stored event below the window may be a repeat
-        return id_text(event) not in self._earlier and self._delivered.add_if_new(*key_of(event), published_at)
+    def __init__(self, number: int, on_event: Deliver, on_late_event: Deliver) -> None:
+        self.number = number  # in the duplicate filter
+        self.on_event = on_event
+        self.on_late_event = on_late_event
+        self.on_tombstone: Deliver | None = None
+        self.filters: dict[bytes, Filter] = {}  # by hash
+        self.subscribed_at: dict[bytes, float] = {}  # s, by filter hash
+        self.time_index = Index()  # matches an event to those times
+        self.has_resumed = False
+        self.received_earlier: frozenset[str] = frozenset()  # ids of the events from before the client's restart
 
 
 class LocalClients:
@@ -81,18 +81,17 @@ class LocalClients:
         self._must_advertise = advertiser is not None
         self.advertising = LocalAdvertisements(endpoint, advertiser)
         self.locator = Locator(endpoint.env)
-        self._callbacks: dict[str, tuple[Deliver, Deliver]] = {}  # for timely events and for late ones
-        self._filters: dict[str, dict[bytes, Filter]] = {}
-        self._subscribed_at: dict[tuple[str, bytes], float] = {}  # s, by client and filter hash
-        self._time_index: dict[str, Index] = {}  # by client; matches an event to those times
+        self._clients: dict[str, _Client] = {}
+        self._attachments = 0
+        self._delivered = SeenEvents(
+            self._env.now, endpoint.config.signatures, endpoint.limiter, capacity.DELIVERED_SOURCES
+        )
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
-        self._tombstone_watchers: dict[str, Deliver] = {}
-        self._receipts: dict[str, _Receipts] = {}
         self.next_revision: Callable[[str], int] = lambda key: 0  # of a retained value
 
     def __contains__(self, client: str) -> bool:
-        return client in self._callbacks
+        return client in self._clients
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Register a client, whose `deliver` is called once for each matching event.
@@ -104,13 +103,12 @@ class LocalClients:
             raise RequestError(f"client: found {client!r}; expected a name of 1 to {MAX_NAME} characters")
         if client.startswith(DEVICE_PREFIX):
             raise RequestError(f"client: found {client!r}; use a name without {DEVICE_PREFIX}, which is for devices")
-        if client in self._callbacks:
+        if client in self._clients:
             raise RequestError(f"client {client!r} is already attached; use another name, or detach it first")
-        if len(self._callbacks) >= capacity.CLIENTS:
+        if len(self._clients) >= capacity.CLIENTS:
             self._raise_limit("clients", "clients", capacity.CLIENTS)
-        self._callbacks[client] = deliver, recovered or deliver
-        self._filters[client] = {}
-        self._time_index[client] = Index()
+        self._attachments += 1
+        self._clients[client] = _Client(self._attachments, deliver, recovered or deliver)
 
     def detach(self, client: str) -> None:
         """Remove the client with its subscriptions and advertisements."""
@@ -120,32 +118,28 @@ class LocalClients:
             self._routing.unsubscribe_all(client, keys)
         for advertisement in list(self.advertising.of(client)):
             self.unadvertise(client, advertisement)
-        del self._filters[client], self._callbacks[client], self._time_index[client]
-        self._tombstone_watchers.pop(client, None)
-        self._receipts.pop(client, None)
+        self._delivered.remove_receiver(self._clients.pop(client).number)
 
     def resume(self, client: str, received: Collection[str]) -> None:
         """Let a client catch up. The events with the `received` ids are not delivered again, except retained values."""
-        if self._subscriptions_of(client) or self.has_resumed(client):
+        if self._subscriptions_of(client) or self._clients[client].has_resumed:
             raise RequestError(
                 "found resume after a subscription or another resume; send it once, as the first request"
             )
-        self._receipts[client] = _Receipts(received, SeenEvents(self._env.now))
-
-    def has_resumed(self, client: str) -> bool:
-        """Return whether the client catches up, and so has a duplicate filter of its own."""
-        return client in self._receipts
+        self._clients[client].has_resumed = True
+        self._clients[client].received_earlier = frozenset(received)
 
     def subscribe(self, client: str, subscription: Filter | str, since: float = 0.0) -> Filter:
         """Add a subscription unless the client has it already. Return the parsed filter.
 
         The subscription counts as made `since` real seconds ago. That requires `resume`.
         """
-        if since and not self.has_resumed(client):
+        filters = self._subscriptions_of(client)
+        state = self._clients[client]
+        if since and not state.has_resumed:
             raise RequestError("since: found a client that has not resumed; send resume first")
         if isinstance(subscription, str):
             subscription = parse(subscription)
-        filters = self._subscriptions_of(client)
         if subscription.hash in filters:
             return filters[subscription.hash]
         if len(filters) >= capacity.FILTERS_PER_CLIENT:
@@ -155,8 +149,8 @@ class LocalClients:
             self._raise_limit("client_filters", f"{unit} of all clients", limit)
         self._quota.add(subscription)
         filters[subscription.hash] = subscription
-        self._subscribed_at[client, subscription.hash] = start = self._env.now() - since / self._time_scale
-        self._time_index[client].add(subscription, start)
+        state.subscribed_at[subscription.hash] = start = self._env.now() - since / self._time_scale
+        state.time_index.add(subscription, start)
         self._env.record(
             "subscribed",
             client=client,
@@ -173,20 +167,21 @@ class LocalClients:
         if isinstance(subscription, str):
             subscription = parse(subscription)
         if subscription.hash in self._subscriptions_of(client):
-            self._time_index[client].remove(subscription, self._subscribed_at[client, subscription.hash])
+            state = self._clients[client]
+            state.time_index.remove(subscription, state.subscribed_at[subscription.hash])
             self._remove_subscription(client, subscription.hash)
             self._routing.unsubscribe(client, subscription.hash)
 
     def _remove_subscription(self, client: str, key: bytes) -> None:
-        subscription = self._filters[client].pop(key)
+        subscription = self._clients[client].filters.pop(key)
         self._quota.remove(subscription)
-        del self._subscribed_at[client, key]
+        del self._clients[client].subscribed_at[key]
         self._env.record("unsubscribed", client=client, hash=key.hex())
 
     def subscriptions(self) -> list[tuple[str, Filter]]:
         """Return all (client, filter) pairs."""
         return [
-            (client, subscription) for client, filters in self._filters.items() for subscription in filters.values()
+            (client, subscription) for client, state in self._clients.items() for subscription in state.filters.values()
         ]
 
     def advertise(self, client: str, advertisement: Filter | str) -> Filter:
@@ -271,48 +266,76 @@ class LocalClients:
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s), in the event's area."""
-        for since in self._time_index[client].match(attributes):
+        for since in self._clients[client].time_index.match(attributes):
             if cast(float, since) <= published_at:
                 return self.locator.is_addressed(attributes, published_at)
         return False
 
     def has_subscriber(self, attributes: Attributes, published_at: float) -> bool:
         """Return whether `subscribers` would find a client."""
-        for client in self._callbacks:
+        for client in self._clients:
             if self.was_subscribed(client, attributes, published_at):
                 return True
         return False
 
     def subscribers(self, attributes: Attributes, published_at: float) -> list[str]:
         """Return the clients with a matching subscription that existed at `published_at` (s)."""
-        return [client for client in self._callbacks if self.was_subscribed(client, attributes, published_at)]
+        return [client for client in self._clients if self.was_subscribed(client, attributes, published_at)]
 
-    def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
-        """Pass an event to the client's callback and record the outcome, unless this node is outside its area."""
+    def deliver(
+        self,
+        client: str,
+        event: wire.Event,
+        published_at: float | None = None,
+        *,
+        overtaken: bool = False,
+        known_new: bool = False,
+    ) -> bool:
+        """Pass a matching event to the client's callback and record the outcome. Return False if it is not due.
+
+        An event is due once, within its area, if the client had subscribed by its publication. A retained value is due
+        to later subscribers too.
+
+        Args:
+            published_at: The estimated publication time (s) of a late event.
+            overtaken: Mark the event as late even without that time.
+            known_new: The caller knows that the client lacks the event, however old the event is.
+        """
+        state = self._clients[client]
+        if not options_of(event).is_value:
+            if published_at is not None and not self.was_subscribed(client, event.attributes, published_at):
+                self.report_tombstone(client, event)
+                return False
+            if state.received_earlier and id_text(event) in state.received_earlier:
+                return False
         if not self.locator.is_addressed(event.attributes):
-            return
-        if client in self._receipts and not self._receipts[client].add_if_new(event, recovered):
-            return
-        if self._callbacks[client][recovered](event) is False:
+            return False
+        if not self._delivered.add_if_new(*key_of(event), published_at, state.number) and not known_new:
+            return False
+        is_late = overtaken or published_at is not None
+        callback = state.on_late_event if is_late else state.on_event
+        if callback(event) is False:
             self._env.record("undelivered", client=client, **record_fields(event))
-            return
+            return True
         self._env.record(
             "delivered",
             client=client,
             event=id_text(event),
             hops=event.hop_count,
             published=event.published,
-            recovered=recovered,
+            recovered=is_late,
         )
+        return True
 
     def watch_tombstones(self, client: str, callback: Deliver) -> None:
         """Report the deletions that predate the client's subscriptions. They are not recorded as deliveries."""
-        self._tombstone_watchers[client] = callback
+        self._clients[client].on_tombstone = callback
 
     def report_tombstone(self, client: str, event: AnyEvent) -> None:
         """Pass on an event from before a matching subscription, if it is a deletion and the client watches those."""
-        if client in self._tombstone_watchers and options_of(event).clear:
-            self._tombstone_watchers[client](untagged(event))
+        callback = self._clients[client].on_tombstone
+        if callback is not None and options_of(event).clear:
+            callback(untagged(event))
 
     def _check_advertised(self, client: str, attributes: Attributes) -> None:
         filters = self.advertising.of(client)
@@ -330,7 +353,7 @@ class LocalClients:
 
     def _subscriptions_of(self, client: str) -> dict[bytes, Filter]:
         try:
-            return self._filters[client]
+            return self._clients[client].filters
         except KeyError:
             raise RequestError(f"client {client!r} is not attached; attach it first") from None
 

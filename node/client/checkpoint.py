@@ -12,10 +12,10 @@ import os
 from collections import deque
 
 from roamcast.node.host.control.protocol import MAX_RECEIVED, MAX_SINCE
+from roamcast.node.wire.events import AGE_ERROR
 
 OVERLAP = 10.0  # s by which a fresh event may overtake others, during a repair
 CATCH_UP_TIME = 20.0  # s after subscribing, in which missed events may still arrive
-AGE_ERROR = 1.0  # s by which a late event may seem younger than it is
 
 
 class Checkpoint:

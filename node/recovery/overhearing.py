@@ -7,41 +7,52 @@ so the routing is unaffected.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from roamcast.node import capacity, wire
-from roamcast.node.interfaces import LocalNode
+from roamcast.node.auth.signatures import Signatures
+from roamcast.node.interfaces import Delivery, LocalNode
+from roamcast.node.local_clients import LocalClients
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.wire.events import AnyEvent, EventVersion, key_of, size_of, version_of
+from roamcast.node.types import NodeId
+from roamcast.node.wire.events import EventVersion, key_of, size_of, version_of
+from roamcast.node.wire.options import options_of
 
-HOLD_TIME = 1.0  # s
+HOLD_TIME = 1.0  # seconds for which an overheard event waits for the tree's copy
 
 
 class Overhearing:
-    """Holds overheard events for local clients, and remembers which of them were delivered."""
+    """Holds overheard events for local clients. `routed` is the routing's duplicate filter."""
 
-    def __init__(self, node: LocalNode, routed: SeenEvents, deliver: Callable[[wire.Event, float], None]) -> None:
-        """`routed` is the routing's duplicate filter. `deliver` takes an event and its publication time (s)."""
+    def __init__(
+        self,
+        node: LocalNode,
+        routed: SeenEvents,
+        clients: LocalClients,
+        delivery: Delivery,
+        signatures: Signatures | None,
+    ) -> None:
         self._env = node.env
         self._limiter = node.limiter
         self._routed = routed
-        self._deliver = deliver
-        self._delivered = SeenEvents(node.env.now, node.config.signatures)
+        self._clients = clients
+        self._delivery = delivery
+        self._signatures = signatures
         self._held: set[EventVersion] = set()
         self._held_bytes = 0
 
-    def is_new(self, event: wire.Event) -> bool:
-        routed = self._routed.has(event.source, event.epoch, event.sequence, event.published)
-        return not (routed or version_of(event) in self._held or self.was_delivered(event))
+    def overheard(self, sender: NodeId, message: wire.Message) -> None:
+        """Handle a message that `sender` has addressed to other nodes."""
+        now = self._env.now()
+        event, age = (message.event, message.age) if type(message) is wire.Late else (message, 0)
+        if type(event) is not wire.Event or not self._clients.has_subscriber(event.attributes, now):
+            return
+        if options_of(event).key:  # carrying brings retained events to every node
+            return
+        if self._routed.has(*key_of(event)) or version_of(event) in self._held:
+            return
+        if self._signatures is None or self._signatures.verify(message, sender):
+            self._hold(event, now - age / 1000)
 
-    def was_delivered(self, event: AnyEvent, published_at: float | None = None) -> bool:
-        """Return whether the local clients have received this event, so that the tree's copy is a duplicate for
-        them.
-        """
-        return self._delivered.has(event.source, event.epoch, event.sequence, event.published, published_at)
-
-    def hold(self, event: wire.Event, published_at: float) -> None:
-        """Keep a new event that a local client has subscribed to. `published_at` (s) is an estimate."""
+    def _hold(self, event: wire.Event, published_at: float) -> None:
         if self._held_bytes + size_of(event) > capacity.OVERHEARD_BYTES:
             self._limiter.limit_reached("overheard_bytes", capacity.OVERHEARD_BYTES)
             return
@@ -52,7 +63,6 @@ class Overhearing:
     def _release(self, event: wire.Event, published_at: float) -> None:
         self._held.remove(version_of(event))
         self._held_bytes -= size_of(event)
-        if not self._routed.has(*key_of(event), published_at) and self._delivered.add_if_new(
-            *key_of(event), published_at
-        ):
-            self._deliver(event, published_at)
+        if not self._routed.has(*key_of(event), published_at):
+            for client in self._clients.subscribers(event.attributes, self._env.now()):
+                self._delivery.deliver(client, event, published_at)

@@ -17,7 +17,7 @@ from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
-from roamcast.node.filters import Attributes, Filter
+from roamcast.node.filters import Filter
 from roamcast.node.interfaces import HopHandlers
 from roamcast.node.link.congestion import CongestionMonitor
 from roamcast.node.link.endpoint import Decode, Endpoint
@@ -277,14 +277,8 @@ class Device:
     def confirm_pending_link(self, link: LinkId) -> None:
         """Ignore early data, which the broker retransmits."""
 
-    def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
-        return self.clients.was_subscribed(client, attributes, published_at)
-
-    def has_resumed(self, client: str) -> bool:
-        return self.clients.has_resumed(client)
-
-    def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
-        self.clients.deliver(client, event, recovered)
+    def deliver(self, client: str, event: wire.Event, published_at: float | None, overtaken: bool) -> None:
+        self.clients.deliver(client, event, published_at, overtaken=overtaken)
 
     def denied(self, keys: Iterable[bytes]) -> None:
         if self.broker is not None and (denials := self.uplink.denied(keys)):

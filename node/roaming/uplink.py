@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 from roamcast.node import capacity, wire
-from roamcast.node.filters import Attributes, Filter
+from roamcast.node.filters import Filter
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.recovery.catch_up import REQUEST_TIME
@@ -28,9 +28,7 @@ RETRY_BEACONS = 10  # beacon intervals between requests for denied filters
 
 
 class Delivery(Protocol):
-    def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool: ...
-    def has_resumed(self, client: str) -> bool: ...
-    def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None: ...
+    def deliver(self, client: str, event: wire.Event, published_at: float | None, overtaken: bool) -> None: ...
     def denied(self, keys: Iterable[bytes]) -> None: ...
 
 
@@ -180,18 +178,13 @@ class Uplink:
     def receive(self, buffered: BufferedEvent, late: bool = False) -> bool:
         """Deliver an event to the matching clients. Return False for a duplicate.
 
-        A delayed event goes only to clients that had subscribed when it was published. A client that catches up may
-        lack an event that the device has seen.
+        A client that catches up may lack a stored event that the device has seen, so its own filter decides.
         """
         event, published_at = buffered
         is_new = self._seen.add_if_new(*key_of(event), published_at)
-        if event.options and options_of(event).is_value:
-            published_at = None  # also for later subscribers
-        for client in self._table.match(event.attributes)[1]:
-            if not is_new and (published_at is None or not self._delivery.has_resumed(client)):
-                continue
-            if published_at is None or self._delivery.was_subscribed(client, event.attributes, published_at):
-                self._delivery.deliver(client, event, late)
+        if is_new or (published_at is not None and not options_of(event).is_value):
+            for client in self._table.match(event.attributes)[1]:
+                self._delivery.deliver(client, event, published_at, late)
         return is_new
 
     def _announce(self, link: LinkId, message: wire.Message) -> None:

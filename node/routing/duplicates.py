@@ -33,13 +33,13 @@ STALE_AFTER: Final = 20.0  # s
 PRIME: Final = 65521  # the largest of 16 bits
 
 
-def _incarnation(source: NodeId, epoch: Epoch) -> int:
-    """Pack both into one integer, which takes a quarter of a tuple's memory."""
-    return source << 32 | epoch
+def _incarnation(source: NodeId, epoch: Epoch, receiver: int = 0) -> int:
+    """Pack all three into one integer, which takes a quarter of a tuple's memory."""
+    return receiver << 64 | source << 32 | epoch
 
 
 def _version(incarnation: int, sequence: int, published: float) -> bytes:
-    return struct.pack("QQd", incarnation, sequence, published)
+    return incarnation.to_bytes(16, "big") + struct.pack("Qd", sequence, published)
 
 
 class _Window:
@@ -111,8 +111,13 @@ class SeenEvents:
     """
 
     def __init__(
-        self, now: Callable[[], float] = float, signed: bool = False, limiter: RateLimiter | None = None
+        self,
+        now: Callable[[], float] = float,
+        signed: bool = False,
+        limiter: RateLimiter | None = None,
+        max_sources: int | None = None,
     ) -> None:
+        self._max_sources = max_sources or capacity.SEEN_SOURCES
         self._stale_after = math.inf if signed else STALE_AFTER
         self._now = now
         self._sources: OrderedDict[int, _Source] = OrderedDict()  # least recently used first
@@ -121,10 +126,19 @@ class SeenEvents:
         self._event_count = 0
 
     def add_if_new(
-        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
+        self,
+        source: NodeId,
+        epoch: Epoch,
+        sequence: int,
+        published: float,
+        published_at: float | None = None,
+        receiver: int = 0,
     ) -> bool:
-        """Remember the event and return True, or return False if it was seen or is below the windows."""
-        key = _incarnation(source, epoch)
+        """Remember the event and return True, or return False if it was seen or is below the windows.
+
+        Each `receiver` has its own windows, within the common capacity. The queries below concern receiver 0.
+        """
+        key = _incarnation(source, epoch, receiver)
         state = self._sources.get(key)
         if state is None:
             state = self._sources[key] = _Source(sequence)
@@ -144,11 +158,16 @@ class SeenEvents:
         if window is state.window:  # otherwise genuine events would keep a forged window fresh
             state.updated_at = self._now()
         self._event_count += growth
-        while len(self._sources) > capacity.SEEN_SOURCES or self._event_count > capacity.SEEN_EVENTS:
+        while len(self._sources) > self._max_sources or self._event_count > capacity.SEEN_EVENTS:
             self._event_count -= self._sources.popitem(last=False)[1].size()
             if self._limiter is not None:
                 self._limiter.limit_reached("duplicate_filter_sources", len(self._sources))
         return True
+
+    def remove_receiver(self, receiver: int) -> None:
+        """Free a receiver's share of the capacity."""
+        for key in [key for key in self._sources if key >> 64 == receiver]:
+            self._event_count -= self._sources.pop(key).size()
 
     def has(
         self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None

@@ -1,4 +1,4 @@
-"""The broker's rules for delivery, and its wiring of the link layer, the clients and the core."""
+"""The broker's wiring of the link layer, the clients and the core."""
 
 from dataclasses import replace
 from unittest.mock import Mock, call
@@ -13,7 +13,7 @@ from roamcast.node.filters import parse
 from roamcast.node.location.geometry import Position
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.options import EventOptions
-from tests.node.support.client_world import ClientWorld
+from tests.node.support.client_world import ClientWorld, subscriber
 from tests.node.support.lossy_air import event
 from tests.node.support.roaming_world import APP, World
 
@@ -23,66 +23,10 @@ HELLO = wire.Hello(1, 500, ((0, 1),), 1, 1, 0, False, ())
 SIGNED = {"secret": "emulated", "signatures": True}
 
 
-def subscriber(**config):
-    """Return a world at 4 s and its only broker, whose client has subscribed at 2 s."""
-    world = ClientWorld(1, **config)
-    world.run(2)
-    world.subscribe(0)
-    world.run(2)
-    return world, world.brokers[0]
-
-
-def with_options(**options):
-    return event(1)._replace(options=EventOptions(**options).encode())
-
-
 def meet(world, broker):
     for n in (1, 2, 3):
         world.run(0.5)
         broker.datagram_received(wire.encode(PEER, n, (HELLO._replace(sequence=n),)))
-
-
-@pytest.mark.parametrize(
-    ("options", "published_at", "delivered"),
-    [
-        ({}, 3, True),
-        ({}, 0, False),
-        ({"lifetime": 9}, 0, False),
-        ({"retain": "a"}, 0, True),
-        ({"lifetime": 1}, 3, True),
-        ({"lifetime": 1}, 2.9, False),
-        ({"lifetime": 1}, None, True),
-    ],
-)
-def test_a_late_event_must_be_unexpired_and_retained_or_newer_than_the_subscription(options, published_at, delivered):
-    world, broker = subscriber()
-    assert not broker.deliver("unknown", with_options(**options), published_at)
-    assert broker.deliver("c", with_options(**options), published_at) == delivered
-    assert [record["recovered"] for record in world.of_kind("delivered")] == [published_at is not None] * delivered
-
-
-@pytest.mark.parametrize(
-    ("message", "config", "delivered"),
-    [
-        (event(1), {}, True),
-        (wire.Late(1000, event(1)), {}, True),
-        (wire.Late(4000, event(1)), {}, False),
-        (wire.Leave(7), {}, False),
-        (with_options(retain="a"), {}, False),
-        (with_options(lifetime=1), {}, True),
-        (with_options(lifetime=0.9), {}, False),
-        (event(1), {"overhearing": False}, False),
-        (event(1), {"recovery": "push"}, False),
-        (event(1), SIGNED, False),
-    ],
-)
-def test_an_overheard_event_is_delivered_in_place_of_the_trees_copy(message, config, delivered):
-    world, broker = subscriber(**config)
-    broker.hop_handlers[wire.Data](PEER, wire.Data(((9, 7, 0),), message))
-    world.run(1)
-    assert len(world.numbers(0)) == delivered
-    if delivered:
-        assert not broker.deliver("c", event(1))
 
 
 def test_a_client_gets_a_retained_value_again_after_attaching_again():
@@ -262,11 +206,3 @@ def test_data_on_a_granted_link_opens_it():
     broker.tree.confirm_pending_link = lambda link: broker.tree.open_link(link, parent=False)
     broker.hop_handlers[wire.Data](PEER, wire.Data(((0, 7, 0),), event(1)))
     assert broker.tree_neighbors() == [1]
-
-
-@pytest.mark.parametrize("options", [{}, {"retain": "a"}])
-def test_a_carried_event_is_not_delivered_again(options):
-    world, broker = subscriber(carry="epidemic")
-    broker.carrier.receive(PEER, wire.Carried(0, 0, with_options(**options)))
-    assert not broker.deliver("c", with_options(**options))
-    assert world.numbers(0) == [1]

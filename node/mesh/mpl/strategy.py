@@ -14,11 +14,11 @@ from roamcast.node.mesh.mpl.summaries import SETTLING_TIME, Summaries
 from roamcast.node.mesh.mpl.transmitter import Transmitter, wire_size
 from roamcast.node.routing.strategy import Context
 from roamcast.node.types import Peer
+from roamcast.node.wire.events import AGE_ERROR
 
 MAX_FLOODED_BYTES = 4400  # a larger event rarely keeps all its broadcast fragments, so neighbors fetch it
 SPREADING_TIME = 5.0  # s after its publication for which fetching such an event replaces the flood, and is no repair
 UNICAST_HOLD = 30.0  # s after an event that exceeds a datagram, for which unicasts need a current neighbor table
-RESTART_MARGIN = 1.0  # s by which an age can be too low, since it leaves out queues and retransmissions
 AGE_RESOLUTION = 1.0  # s, of the ages in a summary
 REPLY_JITTERS = 3  # times the usual jitter, for a request that all neighbors may answer
 FRAGMENT_GAP = 0.2  # s without a fragment, after which the transfer of a large event has ended
@@ -86,9 +86,9 @@ class Mpl(MeshStrategy):
         is_late = header.is_repair or event.published_at < self.now() - LATE_AFTER
         if self._summaries.wanted_since < event.published_at < self._started_at:  # for a client that catches up
             self._deliver_locally(event.message, event.published_at)
-        elif event.published_at <= self._started_at + (RESTART_MARGIN if is_late else 0.0):
+        elif event.published_at <= self._started_at + (AGE_ERROR if is_late else 0.0):
             # The previous incarnation may have delivered the event, so date it before all subscriptions.
-            self._deliver_locally(event.message, event.published_at - RESTART_MARGIN)
+            self._deliver_locally(event.message, event.published_at - AGE_ERROR)
         else:
             self._deliver_locally(event.message, event.published_at if is_late else None)
 

@@ -16,7 +16,7 @@ from roamcast.node.link.airtime import AirtimeBudget
 from roamcast.node.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, TAG_BYTES, Entry, History, Tag
 from roamcast.node.mesh.mpl.trickle import Trickle
 from roamcast.node.store import EventStore
-from roamcast.node.wire.events import age_of
+from roamcast.node.wire.events import AGE_ERROR, age_of
 
 # Of the airtime. Larger shares collide with the floods, and a common one would let long summaries starve the offers.
 SUMMARY_SHARE = 0.02
@@ -27,7 +27,6 @@ OLDER_SAMPLES = 8  # older events in each summary, which reveal an earlier outag
 REDUNDANCY = 2
 MAX_INTERVAL = 16  # beacons
 SETTLING_TIME = 0.1  # after a copy, during which the flood may still reach a neighbor
-AGE_ERROR = 0.5  # between two nodes' estimates of a publication time
 OFFER_JITTER = 0.05
 OFFER_INTERVAL = 2.0  # between two offers of an event after an outage
 MIN_OUTAGE = SPAN / 2  # the age of a missing event from which older ones are probably missing too

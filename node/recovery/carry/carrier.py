@@ -75,7 +75,7 @@ class Carrier(Component):
         self._sprays = config.carry == "spray_and_wait"
         self.contacts = Contacts(ctx.endpoint, ctx.neighbors, ctx.channels, self)
         self.retained = RetainedValues(ctx.store, config.backfill_window)
-        self._delivered = SeenEvents(env.now, config.signatures)  # by carrying, so other copies are duplicates
+        self._fetched = SeenEvents(env.now, config.signatures)  # for subscribers here; not to be requested again
         self._replicas: dict[EventVersion, Replica] = {}  # by ascending serial
         self._discarded: SeenSet[EventVersion] = SeenSet(MAX_DISCARDED)
         self._leaders: dict[NodeId, NodeId] = {}  # of the two-way neighbors
@@ -89,20 +89,6 @@ class Carrier(Component):
         """Consider carrying an event that the routing handles. `published_at` (s) is None unless it is late."""
         copies = self._config.spray_copies if published_here else 0
         self._take(event, self._env.now() if published_at is None else published_at, copies, None)
-
-    def admit(self, client: str | None, event: AnyEvent, published_at: float | None) -> bool:
-        """Return whether to deliver an event, however it arrived.
-
-        A retained value is admitted once per named client.
-        """
-        value = self.retained.get(options_of(event).key)
-        if value is None:
-            return not self._delivered.has(*key_of(event), published_at)
-        if key_of(value.entry.event) != key_of(event) or client in value.clients:
-            return False
-        if client is not None:
-            value.clients.add(client)
-        return True
 
     def latest(self, filters: Collection[Filter], max_bytes: int) -> list[StoredEvent]:
         """Return the latest matching events that fit in `max_bytes`, oldest first, without the retained ones."""
@@ -254,12 +240,10 @@ class Carrier(Component):
             return
         self._take(event, published_at, message.copies, peer)
         self._env.record("event_carried", **record_fields(event), received_from=peer.node, copies=message.copies)
-        # A retained value can be older than the duplicate filters' windows, so it has its own list of recipients.
-        is_value = options_of(event).key is not None and version_of(event) in self._replicas
-        if (clients := ctx.subscribers(event.attributes)) and (is_value or self._is_new(event, published_at)):
-            for client in clients:
-                ctx.deliver(client, event, published_at)
-            self._delivered.add_if_new(*key_of(event), published_at)
+        if clients := ctx.subscribers(event.attributes):
+            self._fetched.add_if_new(*key_of(event), published_at)
+        for client in clients:
+            ctx.deliver(client, event, published_at)
 
     def _is_new(self, event: AnyEvent, published_at: float) -> bool:
-        return not (self._ctx.was_routed(event, published_at) or self._delivered.has(*key_of(event), published_at))
+        return not (self._ctx.was_routed(event, published_at) or self._fetched.has(*key_of(event), published_at))

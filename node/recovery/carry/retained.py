@@ -12,17 +12,25 @@ from typing import NamedTuple
 
 from roamcast.node.filters import Filter
 from roamcast.node.store import EventStore, StoredEvent
-from roamcast.node.wire.events import AnyEvent, key_of
+from roamcast.node.wire.events import AGE_ERROR, AnyEvent, key_of
 from roamcast.node.wire.options import MAX_REVISION, VERSION, options_of
 
-# The error (s) of estimated publication times. Not a round number, because nodes may disagree at exactly this value.
-AGE_ERROR = 0.87
 SEQUENCE_HORIZON = 30.0  # s beyond which ages also order one publisher's events, so that a forgery does not last
 
 
 class Value(NamedTuple):
     entry: StoredEvent
     clients: set[str]  # the local clients that have received it
+
+    def supersedes(self, event: AnyEvent) -> bool:
+        """Return whether an event with this value's key is an earlier value."""
+        return key_of(self.entry.event) != key_of(event)
+
+    def add_recipient(self, client: str) -> bool:
+        """Note a delivery to a local client, and return whether it is the first."""
+        is_first = client not in self.clients
+        self.clients.add(client)
+        return is_first
 
 
 class RetainedValues:

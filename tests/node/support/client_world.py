@@ -49,3 +49,12 @@ class ClientWorld(RadioWorld):
 def event_store(env, **config):
     """Return a store without a broker."""
     return EventStore(SimpleNamespace(env=env, config=NodeConfig(**config), limiter=RateLimiter(env)))
+
+
+def subscriber(**config):
+    """Return a world at 4 s and its only broker, whose client has subscribed at 2 s."""
+    world = ClientWorld(1, **config)
+    world.run(2)
+    world.subscribe(0)
+    world.run(2)
+    return world, world.brokers[0]

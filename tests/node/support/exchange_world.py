@@ -84,10 +84,7 @@ class Core(RoutingCore):
         self.world.drops[reason] += 1
 
     def deliver(self, client, event, published_at=None):
-        if published_at is not None and not self.clients.was_subscribed(client, event.attributes, published_at):
-            return False
-        self.clients.deliver(client, event, recovered=published_at is not None)
-        return True
+        return self.clients.deliver(client, event, published_at)
 
     # inputs
     def reset_received(self, link):

@@ -136,10 +136,7 @@ class Core(RoutingCore):
         return self.counts.get(link, [0, 0])[1]
 
     def deliver(self, client, event, published_at=None):
-        if published_at is None:
-            self.clients.deliver(client, event)
-        elif self.clients.was_subscribed(client, event.attributes, published_at):
-            self.clients.deliver(client, event, recovered=True)
+        self.clients.deliver(client, event, published_at)
 
     # inputs
     def receive(self, link, message):

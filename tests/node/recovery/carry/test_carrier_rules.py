@@ -90,15 +90,6 @@ def test_only_the_publisher_sprays_and_a_retained_value_goes_to_all():
     assert host.carrier.offer(batch(host)).events == ((1, 1, 1, 0.0, 8, event(1).attributes), (1, 1, 3, 0.0, 0, {}))
 
 
-def test_an_event_is_delivered_by_routing_or_by_carrying_but_not_both():
-    host = CarrierHost()
-    host.routed = [1, 3]
-    for carried in (event(1), event(2), with_options(3, retain="a")):
-        host.carrier.receive(PEER, wire.Carried(0, 0, carried))
-    assert host.delivered == [(2, 100), (3, 100)]  # `admit` filters the repeats of a retained value
-    assert [host.carrier.admit("app", event(n), None) for n in (1, 2)] == [True, False]
-
-
 def test_an_expired_event_is_not_requested_again_and_is_no_eviction():
     host = CarrierHost(with_options(1, lifetime=1))
     host.wait(2)
